@@ -144,15 +144,15 @@ class BatchSink implements RowSink {
 
   /** The usual case, one record in one row. */
   private replaceOne(buffer: RowBuffer, cursor: Cursor, before?: Row, after?: Row): void {
-    const { seed, shape, recent } = buffer.table;
+    const { seed, shape } = buffer.table;
     if (before) {
-      cursor.digest.subtract(seed, before, recent);
-      if (!after || keyOf(shape, before) !== keyOf(shape, after)) {
+      cursor.digest.subtract(seed, before);
+      if (!after || !hasSameKey(shape, before, after)) {
         buffer.remove(cursor, before);
       }
     }
     if (after) {
-      cursor.digest.addRemembering(seed, after, recent);
+      cursor.digest.add(seed, after);
       buffer.put(cursor, after);
     }
   }
@@ -213,6 +213,9 @@ class BatchSink implements RowSink {
     return [version.tableOf(shape), cursor];
   }
 }
+
+const hasSameKey = ({ keyColumns }: TableShape, one: Row, other: Row): boolean =>
+  one.every((cell, at) => at >= keyColumns || cell === other[at]);
 
 const isSameRow = (one: Row, other: Row): boolean =>
   one.length === other.length && one.every((cell, at) => cell === other[at]);

@@ -3,8 +3,7 @@ import type { PartitionId } from '@metad/foundation';
 import type { Cursor } from '../checkpoint/checkpoint.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import type { Successor } from './successor.js';
-import { RecentMap } from '../table/recent-map.js';
-import { seedOf, type RecentHashes } from '../table/row-digest.js';
+import { seedOf } from '../table/row-digest.js';
 import { tableName, type TableShape } from '../table/table-shape.js';
 
 /** One table of one version, with what is computed from its shape once. */
@@ -12,12 +11,7 @@ export interface VersionedTable {
   readonly shape: TableShape;
   readonly name: string;
   readonly seed: number;
-  /** Hashes of rows written lately: the next change of such a row takes its hash away. */
-  readonly recent: RecentHashes;
 }
-
-/** Rows whose hashes are remembered for a table, in each of two generations. */
-const recentMax = 8_192;
 
 /** Why a version is not fed. */
 export interface Fault {
@@ -69,7 +63,6 @@ export class ProjectionVersion {
       shape,
       name: tableName(shape, version),
       seed: seedOf(shape.name),
-      recent: new RecentMap(recentMax),
     }));
   }
 

@@ -1,6 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { RecentMap } from './recent-map.js';
-import { RowDigest, rowHash, seedOf, type RowHash } from './row-digest.js';
+import { RowDigest, rowHash, seedOf } from './row-digest.js';
 import { Sums } from './sums.js';
 import { canonicalJson } from '@metad/foundation';
 import { rowText, type Row, type TableShape } from './table-shape.js';
@@ -24,14 +23,6 @@ describe('a digest of rows', () => {
     const alone = new RowDigest();
     alone.add(seed, rows[0]!);
     expect(one.toString()).toBe(alone.toString());
-  });
-
-  it('takes a remembered hash away like a computed one', () => {
-    const recent = new RecentMap<Row, RowHash>(2);
-    const digest = new RowDigest();
-    for (const row of rows) digest.addRemembering(seed, row, recent);
-    for (const row of rows) digest.subtract(seed, row, recent);
-    expect(digest.equals(new RowDigest())).toBe(true);
   });
 
   it('tells every two rows apart, and one table from another', () => {

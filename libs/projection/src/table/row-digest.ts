@@ -1,4 +1,3 @@
-import type { RecentMap } from './recent-map.js';
 import { keyOf, rowText, type Row, type TableShape } from './table-shape.js';
 
 /**
@@ -43,17 +42,9 @@ export class RowDigest {
     this.addText(seed, rowText(row));
   }
 
-  /** The same as `add`, for a row that the next change of its record is likely to take away. */
-  addRemembering(seed: number, row: Row, recent: RecentHashes): void {
+  subtract(seed: number, row: Row): void {
     mix(seed, rowText(row));
-    recent.set(row, { high: lane.high, low: lane.low });
-    this.move(lane.high, lane.low);
-    this.rows += 1;
-  }
-
-  subtract(seed: number, row: Row, recent?: RecentHashes): void {
-    const { high, low } = recent?.take(row) ?? hashOf(seed, row);
-    this.move(-high, -low);
+    this.move(-lane.high, -lane.low);
     this.rows -= 1;
   }
 
@@ -98,19 +89,6 @@ const VERSION = 3;
 const FORM = new RegExp(`^${VERSION}-([0-9a-f]{16})$`);
 
 const TWO_TO_32 = 2 ** 32;
-
-/** The two halves of a row's hash. */
-export interface RowHash {
-  readonly high: number;
-  readonly low: number;
-}
-
-export type RecentHashes = RecentMap<Row, RowHash>;
-
-function hashOf(seed: number, row: Row): RowHash {
-  mix(seed, rowText(row));
-  return lane;
-}
 
 /** The hash of one row, as text: what verification compares key by key. */
 export function rowHash(seed: number, row: Row): string {
