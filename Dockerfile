@@ -30,5 +30,5 @@ EXPOSE 8080 9080
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s \
   CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.METAD_PROBE_PORT || Number(process.env.METAD_HTTP_PORT || 8080) + 1000}/livez`).then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
-ENTRYPOINT ["node", "--enable-source-maps", "--max-semi-space-size=16", "--min-semi-space-size=4", "--initial-old-space-size=128", "--heap-growing-percent=200", "dist/src/main.js"]
+ENTRYPOINT ["node", "--enable-source-maps", "--max-semi-space-size=16", "--min-semi-space-size=4", "--initial-old-space-size=64", "--heap-growing-percent=100", "dist/src/main.js"]
 CMD ["serve"]

@@ -1,4 +1,4 @@
-#!/usr/bin/env -S node --max-semi-space-size=16 --min-semi-space-size=4 --initial-old-space-size=128 --heap-growing-percent=200
+#!/usr/bin/env -S node --max-semi-space-size=16 --min-semi-space-size=4 --initial-old-space-size=64 --heap-growing-percent=100
 /** `metad start` runs a whole cluster on this machine; the program of a node does all else. */
 import { run } from './run.mjs';
 

@@ -22,7 +22,7 @@ export interface NodeExit {
 
 /**
  * A node's young objects live for a round trip of consensus: with room for 16 MiB of them most are
- * dead when the collector comes. The old generation may grow to thrice what lives in it before it
+ * dead when the collector comes. The old generation may grow to twice what lives in it before it
  * is collected in full; V8 itself would come back after 10 MiB, every few seconds. What larger and
  * smaller heaps cost is in the benchmark's journal. The same flags stand in the Dockerfile, the
  * systemd unit and the first line of `bin/metad.mjs`.
@@ -31,8 +31,8 @@ export const NODE_FLAGS = [
   '--enable-source-maps',
   '--max-semi-space-size=16',
   '--min-semi-space-size=4',
-  '--initial-old-space-size=128',
-  '--heap-growing-percent=200',
+  '--initial-old-space-size=64',
+  '--heap-growing-percent=100',
 ];
 
 /** One life of a node: from spawn to exit. A restart is a new one. */

@@ -25,8 +25,6 @@ import { checksum } from '../log/format/checksum.js';
 export const ARCHIVE_VERSION = 1;
 const HEADER_BYTES = 14;
 const BLOCK_HEADER_BYTES = 12;
-/** Bytes of entries, about, in one block: what a reader holds at a time. */
-export const BLOCK_BYTES = 256 * 1024;
 const BLOCK_BYTES_MAX = 64 * 1024 * 1024;
 const COMPRESSION_LEVEL = 3;
 const MAGIC = Uint8Array.from('METADARC', (letter) => letter.charCodeAt(0));
@@ -66,9 +64,9 @@ export function archiveHeader(partition: PartitionId): Uint8Array {
   return writer.copy();
 }
 
-/** Compresses entries into one block. */
-export async function packBlock(entries: readonly Entry[]): Promise<Uint8Array> {
-  const raw = new ByteWriter(BLOCK_BYTES * 2);
+/** Compresses entries into one block. `raw` is scratch memory, in use until it resolves. */
+export async function packBlock(entries: readonly Entry[], raw: ByteWriter): Promise<Uint8Array> {
+  raw.reset();
   writeEntries(raw, entries);
   const body = await deflate(raw.view(), { level: COMPRESSION_LEVEL });
   const block = new ByteWriter(BLOCK_HEADER_BYTES + body.length);
@@ -77,7 +75,7 @@ export async function packBlock(entries: readonly Entry[]): Promise<Uint8Array> 
   const sizes = checksum(block.view(), 0, 8);
   block.u32(checksum(body, 0, body.length, sizes));
   block.raw(body);
-  return block.copy();
+  return block.view();
 }
 
 /** What the name of a file promises of its content. */

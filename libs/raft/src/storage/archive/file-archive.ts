@@ -1,5 +1,6 @@
 import { invariant, logIndex } from '@metad/foundation';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
+import { ByteWriter } from '../../codec/index.js';
 import type { Entry } from '../../core/index.js';
 import { ArchiveGap } from '../archive-port.js';
 import type { Archive, ArchiveRange, ArchiveStats } from '../archive-port.js';
@@ -124,13 +125,14 @@ export class FileArchive implements Archive {
     let offset = header.length;
     let first: LogIndex | null = null;
     let last = logIndex(0);
+    const scratch = new ByteWriter();
     for await (const run of runs) {
       const [head] = run;
       if (head === undefined) continue;
       invariant(first === null || head.index === last + 1, 'an archive file has no holes');
       first ??= head.index;
       last = logIndex(head.index + run.length - 1);
-      const block = await packBlock(run);
+      const block = await packBlock(run, scratch);
       file.write(block, offset);
       offset += block.length;
     }

@@ -42,7 +42,7 @@ export interface NodeLogOptions extends Owner {
   readonly fileSystem?: FileSystem;
   /** Default 64 MiB. */
   readonly segmentBytes?: number;
-  /** Bytes of recent entries kept in memory, all partitions together. Default 8 MiB. */
+  /** Bytes of recent entries kept in memory, all partitions together. Default 2 MiB. */
   readonly tailBytesMax?: number;
   readonly syncMode?: SyncMode;
   /** Takes committed entries before they leave the log; without one they are gone. */
@@ -54,7 +54,7 @@ export interface NodeLogOptions extends Owner {
 /** Where log, snapshots and archive live in a data directory. */
 const DATA_FOLDERS = ['log', 'snapshots', 'archive'];
 const SEGMENT_BYTES = 64 * 1024 * 1024;
-const TAIL_BYTES_MAX = 8 * 1024 * 1024;
+const TAIL_BYTES_MAX = 2 * 1024 * 1024;
 const FREE_BYTES_MIN = 256 * 1024 * 1024;
 
 /**
