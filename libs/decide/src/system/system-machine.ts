@@ -14,6 +14,7 @@ import type { SystemCommand, SystemResult, SystemState } from './system-state.js
  * object, replaced by every command that changes it; the image is its JSON.
  */
 export class SystemMachine extends ComparedMachine implements StateMachine {
+  readonly isUrgent = true;
   private index = 0 as LogIndex;
   private time = 0 as LogTime;
   private current: SystemState | null = null;

@@ -105,6 +105,11 @@ export interface Replica {
    * votes only for logs at least as complete as `floor`, as if it still had such a log itself.
    */
   restrain(floor: LogPosition | null): void;
+  /**
+   * True when this leader's last commit did not need `peer`, which follows it: the others are a
+   * quorum and were faster, so appends to this one are not urgent.
+   */
+  commitsWithout(peer: NodeName): boolean;
   /** The transport could not deliver to `peer`: go back to probing. */
   reportUnreachable(peer: NodeName): void;
   /**

@@ -58,21 +58,14 @@ export class Engine {
     private readonly limits: NodeLimits,
   ) {
     const { random, log, coreUse = null } = options;
-    const { tickMs, electionTicks } = tickTimes(limits);
+    const { tickMs } = tickTimes(limits);
     this.tickMs = tickMs;
     this.ticker = new Ticker(options.clock, options.turns, tickMs, (late) => this.tick(late));
     this.retryMs = Math.max(tickMs, limits.electionMs / 4);
     this.beat = new OwnBeat(random.below(0x1_0000_0000), log.mark(), coreUse);
     // Contexts of an earlier life must not be taken for ours: an old answer would be too low.
     this.readContext = random.below(0x1_0000_0000) * 0x10_0000;
-    this.peers = new Peers(options.self, options.transport, this.peerEvents(), {
-      framesInFlightMax: limits.framesInFlightMax,
-      frameBytesTarget: Math.min(limits.frameBytesTarget, options.transport.frameBytesMax >> 1),
-      gatheredBytesMax: limits.gatheredBytesMax,
-      requestTimeoutMs: limits.electionMs,
-      silenceTicks: Math.ceil(electionTicks * 1.5),
-      beatTicks: 2,
-    });
+    this.peers = new Peers(options, limits, this.peerEvents());
     const keepTicks = Math.ceil(limits.keepMarksMs / tickMs);
     this.marks = new Marks(options.log, this.peers, this.beat, keepTicks);
     this.applier = new Applier({
@@ -279,7 +272,7 @@ export class Engine {
   private post(partition: Partition, messages: Ready['messages']): void {
     for (const message of messages) {
       if (message.kind === 'installSnapshot') this.snapshots.send(partition, message);
-      else this.peers.of(message.to).post(partition.id, message);
+      else this.peers.post(partition, message);
     }
   }
 

@@ -56,6 +56,8 @@ export interface NodeLimits {
   readonly framesInFlightMax: number;
   /** A frame is closed when it reaches this size; larger batches are split over several. */
   readonly frameBytesTarget: number;
+  /** Messages that no commit waits for are sent at most once in this time; 0: always at once. */
+  readonly lingerMs: number;
   /** Messages gathered for one peer; beyond it appends are dropped and probed for again. */
   readonly gatheredBytesMax: number;
   /** Entries applied before other work gets a turn, over all partitions and for one. */
@@ -101,6 +103,7 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   waitersPerPartitionMax: 16_384,
   framesInFlightMax: 8,
   frameBytesTarget: 128 * 1024,
+  lingerMs: 5,
   gatheredBytesMax: 16 * 1024 * 1024,
   applyEntriesPerTurn: 1_024,
   applyEntriesPerPartitionTurn: 256,

@@ -6,6 +6,8 @@ import type { Entry, SnapshotMeta } from '../core/index.js';
  * (no-ops and membership changes too: the cursor moves on all), in index order, synchronously.
  */
 export interface StateMachine {
+  /** Every node acts on this state, so no message of its partition lingers (ADR 67). */
+  readonly isUrgent?: boolean;
   /**
    * `attachment` is what the proposer on this node handed to `propose` (say, the parsed command),
    * undefined on other nodes and after a restart; it must not change the result. The returned

@@ -19,6 +19,7 @@ export function maybeCommit(raft: RaftState, leadership: Leadership): void {
   const index = logIndex(reached);
   if (!raft.log.matches(index, raft.term)) return;
   raft.log.commitTo(index);
+  for (const peer of leadership.peers) peer.missedCommit = peer.match < index;
   leadership.countCommitted(index);
   leadership.flushNeeded = true;
   maybeLeaveJoint(raft, leadership);

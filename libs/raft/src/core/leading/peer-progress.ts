@@ -14,6 +14,8 @@ export class PeerProgress {
   match: LogIndex = logIndex(0);
   /** The highest commit index that it was told. */
   sentCommit: LogIndex = logIndex(0);
+  /** The last commit was reached without its acknowledgement. */
+  missedCommit = false;
   /** In `probe`: an append is under way, wait for its answer or for a heartbeat's. */
   probeSent = false;
   /** Send an append even if it is empty: something may have been lost. */

@@ -37,6 +37,8 @@ export class Outbox {
   private bytes = 0;
   /** Messages that start something, for which the loss of the frame should be noticed. */
   private requests = 0;
+  /** `messages` from here on may linger; the one before may not. */
+  private urgentEnd = 0;
   dropped = 0;
 
   constructor(
@@ -55,11 +57,16 @@ export class Outbox {
     return this.requests === 0 && this.heartbeats.size === 0 && isTold;
   }
 
+  /** True when every message here may linger. */
+  get mayLinger(): boolean {
+    return this.urgentEnd <= this.head && this.vectorSize === 0;
+  }
+
   get gatheredBytes(): number {
     return this.bytes;
   }
 
-  post(partition: PartitionId, message: Message): void {
+  post(partition: PartitionId, message: Message, mayLinger = false): void {
     const { kind } = message;
     if (this.lately.covers(partition, message)) return;
     if (kind === 'heartbeat') {
@@ -68,6 +75,7 @@ export class Outbox {
       this.heartbeatResponses.set(partition, message);
     } else {
       this.queue(partition, message);
+      if (!mayLinger) this.urgentEnd = this.messages.length;
     }
   }
 
@@ -153,6 +161,7 @@ export class Outbox {
     this.partitions = [];
     this.messages = [];
     this.head = 0;
+    this.urgentEnd = 0;
   }
 
   private fillVector(vector: Map<PartitionId, Message>, writer: ByteWriter, target: number): void {

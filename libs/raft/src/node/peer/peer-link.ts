@@ -1,4 +1,4 @@
-import type { NodeName, PartitionId } from '@metad/foundation';
+import type { Clock, NodeName, PartitionId } from '@metad/foundation';
 import { ByteWriter, isOlderMark, markId } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
 import type { SendFailure, Transport } from '../../transport/transport-port.js';
@@ -6,12 +6,15 @@ import { writeBeat } from '../frame/round-frame.js';
 import type { Beat } from '../frame/round-frame.js';
 import type { Ends } from '../frame/message-codec.js';
 import type { AppendBatch } from '../round/append-batch.js';
+import { Linger } from './linger.js';
 import { Liveness } from './liveness.js';
 import { FrameContents, Outbox } from './outbox.js';
 
 /** What a link asks of its node. */
 export interface LinkHost {
   readonly self: NodeName;
+  readonly clock: Clock;
+  readonly lingerMs: number;
   readonly framesInFlightMax: number;
   readonly frameBytesTarget: number;
   readonly gatheredBytesMax: number;
@@ -20,6 +23,8 @@ export interface LinkHost {
   /** Ticks without a word from the peer after which it is asked for one. */
   readonly beatTicks: number;
   beat(): Beat;
+  /** Lingering messages are due. */
+  onDue(): void;
   onReply(link: PeerLink, frame: Uint8Array): void;
   onLost(link: PeerLink, failure: SendFailure, contents: FrameContents): void;
   onAppendDropped(partition: PartitionId, peer: NodeName): void;
@@ -41,6 +46,9 @@ const writer = new ByteWriter(256 * 1024);
  * to a request of the peer if that is waiting for one and nothing here needs to know of a loss,
  * else as a request of our own. At most `framesInFlightMax` requests are unanswered; when they are,
  * messages gather in the outbox and the next frame is larger.
+ *
+ * Messages that no commit waits for may linger: they leave with the next urgent one, when they fill
+ * a frame, or when `Linger` says so.
  */
 export class PeerLink {
   readonly ends: Ends;
@@ -48,6 +56,7 @@ export class PeerLink {
   /** What every frame to the peer says about its log and about ours. */
   private readonly witness: { kept: Uint8Array | null; checked: number };
   private readonly outbox: Outbox;
+  private readonly linger: Linger;
   private readonly held: HeldRequest[] = [];
   /** What the unanswered requests carry. */
   private readonly outstanding = new Set<FrameContents>();
@@ -64,6 +73,7 @@ export class PeerLink {
     this.witness = { kept, checked: 0 };
     this.ends = { from: peer, to: host.self };
     this.liveness = new Liveness(host.silenceTicks);
+    this.linger = new Linger(host.clock, host.lingerMs, () => host.onDue());
     this.outbox = new Outbox(peer, host.gatheredBytesMax, (partition, name) =>
       host.onAppendDropped(partition, name),
     );
@@ -103,8 +113,10 @@ export class PeerLink {
     return this.outstanding.size;
   }
 
-  post(partition: PartitionId, message: Message): void {
-    this.outbox.post(partition, message);
+  post(partition: PartitionId, message: Message, mayLinger: boolean): void {
+    if (mayLinger) this.linger.posted();
+    if (message.kind === 'readIndexResponse') this.linger.suspend();
+    this.outbox.post(partition, message, mayLinger);
   }
 
   postQuiet(...notice: Parameters<Outbox['postQuiet']>): void {
@@ -140,7 +152,7 @@ export class PeerLink {
 
   /** Sends gathered messages as far as the window allows, and answers what is due. */
   flush(): void {
-    while (!this.outbox.isEmpty) {
+    while (!this.outbox.isEmpty && !this.maybeLinger()) {
       const windowFull = this.outstanding.size >= this.host.framesInFlightMax;
       const mayAnswer = this.held.length > 0 && (this.outbox.isAnswersOnly || windowFull);
       if (mayAnswer) this.answer();
@@ -179,6 +191,15 @@ export class PeerLink {
     return lost;
   }
 
+  /** True when the outbox is to wait; a timer then asks for the turn that sends it. */
+  private maybeLinger(): boolean {
+    const { outbox, host } = this;
+    if (!outbox.mayLinger || outbox.gatheredBytes >= host.frameBytesTarget) return false;
+    // A reply takes the outbox along, and nobody learns of its loss: appends must leave before it.
+    if (this.held.length > 0 && !outbox.isAnswersOnly) return false;
+    return this.linger.maybeWait();
+  }
+
   private isDue(held: HeldRequest | undefined): boolean {
     return held !== undefined && held.placed && (held.batch === null || held.batch.durable);
   }
@@ -206,6 +227,7 @@ export class PeerLink {
     writeBeat(writer, this.host.beat(), this.witness);
     const { frameBytesTarget } = this.host;
     this.outbox.fill(writer, frameBytesTarget, this.transport.frameBytesMax, contents);
+    if (this.outbox.isEmpty) this.linger.sent();
     return writer.view();
   }
 }

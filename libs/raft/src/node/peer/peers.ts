@@ -4,22 +4,13 @@ import type { Message } from '../../core/index.js';
 import type { SendFailure, Transport } from '../../transport/transport-port.js';
 import { FRAME_KIND, readBeat, readItems } from '../frame/round-frame.js';
 import type { Beat, QuietNotice } from '../frame/round-frame.js';
+import { tickTimes, type NodeLimits, type RaftNodeOptions } from '../node-options.js';
+import type { Partition } from '../partition/partition.js';
 import type { AppendBatch } from '../round/append-batch.js';
 import type { LivenessChange } from './liveness.js';
 import type { FrameContents } from './outbox.js';
 import { PeerLink } from './peer-link.js';
 import type { LinkHost } from './peer-link.js';
-
-/** Sizes and times of all links. */
-export type LinkLimits = Pick<
-  LinkHost,
-  | 'framesInFlightMax'
-  | 'frameBytesTarget'
-  | 'gatheredBytesMax'
-  | 'requestTimeoutMs'
-  | 'silenceTicks'
-  | 'beatTicks'
->;
 
 /** What arrives from peers, handed to the rest of the node. */
 export interface PeerEvents {
@@ -43,7 +34,7 @@ export interface PeerEvents {
   onMalformed(from: NodeName, error: DecodeError): void;
   /** How far a peer's log had come in an earlier life of this node. */
   keptMark(peer: NodeName): Uint8Array | null;
-  /** Input has arrived: a turn is due. */
+  /** Input has arrived, or messages have lingered long enough: a turn is due. */
   onInput(): void;
 }
 
@@ -55,16 +46,27 @@ export class Peers {
   private readonly links = new Map<NodeName, PeerLink>();
   private readonly host: LinkHost;
   private readonly reader = new ByteReader(new Uint8Array(0));
+  readonly self: NodeName;
+  private readonly transport: Transport;
 
   constructor(
-    readonly self: NodeName,
-    private readonly transport: Transport,
+    { self, transport, clock }: RaftNodeOptions,
+    limits: NodeLimits,
     private readonly events: PeerEvents,
-    limits: LinkLimits,
   ) {
+    this.self = self;
+    this.transport = transport;
     this.host = {
-      ...limits,
       self,
+      clock,
+      framesInFlightMax: limits.framesInFlightMax,
+      frameBytesTarget: Math.min(limits.frameBytesTarget, transport.frameBytesMax >> 1),
+      gatheredBytesMax: limits.gatheredBytesMax,
+      lingerMs: limits.lingerMs,
+      requestTimeoutMs: limits.electionMs,
+      silenceTicks: Math.ceil(tickTimes(limits).electionTicks * 1.5),
+      beatTicks: 2,
+      onDue: () => events.onInput(),
       beat: () => events.beat(),
       onReply: (link, frame) => this.onReply(link, frame),
       onLost: (link, failure, contents) => this.onLost(link, failure, contents),
@@ -135,6 +137,13 @@ export class Peers {
     const marks = new Map<NodeName, Uint8Array>();
     for (const { peer, mark } of this.links.values()) if (mark !== null) marks.set(peer, mark);
     return marks;
+  }
+
+  /** No commit waits for a commit notice, or for an append to a follower behind the quorum. */
+  post({ id, replica, machine }: Partition, message: Message): void {
+    const { kind, to } = message;
+    const isSpare = kind === 'commit' || (kind === 'append' && replica.commitsWithout(to));
+    this.of(to).post(id, message, isSpare && machine.isUrgent !== true);
   }
 
   endTurn(batch: AppendBatch | null): void {

@@ -53,6 +53,8 @@ export class Rounds {
   private gathering = new AppendBatch();
   private writing: AppendBatch | null = null;
   private lastWrite: Promise<void> = Promise.resolve();
+  /** The last turn applied nothing, for the sake of a write. Never two turns in a row. */
+  private isApplyPutOff = false;
   private scheduled = false;
   private stopped = false;
 
@@ -105,8 +107,13 @@ export class Rounds {
     if (this.stopped) return;
     if (this.writing === null) this.proposeQueued();
     this.collect();
-    this.parts.applier.slice();
-    this.collect();
+    // A write that can begin goes first: disk and peers then work while the next turn applies.
+    const canWrite = this.writing === null && this.gathering.items.length > 0;
+    this.isApplyPutOff = canWrite && !this.isApplyPutOff;
+    if (!this.isApplyPutOff) {
+      this.parts.applier.slice();
+      this.collect();
+    }
     const batch = this.gathering.items.length > 0 ? this.gathering : null;
     this.host.endTurn(batch);
     if (this.writing === null && batch !== null) this.write(batch);
