@@ -28,22 +28,27 @@ export class Admission {
    * Returns the command's work, see `checkWork`: that limit is for all, since also what is only
    * tried holds the node. Removals pass the others: they make room. `bytes`: of the request.
    */
-  check({ namespace, command, request, partition, checked }: RoutedCommand, bytes = 0): number {
-    const machine = this.machines.user(partition);
-    const { records } = machine;
+  check(routed: RoutedCommand, bytes = 0): number {
+    const { namespace, request, partition, checked } = routed;
+    const { records } = this.machines.user(partition);
     const { featureLevel } = this.directory.cluster();
     const work = checkWork(records, namespace, checked, featureLevel);
     if (!checked.grows || request.dryRun === true) return work;
     if (this.storage.isStorageFull()) throw droppedError(partition, 'storageFull', null);
-    const grownBytes = (): number => {
-      const stamp = entryStamp(this.clock, featureLevel);
-      return machine.dryRun(namespace, command, request, stamp).grownBytes;
-    };
+    const grownBytes = this.growthOf(routed, featureLevel);
     // Owners must still be able to renew their claims.
     if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.refusal();
     if (!this.quotas.isOwn(namespace)) this.room.check(namespace, this.memory, grownBytes);
     checkQuota(records, namespace, checked, this.quotas.of(namespace), grownBytes);
     return work;
+  }
+
+  /** The closure has no name: the bundle would define one anew for every command. */
+  private growthOf({ namespace, command, request, partition }: RoutedCommand, level: number) {
+    return (): number => {
+      const stamp = entryStamp(this.clock, level);
+      return this.machines.user(partition).dryRun(namespace, command, request, stamp).grownBytes;
+    };
   }
 
   private readonly room = new Room(() =>

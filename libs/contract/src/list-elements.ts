@@ -37,8 +37,13 @@ export function listElements(data: Uint8Array, countMax: number): Uint8Array[] |
 
 /** Where the closing quote stands; behind the data when there is none. */
 function endOfText(data: Uint8Array, start: number): number {
+  const { length } = data;
   let at = start;
-  while (at < data.length && data[at] !== QUOTE) at += data[at] === BACKSLASH ? 2 : 1;
+  while (at < length) {
+    const byte = data[at];
+    if (byte === QUOTE) break;
+    at += byte === BACKSLASH ? 2 : 1;
+  }
   return at;
 }
 

@@ -25,7 +25,7 @@ export function subjectsUnder(prefix: string) {
     watch: (namespace: string) => `${prefix}.watch.${namespace}`,
     watches: `${prefix}.watch.*`,
     event: (namespace: string, kind: string, id: string) =>
-      `${prefix}.evt.${namespace}.${kind}.${id.split('/').map(subjectToken).join('.')}`,
+      `${prefix}.evt.${namespace}.${kind}.${tokensOf(id)}`,
     admin: (node: string, noun: string, verb: string) => `${prefix}.admin.${node}.${noun}.${verb}`,
     adminOf: (node: string) => `${prefix}.admin.${node}.*.*`,
     /** Administration that nodes ask of one another; operators have no permission for it. */
@@ -76,6 +76,10 @@ export function subjectToken(text: string): string {
   const hexOf = (char: string): string => char.charCodeAt(0).toString(16).toUpperCase();
   return encodeURIComponent(text).replace(/[.*>!'()~]/g, (char) => `%${hexOf(char)}`);
 }
+
+/** The parts of an id as tokens; most need no escapes. */
+const tokensOf = (id: string): string =>
+  /[^\w/-]/.test(id) ? id.split('/').map(subjectToken).join('.') : id.replaceAll('/', '.');
 
 /** What `subjectToken` made a token of; any other token as it is. */
 export function subjectText(token: string): string {

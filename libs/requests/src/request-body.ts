@@ -30,13 +30,8 @@ export function readRequestBody(data: Uint8Array, bytesMax: number): RequestBody
   const text = asBuffer(data).toString('utf8');
   const value = parseObject(text);
   const packet = asClientProxyPacket(value);
-  // JSON can only nest with brackets, only name __proto__ plainly or with escapes, and only have
-  // numbers that cannot be kept with many digits or a large exponent: a quick look at the text
-  // spares nearly every request the walk over its values.
-  const hasLarge = LARGE_NUMBER.test(text);
-  const isSuspect = text.includes('__proto__') || text.includes('\\u') || nestsDeeply(text);
-  if (hasLarge || isSuspect) {
-    const seen = hasLarge ? parseObject(lostNumbersInfinite(text)) : value;
+  if (isSuspect(value, 0)) {
+    const seen = parseObject(lostNumbersInfinite(text));
     inspect(packet === null ? seen : (seen['data'] as typeof seen));
   }
   if (packet === null) return { value, body: data, packetId: null };
@@ -51,9 +46,6 @@ export const tooLarge = (max: number): MetadError =>
     limit: 'requestBytesMax',
     max,
   });
-
-/** Every number of 16 digits or with an exponent of three matches: no others can be lost. */
-const LARGE_NUMBER = /[:[,\s]-?\d(?:\d{15}|\d*(?:\.\d+)?[eE]\+?\d{3})/;
 
 /** The broker's client hands out buffers: those need no other view. */
 const asBuffer = (data: Uint8Array): Buffer =>
@@ -71,11 +63,17 @@ function parseObject(text: string): Record<string, unknown> {
   return value;
 }
 
-function nestsDeeply(text: string): boolean {
-  let opened = 0;
-  for (let at = text.indexOf('[') + 1; at > 0; at = text.indexOf('[', at) + 1) opened += 1;
-  for (let at = text.indexOf('{') + 1; at > 0; at = text.indexOf('{', at) + 1) opened += 1;
-  return opened > depthMax;
+/** A quick walk that spares nearly every request `inspect`. Numbers of 15 digits are never lost. */
+function isSuspect(value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return Math.abs(value) >= 1e15;
+  if (typeof value !== 'object' || value === null) return false;
+  if (depth >= depthMax) return true;
+  if (Array.isArray(value)) return value.some((part) => isSuspect(part, depth + 1));
+  const parts = value as Record<string, unknown>;
+  for (const name in parts) {
+    if (name === '__proto__' || isSuspect(parts[name], depth + 1)) return true;
+  }
+  return false;
 }
 
 /** Names every forbidden property and number, and refuses absurd nesting, without recursion. */
