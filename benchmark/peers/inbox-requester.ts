@@ -1,5 +1,6 @@
 import { connect } from '@nats-io/transport-node';
 import type { Msg, NatsConnection } from '@nats-io/transport-node';
+import { makeLean } from '../../src/ground/nats/lean-wire.js';
 
 export type OnReply = (error: Error | null, message: Msg | null) => void;
 
@@ -33,7 +34,7 @@ export class InboxRequester {
 
   static async connect(servers: readonly string[]): Promise<InboxRequester> {
     const options = { servers: [...servers], maxReconnectAttempts: -1, reconnectTimeWait: 100 };
-    const connection = await connect(options);
+    const connection = makeLean(await connect(options));
     const requester = new InboxRequester(connection);
     await connection.flush();
     return requester;

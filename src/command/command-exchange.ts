@@ -10,7 +10,7 @@ import type { CommandTrace } from '../ground/telemetry/tracing/command-trace.js'
 import { droppedError, unknownError } from '../consensus/proposal-outcome.js';
 import {
   replyName,
-  replyParts,
+  replyText,
   toError,
   type Accepted,
   type ApplyResult,
@@ -142,13 +142,13 @@ export class CommandExchange implements ProposalObserver {
 
   private answer(outcome: Accepted, duplicate: boolean, scope: PositionScope): void {
     this.count(replyName(outcome, duplicate));
-    this.incoming.reply(replyParts(outcome, duplicate, scope));
+    this.incoming.reply(replyText(outcome, duplicate, scope));
     this.end(null);
   }
 
   reply(reply: CommandReply): void {
     this.count(reply.outcome);
-    this.incoming.reply([JSON.stringify(reply)]);
+    this.incoming.reply(JSON.stringify(reply));
     this.end(null);
   }
 

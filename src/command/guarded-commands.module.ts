@@ -129,9 +129,8 @@ class PassedRequest extends IncomingRequest {
     return this.incoming.header(name);
   }
 
-  protected send(payload: readonly string[] | Uint8Array, _failure: Failure | null): void {
-    const bytes = payload instanceof Uint8Array ? payload : Buffer.from(payload.join(''));
-    const reply = readReply(bytes);
+  protected send(payload: string | Uint8Array, _failure: Failure | null): void {
+    const reply = readReply(Buffer.from(payload));
     this.settle(reply instanceof MetadError ? Promise.reject(reply) : reply);
   }
 }

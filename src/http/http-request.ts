@@ -36,8 +36,8 @@ export class HttpRequest extends IncomingRequest {
     }
   }
 
-  protected send(payload: readonly string[] | Uint8Array, failure: Failure | null): void {
-    const body = payload instanceof Uint8Array ? Buffer.from(payload) : payload.join('');
+  protected send(payload: string | Uint8Array, failure: Failure | null): void {
+    const body = payload instanceof Uint8Array ? Buffer.from(payload) : payload;
     answer(this.response, body, failure?.status);
   }
 }

@@ -4,7 +4,6 @@ import {
   type AppliedEntry,
   type RecordChange,
 } from '@metad/eventsourcing';
-import { outgoingParts } from '../ground/nats/outgoing-text.js';
 import type { WatchedRecords } from './watch-ports.js';
 
 /** A message as it was sent last: watchers with equal filters get the same bytes. */
@@ -26,12 +25,12 @@ export class ChangeText {
     private readonly entry: AppliedEntry,
     readonly change: RecordChange,
     readonly position: string,
-    private readonly records: Pick<WatchedRecords, 'bodyText' | 'bodyParts'>,
+    private readonly records: Pick<WatchedRecords, 'bodyText'>,
   ) {}
 
   /** The whole message of somebody who does not ask for a chain. */
   get bytes(): Buffer {
-    this.encoded ??= Buffer.from(this.parts(true).join(''));
+    this.encoded ??= Buffer.from(this.text(true));
     return this.encoded;
   }
 
@@ -41,8 +40,8 @@ export class ChangeText {
   }
 
   /** For plain subscribers: without `before`, which costs as much as all the rest. */
-  get plainBytes(): Buffer {
-    return outgoingParts(this.parts(false));
+  get plain(): string {
+    return this.text(false);
   }
 
   /** The message with more fields: `chain` is ASCII, from the comma before the first to the end. */
@@ -56,26 +55,19 @@ export class ChangeText {
   }
 
   /** Kinds, namespaces and types are names that need no escapes; all else is the client's. */
-  private parts(withBefore: boolean): string[] {
+  private text(withBefore: boolean): string {
     const { entry, change, records } = this;
     const { type, data, kind, namespace, key, before, after } = change;
     const named = `"kind":"${kind}","namespace":"${namespace}","id":${JSON.stringify(key)}`;
-    const what = jsonText(data);
+    const what = `"type":"${type}","data":${jsonText(data)}`;
     // First what follows from the event: it shares the text of its data.
-    const [head, fields] = after === null ? ['null', ''] : records.bodyParts(after);
-    const end = after === null ? '' : '}';
+    const record = after === null ? 'null' : records.bodyText(after);
     const was = withBefore && before !== null ? `,"before":${records.bodyText(before)}` : '';
     const actor = entry.actor === null ? 'null' : JSON.stringify(entry.actor);
     const commandId = entry.commandId === null ? 'null' : `"${entry.commandId}"`;
     const when = `"position":"${this.position}","time":"${formatIsoTime(entry.time)}"`;
     const proof = entry.provedBy === null ? '' : `,"provedBy":${JSON.stringify(entry.provedBy)}`;
     const whose = `"commandId":${commandId},"actor":${actor}${proof}`;
-    return [
-      `{"event":"change",${named},"type":"${type}","data":`,
-      what,
-      `${was},"record":${head}`,
-      fields,
-      `${end},${when},${whose}}`,
-    ];
+    return `{"event":"change",${named},${what}${was},"record":${record},${when},${whose}}`;
   }
 }

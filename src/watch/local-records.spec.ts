@@ -20,6 +20,5 @@ describe('a record that is older than a field of its kind', () => {
     });
     const shown = { data: { pool: 'a', labels: {} } };
     expect(JSON.parse(records.bodyText(record))).toMatchObject(shown);
-    expect(JSON.parse(`${records.bodyParts(record).join('')}}`)).toMatchObject(shown);
   });
 });

@@ -3,7 +3,7 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { PartitionDirectory } from '../consensus/partition-directory.js';
 import type { PartitionMachines } from '../consensus/partition-machines.js';
 import type { KnownKinds } from '../consensus/known-kinds.js';
-import { recordParts, recordText, type RecordParts } from '@metad/decide';
+import { recordText } from '@metad/decide';
 import { wholeRecord } from '@metad/kinds/rules';
 
 /** The records of a partition as of one index. */
@@ -16,9 +16,8 @@ export interface RecordImage {
 /** This node's replicas as watches see them. */
 export class LocalRecords {
   /** As clients see a record, in JSON. */
-  readonly bodyText = (record: StoredRecord): string => recordText(this.whole(record));
-  /** The same in parts, which are cheaper to write out than to put together. */
-  readonly bodyParts = (record: StoredRecord): RecordParts => recordParts(this.whole(record));
+  readonly bodyText = (record: StoredRecord): string =>
+    recordText(wholeRecord(record, this.kinds.now.registry));
 
   constructor(
     private readonly machines: PartitionMachines,
@@ -53,9 +52,5 @@ export class LocalRecords {
   capture(partition: PartitionId, namespace: string | null, kind: string | null): RecordImage {
     const machine = this.machines.user(partition);
     return { index: machine.appliedIndex(), records: machine.records.records(kind, namespace) };
-  }
-
-  private whole(record: StoredRecord): StoredRecord {
-    return wholeRecord(record, this.kinds.now.registry);
   }
 }

@@ -5,7 +5,7 @@ export type WatchedPartitions = Pick<
   LocalRecords,
   'incarnation' | 'partitions' | 'partitionOf' | 'onChange'
 >;
-export type WatchedRecords = Pick<LocalRecords, 'capture' | 'bodyText' | 'bodyParts'>;
+export type WatchedRecords = Pick<LocalRecords, 'capture' | 'bodyText'>;
 
 /** Where one watcher's messages go: an inbox, or an HTTP response. */
 export interface WatchSink {

@@ -11,22 +11,17 @@ import type { Accepted, ApplyResult, DryRunResult, PositionScope } from './outco
  * The order of properties is free. Names of kinds, namespaces and events need no escapes.
  */
 
-/** JSON of `toRecordBody`. */
-export const recordText = (record: StoredRecord): string => `${recordParts(record).join('')}}`;
-
-/** A record's text up to its data, and they. What is left is the closing brace. */
-export type RecordParts = readonly [string, string];
-
 // The record whose text was made last: its event and the answer to its command hold the same.
 let lastRecord: StoredRecord | null = null;
-let lastParts: RecordParts = ['', ''];
+let lastText = '';
 
-/** `recordText` in parts, which are remembered for the next call. */
-export function recordParts(record: StoredRecord): RecordParts {
-  if (record === lastRecord) return lastParts;
-  lastParts = [headText(record), jsonText(record.value)];
+/** JSON of `toRecordBody`. */
+export function recordText(record: StoredRecord): string {
+  if (record === lastRecord) return lastText;
+  // `join` makes one flat string; `+` would leave a tree that each user has to walk again.
+  lastText = [headText(record), jsonText(record.value), '}'].join('');
   lastRecord = record;
-  return lastParts;
+  return lastText;
 }
 
 function headText(record: StoredRecord): string {
@@ -42,32 +37,20 @@ function headText(record: StoredRecord): string {
   return `${text},"data":`;
 }
 
-/** The reply to the client as JSON, in parts. */
-export function replyParts(
+/** The reply to the client as JSON. */
+export function replyText(
   outcome: Accepted,
   duplicate: boolean,
   { incarnation, partition }: PositionScope,
-): string[] {
+): string {
   const { version, fence, index, events, record, brief } = outcome;
   const name = replyName(outcome, duplicate);
   const fenced = fence === null ? '' : `,"fence":${fence}`;
   const position = formatPosition(incarnation, partition, index);
   const shortened = brief === true ? ',"brief":true' : '';
   const what = `"version":${version}${fenced},"position":"${position}"${shortened}`;
-  const parts: string[] = [];
-  let next = `{"outcome":"${name}",${what},"events":[`;
-  for (const { type, data } of events) {
-    parts.push(`${next}{"type":"${type}","data":`, jsonText(data));
-    next = '},';
-  }
-  if (events.length > 0) next = '}';
-  if (record === null) {
-    parts.push(`${next}],"record":null}`);
-    return parts;
-  }
-  const [head, data] = recordParts(record);
-  parts.push(`${next}],"record":${head}`, data, '}}');
-  return parts;
+  const after = record === null ? 'null' : recordText(record);
+  return `{"outcome":"${name}",${what},"events":${eventsText(events)},"record":${after}}`;
 }
 
 /** The reply to the client. Throws the `MetadError` of a refused command. */
@@ -76,7 +59,7 @@ export function toCommandReply(
   scope: PositionScope,
 ): CommandReply {
   if (!outcome.accepted) throw toError(outcome, scope);
-  return JSON.parse(replyParts(outcome, duplicate, scope).join('')) as CommandReply;
+  return JSON.parse(replyText(outcome, duplicate, scope)) as CommandReply;
 }
 
 /**

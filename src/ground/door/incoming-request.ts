@@ -42,8 +42,8 @@ export abstract class IncomingRequest {
   /** Empty when the request has none of that name. */
   abstract header(name: string): string;
 
-  /** `payload` is JSON: its bytes, or its text in parts. */
-  protected abstract send(payload: readonly string[] | Uint8Array, failure: Failure | null): void;
+  /** `payload` is JSON. */
+  protected abstract send(payload: string | Uint8Array, failure: Failure | null): void;
 
   /** Follows the command that was sent, in the trace of its sender; null where tracing is off. */
   beginTrace(): CommandTrace | null {
@@ -57,18 +57,17 @@ export abstract class IncomingRequest {
     return body;
   }
 
-  /** Answers with a JSON text, given in parts. */
-  reply(text: readonly string[]): void {
+  /** Answers with a JSON text. */
+  reply(text: string): void {
     const { packetId } = this;
     if (packetId === null) return this.send(text, null);
-    const head = `{"id":${JSON.stringify(packetId)},"response":`;
-    this.send([head, ...text, ',"isDisposed":true}'], null);
+    this.send(`{"id":${JSON.stringify(packetId)},"response":${text},"isDisposed":true}`, null);
   }
 
   /** Answers with the bytes of another node's reply. */
   pass(reply: Uint8Array): void {
     if (this.packetId === null) this.send(reply, null);
-    else this.reply([Buffer.from(reply).toString()]);
+    else this.reply(Buffer.from(reply).toString());
   }
 
   /** Answers with an error. A fault of this program is logged with `about`, and not told. */
@@ -80,7 +79,7 @@ export abstract class IncomingRequest {
     const reply = packetId === null ? body : { id: packetId, err: body.error, isDisposed: true };
     const text = `${error.code}: ${error.message}`.replace(/[^\x21-\x7e]+/g, ' ');
     const failure = { text: text.slice(0, failureCharsMax), status: error.status };
-    this.send([JSON.stringify(reply)], failure);
+    this.send(JSON.stringify(reply), failure);
     return error;
   }
 
@@ -91,7 +90,7 @@ export abstract class IncomingRequest {
   /** Answers with what `work` makes of the body, or throws. Returns `ok` or the error's code. */
   async answer(work: (body: RequestBody) => unknown): Promise<string> {
     try {
-      this.reply([JSON.stringify(await work(this.read()))]);
+      this.reply(JSON.stringify(await work(this.read())));
       return 'ok';
     } catch (error) {
       return this.refuse(error).code;

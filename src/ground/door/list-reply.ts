@@ -5,25 +5,20 @@ const refusalCharsMax = 500;
 const bytesPerCharMax = 3;
 
 /**
- * The JSON list of answers, each given as a text in parts. Where they take more than `bytesMax`
- * together, the last ones are told in brief, as many as it needs.
+ * The JSON list of answers. Where they take more than `bytesMax` together, the last ones are told
+ * in brief, as many as it needs.
  */
 export function listReply(
-  answers: readonly (readonly string[])[],
+  answers: readonly string[],
   bytesMax: number = LIMITS.listReplyBytesMax,
 ): string {
-  let text = '[';
-  for (const answer of answers) {
-    if (text.length > 1) text += ',';
-    for (const part of answer) text += part;
-  }
-  text += ']';
+  const text = `[${answers.join(',')}]`;
   const fits = text.length * bytesPerCharMax <= bytesMax || Buffer.byteLength(text) <= bytesMax;
   return fits ? text : shortened(answers, bytesMax);
 }
 
-function shortened(answers: readonly (readonly string[])[], bytesMax: number): string {
-  const texts = answers.map((parts) => parts.join(''));
+function shortened(answers: readonly string[], bytesMax: number): string {
+  const texts = [...answers];
   let bytes = 1;
   for (const text of texts) bytes += Buffer.byteLength(text) + 1;
   for (let at = texts.length - 1; at >= 0 && bytes > bytesMax; at -= 1) {

@@ -12,6 +12,7 @@ import { newNodeInbox } from '@metad/guard';
 import type { NatsSettings } from '../configuration.js';
 import type { Logger } from '../logger.js';
 import { brokerLogin, brokerUrls } from './broker-url.js';
+import { makeLean } from './lean-wire.js';
 
 const reconnectWaitMs = 250;
 const pingIntervalMs = 5_000;
@@ -37,7 +38,7 @@ export async function connectNats(
     timer = setTimeout(() => void warn(), warningIntervalMs);
   };
   try {
-    return await connect(options);
+    return makeLean(await connect(options));
   } finally {
     isWaiting = false;
     clearTimeout(timer);

@@ -39,7 +39,7 @@ function send(text: string, handle: Handler) {
 const echo: Handler = (request) => {
   try {
     const { value, body } = request.read();
-    request.reply([JSON.stringify(value['say']), '']);
+    request.reply(JSON.stringify(value['say']));
     expect(JSON.parse(Buffer.from(body).toString())).toEqual(value);
   } catch (error) {
     request.refuse(error);
@@ -115,7 +115,7 @@ describe('answers that are too large for one message', () => {
   const answered = (...answers: object[]): unknown => {
     let at = 0;
     const { sent } = send(`[${answers.map(() => '{}').join(',')}]`, (request) =>
-      request.reply([JSON.stringify(answers[(at += 1) - 1])]),
+      request.reply(JSON.stringify(answers[(at += 1) - 1])),
     );
     return sent[0]?.body;
   };

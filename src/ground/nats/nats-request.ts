@@ -1,10 +1,9 @@
 import { invalidField, LIMITS, listElements, MetadError } from '@metad/contract';
-import type { Msg } from '@nats-io/transport-node';
+import type { Msg, Payload } from '@nats-io/transport-node';
 import type { Door, Handler } from '../door/door.js';
 import { IncomingRequest, type Address, type Failure } from '../door/incoming-request.js';
 import { listReply } from '../door/list-reply.js';
 import type { EndpointStatistics } from './endpoint-statistics.js';
-import { outgoing, outgoingParts } from './outgoing-text.js';
 
 /** What the messages of one subscription have in common. */
 export interface Endpoint {
@@ -18,16 +17,19 @@ export interface Endpoint {
   /** A message may hold a list of requests. */
   readonly takesLists: boolean;
   readonly statistics: EndpointStatistics;
-  /** Messages that have no answer yet, the oldest first. */
-  readonly unanswered: Set<{ readonly startedAt: number }>;
+  /**
+   * When the messages arrived that have no answer yet, the oldest first. Not the messages: a Set's
+   * discarded tables keep their members alive until the next full garbage collection.
+   */
+  readonly unanswered: Set<{ readonly at: number }>;
   /** Does not throw: the node may be applying an entry when it answers. */
-  readonly publish: (reply: string, payload: Uint8Array, failure: Failure | null) => void;
+  readonly publish: (reply: string, payload: Payload, failure: Failure | null) => void;
 }
 
 /** A message with one request. */
 export class NatsRequest extends IncomingRequest {
   readonly via = 'nats';
-  readonly startedAt = performance.now();
+  private readonly arrival = { at: performance.now() };
 
   constructor(
     private readonly endpoint: Endpoint,
@@ -35,19 +37,18 @@ export class NatsRequest extends IncomingRequest {
   ) {
     super(endpoint.door, endpoint.addressOf(message.subject), message.data);
     endpoint.statistics.inFlight += 1;
-    endpoint.unanswered.add(this);
+    endpoint.unanswered.add(this.arrival);
   }
 
   header(name: string): string {
     return headerOf(this.message, name);
   }
 
-  protected send(payload: readonly string[] | Uint8Array, failure: Failure | null): void {
+  protected send(payload: Payload, failure: Failure | null): void {
     const { endpoint, message } = this;
-    endpoint.unanswered.delete(this);
-    endpoint.statistics.ended(this.startedAt, failure?.text ?? null);
-    const bytes = payload instanceof Uint8Array ? payload : outgoingParts(payload);
-    endpoint.publish(message.reply ?? '', bytes, failure);
+    endpoint.unanswered.delete(this.arrival);
+    endpoint.statistics.ended(this.arrival.at, failure?.text ?? null);
+    endpoint.publish(message.reply ?? '', payload, failure);
   }
 }
 
@@ -62,11 +63,11 @@ export function takeList(endpoint: Endpoint, message: Msg): void {
   if (bodies.length === 0) {
     // Somebody misses answers: a leader that is gone, or stands still, may have the requests.
     const now = performance.now();
-    const [oldest = { startedAt: now }] = endpoint.unanswered;
+    const [oldest = { at: now }] = endpoint.unanswered;
     const listensForMs = Math.round(now - endpoint.since);
-    const oldestMs = Math.round(now - oldest.startedAt);
+    const oldestMs = Math.round(now - oldest.at);
     const answer = JSON.stringify({ listensForMs, oldestMs });
-    endpoint.publish(message.reply ?? '', outgoing(answer), null);
+    endpoint.publish(message.reply ?? '', answer, null);
     return;
   }
   const list = new RequestList(endpoint, message, bodies.length);
@@ -89,8 +90,8 @@ function faultOfLength(length: number): MetadError | null {
 /** The requests of one message. Their answers leave in one, in the same order. */
 class RequestList {
   readonly address: Address;
-  readonly startedAt = performance.now();
-  private readonly answers: (readonly string[])[] = [];
+  private readonly arrival = { at: performance.now() };
+  private readonly answers: string[] = [];
 
   constructor(
     readonly endpoint: Endpoint,
@@ -100,17 +101,17 @@ class RequestList {
   ) {
     this.address = endpoint.addressOf(message.subject);
     endpoint.statistics.inFlight += open;
-    endpoint.unanswered.add(this);
+    endpoint.unanswered.add(this.arrival);
   }
 
-  answer(place: number, text: readonly string[], failure: Failure | null): void {
+  answer(place: number, text: string, failure: Failure | null): void {
     const { endpoint, message, answers } = this;
-    endpoint.statistics.ended(this.startedAt, failure?.text ?? null);
+    endpoint.statistics.ended(this.arrival.at, failure?.text ?? null);
     answers[place] = text;
     this.open -= 1;
     if (this.open > 0) return;
-    endpoint.unanswered.delete(this);
-    endpoint.publish(message.reply ?? '', outgoing(listReply(answers)), null);
+    endpoint.unanswered.delete(this.arrival);
+    endpoint.publish(message.reply ?? '', listReply(answers), null);
   }
 }
 
@@ -129,8 +130,8 @@ class ListedRequest extends IncomingRequest {
     return headerOf(this.list.message, name);
   }
 
-  protected send(payload: readonly string[] | Uint8Array, failure: Failure | null): void {
-    const text = payload instanceof Uint8Array ? [Buffer.from(payload).toString()] : payload;
+  protected send(payload: Payload, failure: Failure | null): void {
+    const text = typeof payload === 'string' ? payload : Buffer.from(payload).toString();
     this.list.answer(this.place, text, failure);
   }
 }

@@ -1,16 +1,26 @@
 import type { Subjects } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
+import type { NatsConnection } from '@nats-io/transport-node';
+import { oneHeader } from '../../ground/nats/lean-wire.js';
 import type { EventSource } from '../../dispatch/event-source.js';
 import type { WatchMessages } from '../watch-message.js';
 
 export interface FeedPorts {
   /** This node leads the partition. */
   serves(partition: PartitionId): boolean;
-  publish(subject: string, payload: Uint8Array, position: string): void;
+  publish(subject: string, payload: string, position: string): void;
   /** An event could not be published; the next ones may be. */
   onUnexpected(error: unknown): void;
 }
+
+/** Publishes with the header that tells where an event stands. */
+export const publisherWithPosition =
+  (connection: NatsConnection): FeedPorts['publish'] =>
+  (subject, payload, position) => {
+    if (connection.isClosed()) return;
+    connection.publish(subject, payload, { headers: oneHeader('Metad-Position', position) });
+  };
 
 /**
  * Every committed event as a plain message on `evt.<namespace>.<kind>.<id>`, published by the
@@ -55,7 +65,7 @@ export class EventFeed {
     for (const change of entry.changes) {
       const text = this.messages.liveText(entry, change);
       const subject = this.subjects.event(change.namespace, change.kind, change.key);
-      this.ports.publish(subject, text.plainBytes, text.position);
+      this.ports.publish(subject, text.plain, text.position);
     }
   }
 }

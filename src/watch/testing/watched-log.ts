@@ -1,6 +1,5 @@
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { logIndex, partitionId, type LogIndex, type PartitionId } from '@metad/foundation';
-import type { RecordParts } from '@metad/decide';
 import { PositionCompacted, type EventSource } from '../../dispatch/event-source.js';
 import { Replayer } from '../../dispatch/replayer.js';
 import type { ReplayPorts } from '../../dispatch/replay-ports.js';
@@ -153,10 +152,6 @@ export class WatchedLog implements EventSource, WatchedPartitions, WatchedRecord
 
   bodyText({ kind, namespace, key, version, value }: StoredRecord): string {
     return JSON.stringify({ kind, namespace, id: key, version, data: value });
-  }
-
-  bodyParts(record: StoredRecord): RecordParts {
-    return [this.bodyText(record).slice(0, -1), ''];
   }
 
   private replayPorts(): ReplayPorts {

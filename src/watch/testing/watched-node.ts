@@ -75,7 +75,7 @@ export class WatchedNode {
       serves: () => this.leads,
       publish: (subject, payload, position) => {
         if (this.isCutOff) throw new Error('cut off');
-        const body = JSON.parse(Buffer.from(payload).toString()) as Received;
+        const body = JSON.parse(payload) as Received;
         this.published.push({ subject, body, position });
       },
       onUnexpected: (error) => this.unexpected.push(error),

@@ -1,6 +1,6 @@
 import { partitionId } from '@metad/foundation';
 import type { CommandReply, MetadError } from '@metad/contract';
-import { replyParts, toCommandReply } from '../record-text.js';
+import { replyText, toCommandReply } from '../record-text.js';
 import type { ApplyResult } from '../outcome.js';
 
 const SCOPE = { incarnation: 'c7f3', partition: partitionId(1) };
@@ -11,7 +11,7 @@ export const replyOf = (result: ApplyResult): CommandReply => toCommandReply(res
 /** The same as the text that is sent. */
 export function textOf({ outcome, duplicate }: ApplyResult): string {
   if (!outcome.accepted) throw new Error(`was refused: ${JSON.stringify(outcome)}`);
-  return replyParts(outcome, duplicate, SCOPE).join('');
+  return replyText(outcome, duplicate, SCOPE);
 }
 
 /** The error that the client of a refused command sees. */

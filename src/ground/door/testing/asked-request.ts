@@ -45,8 +45,8 @@ export class AskedRequest extends IncomingRequest {
     return '';
   }
 
-  protected send(payload: readonly string[] | Uint8Array, failure: Failure | null): void {
-    const text = payload instanceof Uint8Array ? Buffer.from(payload) : payload.join('');
+  protected send(payload: string | Uint8Array, failure: Failure | null): void {
+    const text = payload instanceof Uint8Array ? Buffer.from(payload) : payload;
     const answer = { body: JSON.parse(text.toString()) as Answer['body'], failure };
     this.answers.push(answer);
     this.settle(answer);
