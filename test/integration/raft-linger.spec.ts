@@ -101,4 +101,15 @@ describe('messages that no commit waits for, on nodes in virtual time', () => {
     expect(await cluster.leader(ID)).toBe(NEAR);
     await cluster.agreed(ID, texts);
   });
+
+  it('do not delay the election when the follower that campaigns first lacks them', async () => {
+    await start(lingerMs);
+    cutOff = NEAR;
+    await write(10);
+    await cluster.kill(LEADER);
+    cutOff = null;
+    await cluster.eventually(() => cluster.member(FAR).node.leaderOf(ID) !== LEADER || null);
+    await cluster.pass(5 * roundTripMs); // A tick takes 250 ms.
+    expect(cluster.member(FAR).node.leaderOf(ID)).toBe(FAR);
+  });
 });

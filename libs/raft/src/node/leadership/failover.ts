@@ -130,7 +130,9 @@ export class Failover {
   private makeWay(partition: Partition, candidacy: Candidacy): void {
     if (partition.campaignIn < 0) return;
     if (isBehind(candidacy, partition)) {
-      partition.campaignIn = 0;
+      // The candidate cannot win here. A campaign of our own has until the next tick.
+      if (partition.replica.status().role === 'follower') this.campaign(partition);
+      else partition.campaignIn = 0;
       return;
     }
     const wait = grantTicks + partition.campaignRank * staggerTicks;
