@@ -18,6 +18,8 @@ const ALL_QUICK: readonly PeerName[] = ['etcd', 'zookeeper'];
 
 /** Nodes that run on the same Node as this, where others run on a newer one. */
 const onOwnNode = `metad on Node ${process.versions.node.split('.')[0]}`;
+/** Nodes that publish no event unless somebody watches, as the other stores do. */
+const withoutFeed = 'metad, feed off';
 
 interface Form {
   readonly records: number;
@@ -102,6 +104,10 @@ async function startSides(peers: readonly PeerName[], options: VersusOptions): P
   if (binary !== process.execPath && !quick) {
     starting.push(metad(onOwnNode, 2, { projections: false, binary: process.execPath }));
   }
+  if (!quick) {
+    const environment = { METAD_EVENT_FEED: 'off' };
+    starting.push(metad(withoutFeed, 3, { projections: false, environment }));
+  }
   const started = await Promise.allSettled(starting);
   const sides = started.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
   const failed = started.find((one) => one.status === 'rejected');
@@ -144,6 +150,6 @@ function loadsOf(form: Form): Load[] {
 const canRun =
   ({ name: load, plan, client }: Load) =>
   ({ label, servers: { name } }: Side): boolean =>
-    (label !== onOwnNode || load === 'commands@256') &&
+    (![onOwnNode, withoutFeed].includes(label) || load === 'commands@256') &&
     (client !== 'library' || libraryPeers.includes(name)) &&
     (plan.operation !== 'get' || name !== 'ceiling');

@@ -25,6 +25,7 @@ one operation: on a machine that does other work at the same time it is steadier
 In comparisons each side first does 100,000 commands, runs take 20 s, and the other clusters stand
 still meanwhile. Values are in no index. "metad, of it" is metad's rate divided by the side's: the
 median of the ratios turn by turn. Clients are lean on all sides, unless a row says otherwise.
+metad runs with its defaults, which publish every change; "feed off" is \`METAD_EVENT_FEED=off\`.
 `;
 
 /** Writes `benchmark/README.md`, one SVG per table, and what `docs/compare.md` says of them. */

@@ -19,6 +19,8 @@ export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', '
 
 const token = z.string().regex(NAME_TOKEN, NAME_RULE);
 const list = z.string().transform((text) => text.split(',').map((part) => part.trim()));
+const onOrOff = z.enum(['on', 'off'], { error: 'must be on or off' });
+
 const integer = (low: number, high: number) =>
   z.coerce.number(`must be a whole number`).int('must be a whole number').min(low).max(high);
 const durationUnits = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
@@ -92,6 +94,7 @@ export const environmentSchema = z.object({
   METAD_NODE_SECRET: list
     .pipe(z.array(z.string().min(1, 'must not be empty beside a comma')).max(2))
     .optional(),
+  METAD_EVENT_FEED: onOrOff.default('on'),
   METAD_LEADERS: z
     .enum(['together', 'apart'], { error: 'must be together or apart' })
     .default('together'),
@@ -101,14 +104,14 @@ export const environmentSchema = z.object({
   METAD_REPLAY_ENTRIES: integer(0, 100_000_000).default(50_000),
   METAD_ARCHIVE: archive.default('keep'),
   METAD_LEVEL: z.enum(['manual', 'auto'], { error: 'must be manual or auto' }).default('manual'),
-  METAD_TRACING: z.enum(['on', 'off']).optional(),
+  METAD_TRACING: onOrOff.optional(),
   METAD_TRACE_RATIO: z.coerce.number('must be a number').min(0).max(1).default(1),
   OTEL_EXPORTER_OTLP_ENDPOINT: z
     .url({ protocol: /^https?$/, error: 'must be an http URL' })
     .optional(),
   METAD_LOG_LEVEL: z.enum(LOG_LEVELS).default('info'),
   METAD_AUDIT_MAX: integer(100, 10_000_000).default(100_000),
-  METAD_AUDIT_FEED: z.enum(['on', 'off'], { error: 'must be on or off' }).default('off'),
+  METAD_AUDIT_FEED: onOrOff.default('off'),
   METAD_MEMORY_MAX: z
     .string()
     .transform(readByteSize)
@@ -279,6 +282,7 @@ function toConfiguration(env: Environment) {
     subjectPrefix: env.METAD_SUBJECT_PREFIX,
     nodeSecrets: env.METAD_NODE_SECRET ?? [],
     nodeSecretFile: env.METAD_NODE_SECRET_FILE ?? null,
+    hasEventFeed: env.METAD_EVENT_FEED === 'on',
     leaders: env.METAD_LEADERS,
     heartbeatMs: env.METAD_HEARTBEAT_MS,
     electionMs: env.METAD_ELECTION_MS,

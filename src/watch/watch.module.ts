@@ -50,7 +50,7 @@ const service = made(
       onUnexpected: (error) => logger.error({ err: error }, 'an event could not be published'),
     });
     const hub = new WatchHub(source, records, messages, logger);
-    const events = [feed, hub];
+    const events = parts.configuration.hasEventFeed ? [feed, hub] : [hub];
     stages.add({
       name: 'events',
       start: async () => events.forEach((part) => part.start()),

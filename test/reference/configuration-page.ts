@@ -129,6 +129,11 @@ const SETTINGS: Readonly<Record<Exclude<Variable, SecretFile>, Setting>> = {
     meaning:
       'what happens to entries that leave the log: `keep`, `off`, or a duration such as `30d`',
   },
+  METAD_EVENT_FEED: {
+    meaning:
+      '`off`: no plain events are published on `evt.>`, which makes commands cheaper. Watches ' +
+      'and tables do not need them. The same on all nodes',
+  },
   METAD_LEADERS: {
     meaning:
       '`together`: one node leads all partitions for as long as it has time, which costs the ' +
