@@ -1,4 +1,3 @@
-import { madeOnce } from '@metad/foundation';
 import type { KindDeclaration } from './declaration.js';
 
 type Data = Readonly<Record<string, unknown>>;
@@ -26,14 +25,12 @@ export const queryNames = ({
  * depends on more than that. `namespace` is null for all of them.
  */
 export function partitionKeyOf(
-  kind: KindDeclaration,
+  { partitionKey }: KindDeclaration,
   namespace: string | null,
   data: Data,
 ): string | null {
   let key = '';
-  const parts = templateOf(kind);
-  for (let at = 0; at < parts.length; at += 1) {
-    const part = parts[at] as string;
+  for (const [at, part] of partitionKey.split(/[{}]/).entries()) {
     const isName = at % 2 === 1;
     const value = isName ? (part === 'namespace' ? namespace : data[part]) : part;
     if (typeof value !== 'string' && typeof value !== 'number') return null;
@@ -41,9 +38,6 @@ export function partitionKeyOf(
   }
   return key;
 }
-
-/** Text and names of fields, in turns. */
-const templateOf = madeOnce(({ partitionKey }: KindDeclaration) => partitionKey.split(/[{}]/));
 
 /** The key of a record, as its data name it. */
 export function recordKeyOf({ key }: KindDeclaration, data: Data): string {
