@@ -69,6 +69,7 @@ export default {
     '^(\\.{1,2}/.*)\\.js$': '$1',
   },
   testSequencer: '<rootDir>/jest.sequencer.mjs',
+  testResultsProcessor: '<rootDir>/test/run/plain-results.cjs',
   coverageProvider: 'v8',
   // A bound for what hangs, not a measurement: a slow machine must not fail a test.
   testTimeout: 300_000,

@@ -42,7 +42,9 @@ beforeAll(() => {
   const files = readdirSync(packages).filter((name) => name.endsWith('.tgz'));
   const quiet = ['--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund'];
   const tarballs = files.map((name) => `./packages/${name}`);
-  run('npm', 'install', '--loglevel=error', ...quiet, ...tarballs);
+  // With the whole environment: it may name npm's registry, proxy and certificates.
+  const options = { cwd: folder, timeout: patienceMs };
+  execFileSync('npm', ['install', '--loglevel=error', ...quiet, ...tarballs], options);
 });
 
 afterAll(async () => {
