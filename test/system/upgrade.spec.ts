@@ -1,18 +1,21 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { isPassing, runMetactl, type MetactlRun } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
-import { unpackEarlierRelease } from '../fixtures/secured/earlier-release.js';
+import { describeWith } from '../fixtures/needs.js';
+import { buildRelease, buildTimeoutMs, latestRelease, missingHistory } from '../fixtures/releases.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 
-// Three real nodes of the last release are upgraded to this program, with one feature level more,
-// while a client writes: forward, back, forward, and the level raised.
+// Three nodes of the latest release are upgraded one by one while a client writes: forward, back and
+// forward again. The current code runs with one extra feature level planted, so there is always a
+// level to raise.
 
 const members = ['n1', 'n2', 'n3'];
-/** Between two commands: all of them are read in the end. */
+/** The pause between commands limits how many records are read back at the end. */
 const pauseMs = 20;
 const planter = new URL('../../dist/test/cluster/plants/mutate.js', import.meta.url).href;
+const unbundledNode = join(import.meta.dirname, '../fixtures/unbundled-node.mjs');
 const laterRelease = {
   NODE_OPTIONS: `--import ${planter}`,
   METAD_PLANT: 'next-level',
@@ -25,9 +28,9 @@ let earlier: string;
 const launch = (name: string, release: Release) =>
   release === 'earlier'
     ? nodes.launch(name, members, {}, earlier)
-    : nodes.launch(name, members, laterRelease);
+    : nodes.launch(name, members, laterRelease, unbundledNode);
 
-/** One node after the other, as an operator does it. */
+/** Restarts the nodes one at a time, as an operator does. */
 async function roll(release: Release, ...names: string[]): Promise<void> {
   for (const name of names) {
     await nodes.stop(name);
@@ -43,15 +46,15 @@ const metactl = (...args: string[]): Promise<MetactlRun> =>
     return !isPassing(run) && run;
   });
 
-beforeEach(async () => {
-  nodes = await NamedNodes.open('upgrade');
-  earlier = unpackEarlierRelease(nodes.folder);
-  for (const name of members) launch(name, 'earlier');
-  await nodes.ready(...members);
-});
-afterEach(() => nodes.close());
+describeWith(missingHistory(latestRelease.commit), 'a rolling upgrade', () => {
+  beforeEach(async () => {
+    nodes = await NamedNodes.open('upgrade');
+    earlier = (await buildRelease(latestRelease.commit)).node;
+    for (const name of members) launch(name, 'earlier');
+    await nodes.ready(...members);
+  }, buildTimeoutMs);
+  afterEach(() => nodes.close());
 
-describe('an upgrade', () => {
   it('goes forward, back and forward, and raises the level once all know it', async () => {
     let isOver = false;
     let written = 0;
@@ -70,7 +73,8 @@ describe('an upgrade', () => {
     const backup = join(nodes.folder, 'backup');
     const raised = await metactl('cluster', 'level', '--raise', '--backup', backup);
     expect(raised).toMatchObject({
-      ...{ code: 0, out: expect.stringMatching(/was raised from 1 to \d/) },
+      code: 0,
+      out: expect.stringMatching(/was raised from \d+ to \d+/),
     });
 
     await nodes.stop('n3');

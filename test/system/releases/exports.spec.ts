@@ -1,0 +1,101 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { beforeAll, expect, it } from '@jest/globals';
+import ts from 'typescript';
+import { describeWith } from '../../fixtures/needs.js';
+import {
+  buildRelease,
+  buildTimeoutMs,
+  currentBuild,
+  inPlaceReleases,
+  missingHistory,
+  type Build,
+} from '../../fixtures/releases.js';
+
+/** Returns the import specifiers of the published packages. */
+function entryPoints({ root }: Build): string[] {
+  const manifest = readFileSync(join(root, 'libs/client/package.json'), 'utf8');
+  const { exports } = JSON.parse(manifest) as { exports: object };
+  const client = Object.keys(exports)
+    .filter((subpath) => subpath !== './package.json')
+    .map((subpath) => `@metad/client${subpath.slice(1)}`);
+  return ['@metad/server', '@metad/server/testing', ...client];
+}
+
+/** Returns one line for each exported type and value, such as `@metad/client: type Commands`. */
+function exportedNames(build: Build): string[] {
+  const { root } = build;
+  const json = ts.readConfigFile(join(root, 'tsconfig.json'), ts.sys.readFile).config as {
+    compilerOptions: { paths: Record<string, string[]> };
+  };
+  const { options } = ts.parseJsonConfigFileContent({ ...json, include: [] }, ts.sys, root);
+  const entries = entryPoints(build).map((specifier) => {
+    const source = json.compilerOptions.paths[specifier]?.[0];
+    if (source === undefined) throw new Error(`tsconfig.json has no path for ${specifier}`);
+    const built = join(root, 'dist', source.replace(/\.ts$/, '.js'));
+    return { specifier, source: join(root, source), built };
+  });
+
+  // Listing names needs no declarations of other packages, and parsing them takes seconds.
+  const host = ts.createCompilerHost(options);
+  host.fileExists = (path) =>
+    !path.startsWith(join(root, 'node_modules')) && ts.sys.fileExists(path);
+  const sources = entries.map(({ source }) => source);
+  const program = ts.createProgram(sources, { ...options, noLib: true, types: [] }, host);
+  const checker = program.getTypeChecker();
+  const isType = (symbol: ts.Symbol): boolean => {
+    const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+    return checker.isUnknownSymbol(target) || (target.flags & ts.SymbolFlags.Type) !== 0;
+  };
+
+  const values = exportedValues(entries.map(({ built }) => built));
+  return entries.flatMap(({ specifier, source }, index) => {
+    const file = program.getSourceFile(source);
+    const module = file && checker.getSymbolAtLocation(file);
+    if (module === undefined) throw new Error(`${source} is not a module`);
+    const types = checker.getExportsOfModule(module).filter(isType);
+    return [
+      ...types.map(({ name }) => `${specifier}: type ${name}`),
+      ...(values[index] ?? []).map((name) => `${specifier}: value ${name}`),
+    ];
+  });
+}
+
+/** Imports the built modules in plain Node.js, as an application does. */
+function exportedValues(files: readonly string[]): string[][] {
+  const script = `
+    const names = [];
+    for (const url of process.argv.slice(1)) names.push(Object.keys(await import(url)));
+    console.log(JSON.stringify(names));
+  `;
+  const urls = files.map((file) => pathToFileURL(file).href);
+  const args = ['--input-type=module', '--eval', script, ...urls];
+  return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' })) as string[][];
+}
+
+for (const { commit } of inPlaceReleases) {
+  describeWith(missingHistory(commit), `the exports of release ${commit.slice(0, 8)}`, () => {
+    let release: Build;
+
+    beforeAll(async () => {
+      release = await buildRelease(commit);
+    }, buildTimeoutMs);
+
+    it('are all still exported', () => {
+      const released = exportedNames(release);
+      // These samples show that both ways of listing names work.
+      expect(released).toEqual(
+        expect.arrayContaining([
+          '@metad/server: value serve',
+          '@metad/server: type OwnKind',
+          '@metad/client: type MetadClient',
+          '@metad/client/testing: value MemoryMetad',
+        ]),
+      );
+      const current = new Set(exportedNames(currentBuild));
+      expect(released.filter((name) => !current.has(name))).toEqual([]);
+    });
+  });
+}
