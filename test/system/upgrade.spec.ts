@@ -4,7 +4,12 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { isPassing, runMetactl, type MetactlRun } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { describeWith } from '../fixtures/needs.js';
-import { buildRelease, buildTimeoutMs, latestRelease, missingHistory } from '../fixtures/releases.js';
+import {
+  buildRelease,
+  buildTimeoutMs,
+  latestRelease,
+  missingHistory,
+} from '../fixtures/releases.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 
 // Three nodes of the latest release are upgraded one by one while a client writes: forward, back and

@@ -1,0 +1,387 @@
+import { randomUUID } from 'node:crypto';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { MetadClient, RecordCache, ResourceRecord, Watch, WatchMessage } from '@metad/client';
+import { eventually } from '../../fixtures/eventually.js';
+import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
+import {
+  buildRelease,
+  buildTimeoutMs,
+  currentBuild,
+  inPlaceReleases,
+  missingHistory,
+  type Build,
+} from '../../fixtures/releases.js';
+import { Cluster, members, type Row } from './cluster.js';
+import { dayMs, resend, storeDataSet, storeRecords, type DataSet } from './data-set.js';
+import {
+  observeMetactl,
+  observeQueries,
+  observeSql,
+  withoutAllowedChanges,
+  type Observations,
+} from './observations.js';
+
+// A release stores a data set on three nodes. The current code then opens the same data directories
+// and SQL schema, and serves the release's client and metactl. The tests share that cluster and run
+// in order: those that only read come first, and the restore comes last.
+
+const missingServers = missingNatsServer() ?? (await missingPostgres());
+const leased = { tenantId: 'acme', resourceId: 'leased' };
+const transferred = { tenantId: 'acme', resourceId: 'transferred' };
+
+/** Compares one answer at a time, so that a failure names its question. */
+function expectUnchanged(later: Observations, earlier: Observations): void {
+  for (const [question, answer] of Object.entries(earlier)) {
+    expect({ [question]: withoutAllowedChanges(later[question], answer) }).toEqual({
+      [question]: answer,
+    });
+  }
+}
+
+/** Reads up to and including the first message with this event name, and closes the watch. */
+async function readUntil(watch: Watch, event: string): Promise<WatchMessage[]> {
+  const messages = [];
+  for await (const message of watch) {
+    messages.push(message);
+    if (message.event === event) break;
+  }
+  return messages;
+}
+
+for (const { commit } of inPlaceReleases) {
+  const missing = missingHistory(commit) ?? missingServers;
+
+  describeWith(missing, `after an upgrade from release ${commit.slice(0, 8)}`, () => {
+    let release: Build;
+    let cluster: Cluster;
+    /** The release's client. It stays connected during the upgrade, and so does its cache. */
+    let oldClient: MetadClient;
+    let oldCache: RecordCache<ResourceRecord>;
+    let client: MetadClient;
+    let data: DataSet;
+    let before: Record<'queries' | 'sql' | 'metactl', Observations> & { audit: Row[] };
+
+    const metactl = <Output = Row>(line: string) => cluster.metactl<Output>(currentBuild, line);
+    const oldMetactl = <Output = Row>(line: string) => cluster.metactl<Output>(release, line);
+    const listAudit = (build: Build) => cluster.metactl<Row[]>(build, 'audit list --limit 1000');
+    const waitForTables = (position: string) =>
+      eventually('the tables are up to date', async () => {
+        const [row] = await cluster.sql(`SELECT wait_for('${position}', '5 seconds') AS reached`);
+        return row?.['reached'] === true;
+      });
+    const replicasAreEqual = () =>
+      eventually('the replicas are equal', () => metactl('check digest'));
+
+    async function expectCommandsRemembered(): Promise<void> {
+      for (const { reply, ...command } of data.accepted) {
+        const { version, fence } = reply;
+        const repeated = await resend(client, command);
+        expect([command.name, repeated.outcome, repeated.version, repeated.fence]).toEqual([
+          command.name,
+          'duplicate',
+          version,
+          fence,
+        ]);
+      }
+      await expect(resend(client, data.rejected)).rejects.toMatchObject({ code: 'ALREADY_OWNED' });
+    }
+
+    beforeAll(async () => {
+      release = await buildRelease(commit);
+    }, buildTimeoutMs);
+
+    beforeAll(async () => {
+      cluster = await Cluster.open();
+      await cluster.start(release);
+      oldClient = await cluster.connect(release);
+      data = await storeDataSet(cluster, release, oldClient);
+    });
+
+    beforeAll(async () => {
+      oldCache = oldClient.cache('resource', { indexes: { node: ({ data }) => data.node } });
+      await oldCache.ready();
+      await waitForTables(data.position);
+      await cluster.sql('CREATE VIEW public.owners AS SELECT resource_id, owner FROM resource');
+      before = {
+        queries: await observeQueries(oldClient, data),
+        sql: await observeSql(cluster, data),
+        metactl: await observeMetactl(cluster, release),
+        audit: await listAudit(release),
+      };
+    });
+
+    beforeAll(async () => {
+      // One node crashes, so the current code also opens a log that was not closed.
+      await cluster.nodes.kill('n3');
+      await cluster.nodes.stop('n1', 'n2');
+      await cluster.start(currentBuild);
+      client = await cluster.connect(currentBuild);
+    });
+
+    afterAll(() => cluster?.close());
+
+    describe('the stored data', () => {
+      it('gives the same records, versions, fences, history and lists to both clients', async () => {
+        expect(before.queries[`prod GetResource ${JSON.stringify(transferred)}`]).toMatchObject({
+          item: { owner: 'worker-2', fence: expect.any(Number) },
+        });
+        expect(oldClient.constructor).not.toBe(client.constructor);
+        expectUnchanged(await observeQueries(client, data), before.queries);
+        expectUnchanged(await observeQueries(oldClient, data), before.queries);
+        await replicasAreEqual();
+      });
+
+      it('gives the same rows and column types in SQL', async () => {
+        for (const rows of Object.values(before.sql)) {
+          expect(Object.keys(rows as object)).not.toHaveLength(0);
+        }
+        await waitForTables(data.position);
+        expectUnchanged(await observeSql(cluster, data), before.sql);
+      });
+
+      it('gives the same kinds, quotas, jobs and status to both versions of metactl', async () => {
+        expect(before.metactl['job list --node n1']).toContainEqual(
+          expect.objectContaining({ jobId: data.rebuildJobId, state: 'done' }),
+        );
+        expectUnchanged(await observeMetactl(cluster, currentBuild), before.metactl);
+        expectUnchanged(await observeMetactl(cluster, release), before.metactl);
+      });
+
+      it('keeps the audit entries and continues their hash chains', async () => {
+        expect(before.audit).toEqual(
+          expect.arrayContaining([
+            expect.objectContaining({ kind: 'administration', action: 'kind.apply' }),
+            expect.objectContaining({ commandId: data.rejected.options.commandId }),
+          ]),
+        );
+        await metactl('node log-level n1 info');
+        const audit = await eventually('the new entry is stored', async () => {
+          const rows = await listAudit(currentBuild);
+          return rows.some(({ action }) => String(action).includes('log')) && rows;
+        });
+        const byId = (rows: Row[]) =>
+          Object.fromEntries(rows.map((row) => [String(row['id']), row]));
+        expectUnchanged(byId(audit), byId(before.audit));
+        writeFileSync(join(cluster.nodes.folder, 'audit.json'), JSON.stringify(before.audit));
+        const chains = await metactl<Row[]>('audit verify --against audit.json');
+        expect(new Set(chains.map(({ fault }) => fault))).toEqual(new Set([null]));
+      });
+
+      it('remembers the outcome of every command id', async () => {
+        await expectCommandsRemembered();
+        const reused = { ...data.rejected, data: { ...leased, owner: 'worker-1' } };
+        await expect(resend(client, reused)).rejects.toMatchObject({ code: 'COMMAND_ID_REUSED' });
+      });
+
+      it('rebuilds every projection from the archive and the log to the same rows', async () => {
+        const projections = await metactl<Row[]>('projection list --node n1');
+        expect(projections.map(({ name }) => name)).toEqual(
+          expect.arrayContaining(['history', 'resource', 'gpu_pool']),
+        );
+        for (const { name } of projections) {
+          expect(await metactl(`projection rebuild ${String(name)} --node n1`)).toMatchObject({
+            state: 'done',
+            options: { source: 'log' },
+            report: { activated: true, equalsLive: true },
+          });
+          expect(await metactl(`projection verify ${String(name)} --node n2`)).toMatchObject({
+            report: { verification: { equal: true } },
+          });
+        }
+        expectUnchanged(await observeSql(cluster, data), before.sql);
+        expect(await cluster.sql('SELECT * FROM public.owners')).toContainEqual({
+          resource_id: 'leased',
+          owner: 'worker-1',
+        });
+      });
+
+      it('still enforces leases, fences, quotas and the changed kind', async () => {
+        const { item } = await client.query('GetResource', leased);
+        const claim = (owner: string) =>
+          client.command('ClaimOwnership', { ...leased, owner, ttlMs: dayMs });
+        await expect(claim('intruder')).rejects.toMatchObject({ code: 'ALREADY_OWNED' });
+        expect(await claim('worker-1')).toMatchObject({ fence: item.fence });
+
+        // All resources of a tenant are in one partition, whose versions never repeat.
+        const versions = data.accepted
+          .filter(({ data }) => data['tenantId'] === 'acme')
+          .map(({ reply }) => reply.version ?? 0);
+        const handOver = { ...leased, from: 'worker-1', to: 'worker-9' };
+        const options = { expect: { fence: Number(item.fence) } };
+        const { fence } = await client.command('TransferOwnership', handOver, options);
+        expect(fence).toBeGreaterThan(Math.max(...versions));
+
+        const extra = { tenantId: 'only', resourceId: 'extra', node: 'node-a' };
+        await expect(client.in('small').command('AssignResource', extra)).rejects.toMatchObject({
+          code: 'QUOTA_EXCEEDED',
+        });
+
+        const pool = { region: 'eu-1', pool: 'h100', size: 4096, state: 'ready', vendor: 'acme' };
+        await expect(
+          client.command('PutGpuPool', { ...pool, node: 'node-g' }),
+        ).rejects.toMatchObject({ code: 'RULE_VIOLATED' });
+        expect(await client.command('PutGpuPool', pool)).toMatchObject({ record: { data: pool } });
+      });
+    });
+
+    describe("the release's client", () => {
+      it('gets the same replies to every command', async () => {
+        const summarize = (name: string, { events, record }: DataSet['accepted'][0]['reply']) => ({
+          name,
+          events,
+          record: record && { id: record.id, owner: record.owner, data: record.data },
+        });
+        const fresh = oldClient.in('fresh');
+        const replies: unknown[] = [];
+        await storeRecords(async (name, fields, options) => {
+          const reply = await fresh.command(name, fields, options);
+          replies.push(summarize(name, reply));
+          return reply;
+        });
+        const released = data.accepted.filter(({ namespace }) => namespace === 'staging');
+        expect(replies).toEqual(released.map(({ name, reply }) => summarize(name, reply)));
+      });
+
+      it('reads its own writes and understands rejections', async () => {
+        const session = oldClient.newSession().in('fresh');
+        const key = { tenantId: 'acme', resourceId: 'session' };
+        const { record } = await session.command('AssignResource', { ...key, node: 'node-s' });
+        const options = { consistency: 'session' } as const;
+        expect(await session.query('GetResource', key, options)).toMatchObject({ item: record });
+        expect(await session.query('ListResources', { node: 'node-s' }, options)).toMatchObject({
+          items: [record],
+        });
+        await expect(
+          session.command('AssignResource', { ...key, node: 'x' }, { expect: { absent: true } }),
+        ).rejects.toMatchObject({ code: 'PRECONDITION_FAILED', definite: true });
+        await expect(session.command('EvictTenant', { tenantId: 'acme' })).rejects.toMatchObject({
+          code: 'RULE_VIOLATED',
+          details: { rule: 'removed-without-dependents' },
+        });
+      });
+
+      it('watches from a snapshot, and from a position of the release', async () => {
+        const snapshot = oldClient.watch({ kind: 'shard-map' }, { from: 'snapshot' });
+        const ids = (await readUntil(snapshot, 'snapshot-end')).flatMap((message) =>
+          message.event === 'snapshot' ? message.record.id : [],
+        );
+        expect(ids.sort()).toEqual(['orders', 'users']);
+
+        const commandId = randomUUID();
+        const meta = { actor: 'mover' };
+        await oldClient.command(
+          'PlaceTenant',
+          { tenantId: 'acme', cell: 'eu-3' },
+          { commandId, meta },
+        );
+        const resumed = oldClient.watch({ kind: 'tenant' }, { from: data.position });
+        expect(await readUntil(resumed, 'change')).toMatchObject([
+          { type: 'TenantPlaced', commandId, actor: 'mover', record: { data: { cell: 'eu-3' } } },
+        ]);
+      });
+
+      it('keeps a cache up to date that was opened before the upgrade', async () => {
+        await oldClient.command('ReleaseResource', { tenantId: 'acme', resourceId: 'batched' });
+        await oldClient.command('AssignResource', { ...transferred, node: 'node-z' });
+        await eventually('the cache has the move', () => oldCache.by('node', 'node-z').length > 0);
+        const { items } = await client.query('ListResources', {});
+        const cached = [...oldCache.all()].sort((a, b) => a.id.localeCompare(b.id));
+        expect(cached).toEqual(withoutAllowedChanges(items, cached));
+        await oldCache.close();
+      });
+    });
+
+    describe("the release's metactl", () => {
+      it('sends commands, and exits with code 4 when one is rejected', async () => {
+        const place = 'cmd PlaceTenant -n cli --set tenantId=acme cell=eu-1 --expect absent';
+        expect(await oldMetactl(place)).toMatchObject({ record: { data: { cell: 'eu-1' } } });
+        expect(await cluster.tryMetactl(release, place)).toMatchObject({
+          code: 4,
+          err: expect.stringContaining('PRECONDITION_FAILED'),
+        });
+      });
+
+      it('exports and imports records', async () => {
+        const exported = 'export tenants resources -n staging --as commands --file export.ndjson';
+        expect(await cluster.tryMetactl(release, exported)).toMatchObject({ code: 0 });
+        const file = join(cluster.nodes.folder, 'export.ndjson');
+        writeFileSync(file, readFileSync(file, 'utf8').replaceAll('"staging"', '"copy"'));
+        expect(await cluster.tryMetactl(release, 'import export.ndjson')).toMatchObject({
+          code: 0,
+        });
+        const contents = async (namespace: string) => {
+          const { items } = await client.in(namespace).query('ListResources', {});
+          return items.map(({ data }) => data);
+        };
+        expect(await contents('copy')).toHaveLength(4);
+        expect(await contents('copy')).toEqual(await contents('staging'));
+      });
+
+      it('applies and removes a kind', async () => {
+        const declaration = { kind: 'lock', about: 'Locks', key: ['name'], owner: true };
+        writeFileSync(join(cluster.nodes.folder, 'lock.json'), JSON.stringify(declaration));
+        expect(await oldMetactl('kind apply -f lock.json')).toMatchObject([{ kind: 'lock' }]);
+        expect(await oldClient.command('PutLock', { name: 'a' })).toMatchObject({
+          record: { kind: 'lock', id: 'a' },
+        });
+        await oldMetactl('kind remove lock --with-records --yes --no-backup');
+        expect(await metactl('kind list')).not.toContainEqual(
+          expect.objectContaining({ kind: 'lock' }),
+        );
+      });
+
+      it('administers nodes, quotas, projections and the audit', async () => {
+        expect(await oldMetactl('node drain n2')).toMatchObject({ state: 'drained' });
+        expect(await oldMetactl('node undrain n2')).toMatchObject({ state: 'serving' });
+        expect(await oldMetactl('quota set cli --records 5')).toMatchObject([
+          { namespace: 'cli', quota: { records: 5 } },
+        ]);
+        const job = await oldMetactl('projection rebuild tenant --node n1');
+        expect(await oldMetactl(`job show ${String(job['jobId'])} --node n1`)).toMatchObject({
+          state: 'done',
+          report: { equalsLive: true },
+        });
+        expect(await oldMetactl('projection verify tenant --node n1')).toMatchObject({
+          report: { verification: { equal: true } },
+        });
+        expect(await oldMetactl('dead-letter list')).toEqual([]);
+        expect(await oldMetactl('audit verify')).toContainEqual(
+          expect.objectContaining({ kind: 'administration', fault: null }),
+        );
+        for (const check of ['health', 'lag', 'digest']) {
+          await eventually(`check ${check} passes`, () => oldMetactl(`check ${check}`));
+        }
+      });
+
+      it('makes a backup that the current code can replay', async () => {
+        const { incarnation, until } = await oldMetactl('backup create second-backup');
+        expect(await metactl('backup verify second-backup --replay')).toMatchObject({
+          incarnation,
+          until,
+        });
+      });
+    });
+
+    describe("the release's backup", () => {
+      it('is restored by the current code with its records, history and command ids', async () => {
+        await cluster.nodes.stop(...members);
+        for (const name of members) {
+          renameSync(cluster.nodes.disk(name), cluster.nodes.disk(`${name}-lost`));
+        }
+        await cluster.sql('DROP SCHEMA metad CASCADE');
+        const restore = `restore backup --node n1 --members ${members.join(',')} --data-dir n1`;
+        expect(await cluster.run(currentBuild.metad, restore.split(' '))).toMatchObject({
+          code: 0,
+        });
+        await cluster.start(currentBuild);
+
+        client = await cluster.connect(currentBuild);
+        expectUnchanged(await observeQueries(client, data), before.queries);
+        await expectCommandsRemembered();
+        await replicasAreEqual();
+      });
+    });
+  });
+}

@@ -1,0 +1,246 @@
+import { randomUUID } from 'node:crypto';
+import { readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { CommandOptions, CommandReply, MetadClient } from '@metad/client';
+import { expect } from '@jest/globals';
+import { eventually } from '../../fixtures/eventually.js';
+import type { Build } from '../../fixtures/releases.js';
+import { members, snapshotEntries, type Cluster, type Row } from './cluster.js';
+
+/** A lease that outlasts the test. */
+export const dayMs = 86_400_000;
+
+export const namespaces = ['prod', 'staging', 'small'];
+
+export interface SentCommand {
+  readonly namespace: string;
+  readonly name: string;
+  readonly data: Row;
+  readonly options: CommandOptions;
+}
+
+export interface DataSet {
+  readonly accepted: readonly (SentCommand & { readonly reply: CommandReply })[];
+  /** This command was rejected, but would be accepted if it were decided again. */
+  readonly rejected: SentCommand;
+  /** A log time in the middle of the history. */
+  readonly midpoint: string;
+  /** The position of the last command. */
+  readonly position: string;
+  readonly rebuildJobId: string;
+}
+
+type Send = (name: string, data: Row, options?: CommandOptions) => Promise<CommandReply>;
+
+const firstGpuPool = {
+  kind: 'gpu-pool',
+  about: 'Pools of accelerators',
+  key: ['region', 'pool'],
+  fields: {
+    size: { type: 'integer', min: 0, max: 64 },
+    state: { type: 'enum', values: ['building', 'ready'], moves: { building: ['ready'] } },
+    node: { type: 'text', optional: true },
+    price: { type: 'number', optional: true },
+    spot: { type: 'boolean', optional: true },
+    since: { type: 'time', optional: true },
+    details: { type: 'json', optional: true },
+    tags: { type: 'list' },
+    labels: { type: 'labels' },
+  },
+  indexes: ['state', 'labels'],
+  unique: [['node']],
+  owner: true,
+};
+
+const changedGpuPool = {
+  ...firstGpuPool,
+  fields: {
+    ...firstGpuPool.fields,
+    size: { type: 'integer', min: 0, max: 4096 },
+    vendor: { type: 'text', optional: true },
+  },
+  indexes: ['state', 'labels', 'vendor'],
+};
+
+/**
+ * Stores the data set with a release's own client and metactl, and makes the backup `backup`.
+ * The records of `prod` end up in snapshots and the archive; those of `staging` are written last.
+ */
+export async function storeDataSet(
+  cluster: Cluster,
+  release: Build,
+  client: MetadClient,
+): Promise<DataSet> {
+  const accepted: DataSet['accepted'][number][] = [];
+  const sendIn =
+    (namespace: string): Send =>
+    async (name, data, extra) => {
+      const meta = { actor: `deployer-${namespace}`, reason: `step ${accepted.length}: größer ✓` };
+      const options = { commandId: randomUUID(), meta, ...extra };
+      const reply = await client.in(namespace).command(name, data, options);
+      accepted.push({ namespace, name, data, options, reply });
+      return reply;
+    };
+  const applyKind = async (declaration: object): Promise<void> => {
+    writeFileSync(join(cluster.nodes.folder, 'gpu-pool.json'), JSON.stringify(declaration));
+    await cluster.metactl(release, 'kind apply -f gpu-pool.json');
+  };
+  const prod = sendIn('prod');
+
+  await applyKind(firstGpuPool);
+  await cluster.metactl(release, 'quota set small --records 1 --watches 7');
+  await storeRecords(prod);
+  const { record } = await sendIn('small')('PlaceTenant', { tenantId: 'only', cell: 'eu-1' });
+  const midpoint = String(record?.updatedAt);
+
+  const contested = { tenantId: 'acme', resourceId: 'contested' };
+  await prod('AssignResource', { ...contested, node: 'node-a' });
+  await prod('ClaimOwnership', { ...contested, owner: 'first' });
+  const rejected = {
+    namespace: 'prod',
+    name: 'ClaimOwnership',
+    data: { ...contested, owner: 'second' },
+    options: { commandId: randomUUID() },
+  };
+  await expect(resend(client, rejected)).rejects.toMatchObject({ code: 'ALREADY_OWNED' });
+  await prod('ReleaseOwnership', { ...contested, owner: 'first' });
+
+  await prod('RegisterInstance', { ...instance('expired'), ttlMs: 1_000 });
+  await applyKind(changedGpuPool);
+  await prod('PatchGpuPool', { region: 'eu-1', pool: 'a100', size: 512, vendor: 'acme' });
+  await eventually('the instance expires', async () => {
+    return (await client.find('GetInstance', { service: 'api', instanceId: 'expired' })) === null;
+  });
+  await fillUntilArchived(cluster, client);
+
+  await cluster.projectionsAreLive();
+  const job = await cluster.metactl(release, 'projection rebuild resource --node n1');
+  expect(job).toMatchObject({ state: 'done' });
+  await storeRecords(sendIn('staging'));
+  await cluster.metactl(release, 'backup create backup');
+  const position = String(client.position());
+  return { accepted, rejected, midpoint, position, rebuildJobId: String(job['jobId']) };
+}
+
+export const resend = (client: MetadClient, command: SentCommand): Promise<CommandReply> =>
+  client.in(command.namespace).command(command.name, command.data, command.options);
+
+const instance = (instanceId: string): Row => ({
+  service: 'api',
+  instanceId,
+  address: 'api.example',
+  port: 8443,
+  ttlMs: dayMs,
+});
+
+/** Sends every built-in command and every command of the declared kind. */
+export async function storeRecords(send: Send): Promise<void> {
+  const labels = { plan: 'gold', team: 'données' };
+  await send('PlaceTenant', { tenantId: 'acme', cell: 'eu-1', node: 'node-a', tier: 't1', labels });
+  await send('PlaceTenant', { tenantId: 'acme', cell: 'eu-2', node: null });
+  await send('PlaceTenant', { tenantId: 'evicted', cell: 'us-1' });
+  await send('EvictTenant', { tenantId: 'evicted' });
+
+  const resource = (resourceId: string): Row => ({ tenantId: 'acme', resourceId });
+  for (const id of ['leased', 'transferred', 'unowned', 'released']) {
+    const data = { ...resource(id), node: 'node-a', type: 'database', labels: { disk: 'ssd', id } };
+    await send('AssignResource', data, { expect: { absent: true } });
+  }
+  await send('ClaimOwnership', { ...resource('leased'), owner: 'worker-1', ttlMs: dayMs });
+  await send('ClaimOwnership', { ...resource('transferred'), owner: 'worker-1' });
+  await send('TransferOwnership', { ...resource('transferred'), from: 'worker-1', to: 'worker-2' });
+  await send('ClaimOwnership', { ...resource('unowned'), owner: 'worker-3' });
+  await send('ReleaseOwnership', { ...resource('unowned'), owner: 'worker-3' });
+  await send('ReleaseResource', resource('released'));
+  await send('Batch', {
+    commands: [
+      { command: 'AssignResource', data: { ...resource('batched'), node: 'node-b' } },
+      { command: 'AssignResource', data: { ...resource('unowned'), node: 'node-b' } },
+    ],
+  });
+
+  const placement = { zone: 'eu-1a', tags: ['canary', 'v2'], metadata: { build: '42' } };
+  await send('RegisterInstance', { ...instance('running'), ...placement });
+  await send('RegisterInstance', instance('deregistered'));
+  await send('RenewInstances', { service: 'api', instanceIds: ['running'] });
+  await send('DeregisterInstance', { service: 'api', instanceId: 'deregistered' });
+
+  const shards = [
+    { shardId: 's1', start: '', end: 'm', node: 'node-a' },
+    { shardId: 's2', start: 'm', end: '', node: 'node-b', replicas: ['node-c'] },
+  ];
+  await send('CreateShardMap', { map: 'orders', keyspace: 'range', shards });
+  await send('SplitShard', { map: 'orders', shardId: 's1', at: 'f', newShardId: 's3' });
+  await send('SplitShard', { map: 'orders', shardId: 's2', at: 't', newShardId: 's4' });
+  await send('MergeShards', { map: 'orders', into: 's2', from: 's4' });
+  await send('MoveShard', { map: 'orders', shardId: 's3', node: 'node-c' });
+  await send('CreateShardMap', { map: 'dropped', keyspace: 'range', shards });
+  await send('DropShardMap', { map: 'dropped' });
+  const hashed = [
+    { shardId: 'low', start: 0, end: 2 ** 31, node: 'node-a' },
+    { shardId: 'high', start: 2 ** 31, end: 2 ** 32, node: 'node-b' },
+  ];
+  await send('CreateShardMap', { map: 'users', keyspace: 'hash', shards: hashed });
+
+  const targets = [
+    { backend: 'shop-v1', weight: 90 },
+    { backend: 'shop-v2', weight: 10 },
+  ];
+  for (const routeId of ['cart', 'removed']) {
+    const match = { host: 'shop.example', pathPrefix: `/${routeId}` };
+    await send('PutRoute', { table: 'edge', routeId, match, targets, priority: 5 });
+  }
+  await send('RemoveRoute', { table: 'edge', routeId: 'removed' });
+
+  const a100 = { region: 'eu-1', pool: 'a100' };
+  await send('PutGpuPool', {
+    ...a100,
+    size: 8,
+    state: 'building',
+    node: 'node-g',
+    price: 1.25,
+    spot: false,
+    since: '2026-01-31T05:00:00.000Z',
+    details: { racks: [1, 2], note: { cooled: true } },
+    tags: ['fast'],
+    labels: { zone: 'b' },
+  });
+  await send('PatchGpuPool', { ...a100, state: 'ready' });
+  await send('ClaimGpuPool', { ...a100, owner: 'team-a', ttlMs: dayMs });
+  await send('TransferGpuPool', { ...a100, from: 'team-a', to: 'team-b', ttlMs: dayMs });
+  const deleted = { region: 'us-1', pool: 'deleted' };
+  await send('PutGpuPool', { ...deleted, size: 1, state: 'ready' });
+  await send('ClaimGpuPool', { ...deleted, owner: 'team-a' });
+  await send('ReleaseGpuPool', { ...deleted, owner: 'team-a' });
+  await send('DeleteGpuPool', deleted);
+}
+
+/** Writes until every partition, including partition 0, has a snapshot and an archive everywhere. */
+async function fillUntilArchived(cluster: Cluster, client: MetadClient): Promise<void> {
+  const isArchived = (node: string, partition: number): boolean =>
+    ['snapshots', 'archive'].every((folder) =>
+      readdirSync(join(cluster.nodes.disk(node), folder)).some((file) =>
+        new RegExp(`^p${partition}\\..*\\.(snap|arc)$`).test(file),
+      ),
+    );
+  const isArchivedEverywhere = (partition: number): boolean =>
+    members.every((node) => isArchived(node, partition));
+
+  let round = 0;
+  await eventually('the user partitions are archived', async () => {
+    round += 1;
+    const writes = Array.from({ length: snapshotEntries }, (_, at) =>
+      client.command('PlaceTenant', { tenantId: `filler-${at}`, cell: `cell-${round}` }),
+    );
+    await Promise.all(writes);
+    return isArchivedEverywhere(1) && isArchivedEverywhere(2);
+  });
+  await eventually('partition 0 is archived', async () => {
+    round += 1;
+    await cluster.nodes.admin('_any', 'quota.set', {
+      namespace: 'staging',
+      quota: { records: 1_000 + round },
+    });
+    return isArchivedEverywhere(0);
+  });
+}

@@ -1,0 +1,173 @@
+import type { MetadClient } from '@metad/client';
+import type { Build } from '../../fixtures/releases.js';
+import type { Cluster, Row } from './cluster.js';
+import { dayMs, namespaces, type DataSet } from './data-set.js';
+
+/** Answers by the name of their question. They are collected before and after an upgrade. */
+export type Observations = Record<string, unknown>;
+
+/** Every record that the data set has touched, including the deleted ones. */
+const records: readonly (readonly [kind: string, id: string, query: string, key: Row])[] = [
+  ...['acme', 'evicted', 'only', 'filler-0'].map(
+    (tenantId) => ['tenant', tenantId, 'GetTenant', { tenantId }] as const,
+  ),
+  ...['leased', 'transferred', 'unowned', 'released', 'batched', 'contested'].map(
+    (id) =>
+      ['resource', `acme/${id}`, 'GetResource', { tenantId: 'acme', resourceId: id }] as const,
+  ),
+  ...['running', 'deregistered', 'expired'].map(
+    (id) => ['instance', `api/${id}`, 'GetInstance', { service: 'api', instanceId: id }] as const,
+  ),
+  ...['orders', 'users', 'dropped'].map(
+    (map) => ['shard-map', map, 'GetShardMap', { map }] as const,
+  ),
+  ['routing-table', 'edge', 'GetRoutingTable', { table: 'edge' }],
+  ['gpu-pool', 'eu-1/a100', 'GetGpuPool', { region: 'eu-1', pool: 'a100' }],
+  ['gpu-pool', 'us-1/deleted', 'GetGpuPool', { region: 'us-1', pool: 'deleted' }],
+];
+
+const lookUps: readonly (readonly [string, Row])[] = [
+  ['ResolveShard', { map: 'orders', key: 'garden' }],
+  ['ResolveShard', { map: 'users', key: 'ann' }],
+  ['ResolveShard', { map: 'users', key: 'bob' }],
+  ['ResolveRoute', { table: 'edge', host: 'shop.example', path: '/cart/7' }],
+];
+
+const lists: readonly (readonly [string, Row])[] = [
+  ['ListTenants', {}],
+  ['ListTenants', { label: 'plan=gold' }],
+  ['ListResources', {}],
+  ['ListResources', { owner: 'worker-2' }],
+  ['ListResources', { node: 'node-a', label: 'disk=ssd' }],
+  ['ListInstances', {}],
+  ['ListInstances', { tag: 'canary' }],
+  ['ListServices', {}],
+  ['ListShards', {}],
+  ['ListRoutes', {}],
+  ['ListGpuPools', {}],
+  ['ListGpuPools', { vendor: 'acme' }],
+  ['CountBy', { kind: 'resource', field: 'node' }],
+  ['Browse', { kind: 'resource', id: 'acme/' }],
+  ['Facets', { kind: 'resource' }],
+];
+
+/** Reads the records, their history and the lists of every namespace through a client. */
+export async function observeQueries(root: MetadClient, data: DataSet): Promise<Observations> {
+  const seen: Observations = {};
+  for (const namespace of namespaces) {
+    const client = root.newSession().in(namespace);
+    const find = async (query: string, params: Row): Promise<void> => {
+      const reply = await client.find(query, params);
+      seen[`${namespace} ${query} ${JSON.stringify(params)}`] = withoutFreshness(reply);
+    };
+    const list = async (query: string, params: Row): Promise<void> => {
+      const items = [];
+      for await (const item of client.each(query, params, { limit: 20 })) items.push(item);
+      seen[`${namespace} ${query} ${JSON.stringify(params)}`] = items;
+    };
+    await Promise.all(records.map(([, , query, key]) => find(query, key)));
+    await Promise.all(lookUps.map(([query, params]) => find(query, params)));
+    for (const [kind, id] of records) {
+      await list('GetHistory', { kind, id });
+      await find('GetAsOf', { kind, id, at: data.midpoint });
+    }
+    for (const [query, params] of lists) await list(query, params);
+    await list('ChangedSince', { since: data.midpoint, actor: `deployer-${namespace}` });
+  }
+  return seen;
+}
+
+/** Reads the documented views and functions, and the types of their columns. */
+export async function observeSql(cluster: Cluster, data: DataSet): Promise<Observations> {
+  const recordViews = ['tenant', 'resource', 'instance', 'shard', 'route', 'gpu_pool'];
+  const rowsOf = (source: string) => cluster.sql(`SELECT * FROM ${source} v ORDER BY v::text`);
+  const seen: Observations = {};
+  for (const view of [...recordViews, 'history', 'change']) {
+    seen[view] = await rowsOf(view);
+    const types = await cluster.sql(
+      `SELECT column_name, udt_name FROM information_schema.columns
+       WHERE table_schema = 'metad' AND table_name = '${view}'`,
+    );
+    seen[`columns of ${view}`] = Object.fromEntries(
+      types.map((row) => [String(row['column_name']), row['udt_name']]),
+    );
+  }
+  for (const view of recordViews) {
+    seen[`${view}_as_of`] = await rowsOf(`${view}_as_of('${data.midpoint}')`);
+  }
+  return seen;
+}
+
+/** The output of these command lines depends only on stored data. */
+const stableLines = [
+  'get resource acme/transferred -n prod',
+  'list gpu-pools -n _all',
+  'history resource acme/released -n staging',
+  'resolve shard orders garden -n prod',
+  'kind show gpu-pool',
+  'quota list',
+  'job list --node n1',
+  'schema show',
+  'backup status backup',
+];
+
+/** The output of these command lines contains process details or prose, so only its shape is kept. */
+const volatileLines = [
+  'cluster status',
+  'cluster level',
+  'kind list',
+  'member list',
+  'partition describe 1',
+  'projection list',
+];
+
+export async function observeMetactl(cluster: Cluster, build: Build): Promise<Observations> {
+  const seen: Observations = {};
+  for (const line of stableLines) seen[line] = withoutFreshness(await cluster.metactl(build, line));
+  for (const line of volatileLines) seen[line] = fieldNames(await cluster.metactl(build, line));
+  return seen;
+}
+
+/** Removes `position` and `lagMs`, which describe the answering node and not the record. */
+const withoutFreshness = (reply: unknown): unknown =>
+  isObject(reply) ? { ...reply, position: undefined, lagMs: undefined } : reply;
+
+/** Returns the paths of all fields, such as `nodes.state`, as the keys of an object. */
+function fieldNames(value: unknown, prefix = ''): Record<string, true> {
+  const names: Record<string, true> = {};
+  if (Array.isArray(value)) {
+    for (const item of value) Object.assign(names, fieldNames(item, prefix));
+  } else if (isObject(value)) {
+    for (const [name, field] of Object.entries(value)) {
+      Object.assign(names, { [prefix + name]: true }, fieldNames(field, `${prefix}${name}.`));
+    }
+  }
+  return names;
+}
+
+/**
+ * Removes the differences from `later` that an upgrade may cause, so that it can be compared with
+ * `earlier` for equality. A later version may add fields and columns, except inside the `data` and
+ * `labels` that an application stored. A new leader gives every lease its full time again.
+ */
+export function withoutAllowedChanges(later: unknown, earlier: unknown, field = ''): unknown {
+  if (field === 'data' || field === 'labels') return later;
+  if (field === 'ownedUntil' || field === 'expiresAt') {
+    const end = Date.parse(String(later));
+    const isRenewed = end > Date.parse(String(earlier)) && end <= Date.now() + dayMs;
+    return isRenewed ? earlier : later;
+  }
+  if (Array.isArray(later) && Array.isArray(earlier)) {
+    return later.map((item, at) => withoutAllowedChanges(item, earlier[at]));
+  }
+  if (!isObject(later) || !isObject(earlier)) return later;
+  return Object.fromEntries(
+    Object.keys(earlier).map((name) => [
+      name,
+      withoutAllowedChanges(later[name], earlier[name], name),
+    ]),
+  );
+}
+
+const isObject = (value: unknown): value is Row =>
+  Object.prototype.toString.call(value) === '[object Object]';
