@@ -1,36 +1,61 @@
-/** Who may import whom. Each rule says why it is there; `npm run check` enforces them. */
+/** The import rules of the repository. `npm run check` enforces them. */
 const lib = (name) => `^libs/${name}/`;
-/** The floors of `src`, from the cellar up. A folder imports from lower floors only. */
-const FLOORS = [
-  ['ground'],
-  ['dispatch'],
-  ['consensus'],
-  ['command', 'projection'],
-  ['query', 'admin'],
-  ['watch'],
-  ['http'],
+const SPEC = '\\.spec\\.ts$';
+/** The files through which a library may be imported. */
+const LIBRARY_ENTRY = '^libs/[^/]+/src/((testing|rules|queries|projections|custom)/)?index\\.ts$';
+
+/** The folders of `src`, from the top layer down. */
+const SOURCE_LAYERS = [
+  ['cli'],
   ['node', 'audit', 'dashboard'],
+  ['http'],
+  ['watch'],
+  ['query', 'admin'],
+  ['command', 'projection'],
+  ['consensus'],
+  ['transport'],
+  ['auth', 'limits', 'events', 'backup'],
+  ['common'],
+  ['config'],
+  ['telemetry'],
 ];
-const floors = FLOORS.flatMap((floor, at) =>
-  floor.map((folder) => ({
-    name: `${folder}-keeps-to-its-floor`,
-    comment: 'What is below never knows what is above, and neighbours never know one another.',
-    severity: 'error',
-    from: { path: `^src/${folder}/`, pathNot: '\\.spec\\.ts$' },
-    to: {
-      path: [
-        '^src/[^/]+\\.ts$',
-        ...FLOORS.slice(at)
-          .flat()
-          .filter((other) => other !== folder)
-          .map((other) => `^src/${other}/`),
-      ],
-    },
-  })),
-);
+
+/** The libraries, from the top layer down. */
+const LIBRARY_LAYERS = [
+  ['client'],
+  ['state-machine'],
+  ['kinds'],
+  ['projection'],
+  ['eventsourcing', 'raft'],
+  ['contract'],
+  ['foundation'],
+];
+
+/** Returns one rule per folder of `root`, which lets it import only from lower layers. */
+const layerRules = (root, layers) =>
+  layers.flatMap((layer, depth) =>
+    layer.map((folder) => ({
+      name: `${root}-${folder}-imports-lower-layers-only`,
+      comment: 'A folder imports neither from a higher layer nor from its own layer.',
+      severity: 'error',
+      from: { path: `^${root}/${folder}/`, pathNot: SPEC },
+      to: {
+        path: [
+          `^${root}/[^/]+\\.ts$`,
+          ...layers
+            .slice(0, depth + 1)
+            .flat()
+            .filter((other) => other !== folder)
+            .map((other) => `^${root}/${other}/`),
+        ],
+      },
+    })),
+  );
+
 module.exports = {
   forbidden: [
-    ...floors,
+    ...layerRules('src', SOURCE_LAYERS),
+    ...layerRules('libs', LIBRARY_LAYERS),
     {
       name: 'the-product-knows-no-tools',
       comment: 'The development cluster starts the product, not the other way round.',
@@ -49,21 +74,21 @@ module.exports = {
       name: 'foundation-imports-nothing',
       comment: 'Everything rests on foundation; it rests on nothing.',
       severity: 'error',
-      from: { path: lib('foundation'), pathNot: '\\.spec\\.ts$' },
+      from: { path: lib('foundation'), pathNot: SPEC },
       to: { pathNot: lib('foundation') },
     },
     {
       name: 'core-is-pure',
       comment: 'The consensus core sees foundation alone: no Node, Nest, NATS, storage or driver.',
       severity: 'error',
-      from: { path: '^libs/raft/src/core/', pathNot: '\\.spec\\.ts$' },
+      from: { path: '^libs/raft/src/core/', pathNot: SPEC },
       to: { pathNot: ['^libs/raft/src/core/', lib('foundation')] },
     },
     {
       name: 'codec-is-pure',
       comment: 'Bytes of log records and frames: knows what it packs, not where it goes.',
       severity: 'error',
-      from: { path: '^libs/raft/src/codec/', pathNot: '\\.spec\\.ts$' },
+      from: { path: '^libs/raft/src/codec/', pathNot: SPEC },
       to: { pathNot: ['^libs/raft/src/(codec|core)/', lib('foundation')] },
     },
     {
@@ -71,12 +96,13 @@ module.exports = {
       comment: 'Data, rules and memory; hashing is their only dependency.',
       severity: 'error',
       from: {
-        path: '^libs/(contract|eventsourcing|memory|partition)/',
-        pathNot: '(\\.spec\\.ts$|/testing/)',
+        path: '^libs/(contract|eventsourcing|state-machine/src/off-heap)/',
+
+        pathNot: [SPEC, '/testing/', '^libs/contract/src/requests/'],
       },
       to: {
         pathNot: [
-          '^libs/(foundation|contract|eventsourcing|memory|partition)/',
+          '^libs/(foundation|contract|eventsourcing|state-machine/src/off-heap)/',
           'node_modules/xxhash-wasm',
         ],
       },
@@ -85,7 +111,7 @@ module.exports = {
       name: 'driver-sees-ports-only',
       comment: 'The node driver knows the storage and transport ports, not their adapters.',
       severity: 'error',
-      from: { path: '^libs/raft/src/node/', pathNot: '\\.spec\\.ts$' },
+      from: { path: '^libs/raft/src/node/', pathNot: SPEC },
       to: {
         path: '^libs/raft/src/(storage|transport)/',
         pathNot: '^libs/raft/src/(storage|transport)/[a-z-]*port\\.ts$',
@@ -93,9 +119,9 @@ module.exports = {
     },
     {
       name: 'raft-without-nest',
-      comment: 'Only raft.module.ts may know Nest.',
+      comment: 'The Raft engine does not depend on Nest.',
       severity: 'error',
-      from: { path: lib('raft'), pathNot: 'raft\\.module\\.ts$' },
+      from: { path: lib('raft') },
       to: { path: 'node_modules/@nestjs/' },
     },
     {
@@ -110,14 +136,14 @@ module.exports = {
       comment: 'The client is published by itself: no server code in it, but for its double.',
       severity: 'error',
       from: { path: lib('client'), pathNot: '^libs/client/src/testing/' },
-      to: { path: '^libs/(decide|eventsourcing|requests|kinds/src/(rules|queries))/' },
+      to: { path: '^libs/(state-machine|eventsourcing|kinds/src/(rules|queries))/' },
     },
     {
       name: 'the-double-only-decides',
       comment: 'It has the rules of the service in it, not its log, its network or its tables.',
       severity: 'error',
       from: { path: lib('client') },
-      to: { path: ['^libs/(raft|projection|kinds/src/(read|own))/', '^src/'] },
+      to: { path: ['^libs/(raft|projection|kinds/src/(projections|custom))/', '^src/'] },
     },
     {
       name: 'libs-through-their-index',
@@ -126,7 +152,7 @@ module.exports = {
       from: { path: '^libs/([^/]+)/' },
       to: {
         path: '^libs/([^/]+)/',
-        pathNot: ['^libs/$1/', '^libs/[^/]+/src/((testing|rules|queries|read|own)/)?index\\.ts$'],
+        pathNot: ['^libs/$1/', LIBRARY_ENTRY],
       },
     },
     {
@@ -136,7 +162,7 @@ module.exports = {
       from: { path: '^(src|migrations)/' },
       to: {
         path: '^libs/',
-        pathNot: '^libs/[^/]+/src/((testing|rules|queries|read|own)/)?index\\.ts$',
+        pathNot: LIBRARY_ENTRY,
       },
     },
     {
@@ -150,21 +176,31 @@ module.exports = {
       name: 'what-pages-load-stands-alone',
       comment: 'Browsers get these files as they are, and no other lib (page-files.ts).',
       severity: 'error',
-      from: { path: '^libs/kinds/src/(shown/)?[^/]+\\.ts$', pathNot: '\\.spec\\.ts$' },
+      from: { path: '^libs/kinds/src/(presentation/)?[^/]+\\.ts$', pathNot: SPEC },
       to: { path: '^libs/', pathNot: lib('kinds'), dependencyTypesNot: ['type-only'] },
+    },
+    {
+      name: 'browser-sign-in-stands-alone',
+      comment: 'Browsers load these files unbundled (page-files.ts), so they import no other code.',
+      severity: 'error',
+      from: { path: '^src/auth/browser/', pathNot: SPEC },
+      to: { pathNot: '^src/auth/browser/', dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'deciders-are-pure',
       comment: 'Deciders run on every replica and must agree.',
       severity: 'error',
-      from: { path: '(^libs/decide/src/|\\.decider\\.ts$)', pathNot: '(\\.spec\\.ts$|/testing/)' },
+      from: {
+        path: '(^libs/state-machine/src/|\\.decider\\.ts$)',
+        pathNot: '(\\.spec\\.ts$|/testing/)',
+      },
       to: { dependencyTypes: ['core', 'npm'], pathNot: 'node_modules/xxhash-wasm' },
     },
     {
       name: 'write-side-never-asks-the-read-side',
       comment: 'The write side pushes, the read side pulls; both meet in consensus.',
       severity: 'error',
-      from: { path: '^(src/(consensus|dispatch|projection)|libs/decide)/' },
+      from: { path: '^(src/(consensus|events|projection)|libs/state-machine)/' },
       to: { path: '^src/(command|query|watch)/' },
     },
     {

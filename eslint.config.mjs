@@ -44,7 +44,7 @@ export default tseslint.config(
     // The parts that every replica must compute alike: no clock, no dice, no promises, no locale.
     files: [
       'libs/raft/src/core/**/*.ts',
-      'libs/decide/src/**/*.ts',
+      'libs/state-machine/src/**/*.ts',
       'libs/kinds/src/rules/**/*.decider.ts',
     ],
     ignores: ['**/*.spec.ts'],

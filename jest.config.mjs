@@ -2,29 +2,15 @@
  * One configuration for every suite. `npm test` runs the quick set and `npm run test:system` the other
  * one; `npm run jest -- <path>` runs any suite.
  */
+import { readFileSync } from 'node:fs';
+
 const SYSTEM = ['test/system/', 'examples/'];
 /** Long suites of which each set runs a part: see test/fixtures/share.ts. */
 const SHARED = ['test/contract/.*(matrix|flips)', 'test/property/', 'test/simulation/seeds'];
 const set = process.env.METAD_TEST_SET;
-const libs = [
-  'foundation',
-  'guard',
-  'sign-in',
-  'openapi',
-  'memory',
-  'contract',
-  'eventsourcing',
-  'partition',
-  'kinds',
-  'requests',
-  'decide',
-  'raft',
-  'audit',
-  'backup',
-  'projection',
-  'client',
-  'undo',
-];
+const { paths } = JSON.parse(
+  readFileSync(new URL('tsconfig.json', import.meta.url)),
+).compilerOptions;
 
 export default {
   testEnvironment: 'node',
@@ -58,13 +44,8 @@ export default {
     ],
   },
   moduleNameMapper: {
-    '^@metad/eventsourcing/testing$': '<rootDir>/libs/eventsourcing/src/testing/index.ts',
-    '^@metad/decide/testing$': '<rootDir>/libs/decide/src/testing/index.ts',
-    '^@metad/raft/testing$': '<rootDir>/libs/raft/src/testing/index.ts',
-    '^@metad/(kinds|openapi)/(rules|queries|read|own)$': '<rootDir>/libs/$1/src/$2/index.ts',
-    '^@metad/client/(nest|cqrs|typeorm|testing)$': '<rootDir>/libs/client/src/$1/index.ts',
     ...Object.fromEntries(
-      libs.map((name) => [`^@metad/${name}$`, `<rootDir>/libs/${name}/src/index.ts`]),
+      Object.entries(paths).map(([name, [path]]) => [`^${name}$`, `<rootDir>/${path}`]),
     ),
     '^(\\.{1,2}/.*)\\.js$': '$1',
   },

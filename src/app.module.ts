@@ -11,7 +11,7 @@ import { ConsensusModule } from './consensus/consensus.module.js';
 import { DashboardModule } from './dashboard/dashboard.module.js';
 import { ProjectionModule } from './projection/projection.module.js';
 import { ProjectionService } from './projection/projection.service.js';
-import { Stages } from './ground/stages.js';
+import { Stages } from './common/stages.js';
 import { HttpModule } from './http/http.module.js';
 import { QueryModule } from './query/query.module.js';
 import { WatchModule } from './watch/index.js';

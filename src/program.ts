@@ -1,10 +1,9 @@
 import 'reflect-metadata';
-import { MetadError } from '@metad/contract';
-import { programKinds } from '@metad/kinds/own';
-import { loadHasher } from '@metad/partition';
-import { UnknownFlagError } from './ground/command-line.js';
-import { ConfigurationError, type Configuration } from './ground/configuration.js';
-import { createLogger } from './ground/logger.js';
+import { loadHasher, MetadError } from '@metad/contract';
+import { programKinds } from '@metad/kinds/custom';
+import { UnknownFlagError } from './config/command-line.js';
+import { ConfigurationError, type Configuration } from './config/configuration.js';
+import { createLogger } from './common/logger.js';
 import { KnownKinds } from './consensus/known-kinds.js';
 import { definitionsOf } from './projection/projected-kinds.js';
 import { schemaFlags, schemaScript } from './projection/schema/schema-script.js';
@@ -13,11 +12,11 @@ import { runNode } from './run-node.js';
 import type { ServeOptions } from './serve.js';
 import { checkedConfiguration } from './node/checked-configuration.js';
 import { configPrint } from './node/config-print.js';
-import { secretsIn } from './ground/settings/masking.js';
-import { gather } from './ground/settings/sources.js';
-import { warningsOf } from './ground/settings/warnings.js';
+import { secretsIn } from './config/masking.js';
+import { gather } from './config/sources.js';
+import { warningsOf } from './config/warnings.js';
 import { readableLine } from '@metad/foundation';
-import { createToken, TOKEN_USAGE, TokenUsageError } from '@metad/guard';
+import { createToken, TOKEN_USAGE, TokenUsageError } from './auth/tokens/create-token.js';
 
 const USAGE = `metad — one node of a cluster
 

@@ -1,4 +1,4 @@
-import type { AnyProjection, RuledKind } from '@metad/kinds/own';
+import type { AnyProjection, RuledKind } from '@metad/kinds/custom';
 import type { CommandPipeline } from './command/guarded-commands.module.js';
 
 export interface ServeOptions extends CommandPipeline {

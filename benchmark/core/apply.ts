@@ -1,6 +1,6 @@
 import { logIndex, logTime, partitionId, seededRandom, term } from '@metad/foundation';
 import type { Entry } from '@metad/raft';
-import { encodeCommand, PartitionMachine } from '@metad/decide';
+import { encodeCommand, PartitionMachine } from '@metad/state-machine';
 import { KINDS } from '@metad/kinds/rules';
 
 // What one entry costs the state machines of a node that replays its log: eight partitions, fed in

@@ -1,6 +1,5 @@
-import { connect } from '@nats-io/transport-node';
-import type { Msg, NatsConnection } from '@nats-io/transport-node';
-import { makeLean } from '../../src/ground/nats/lean-wire.js';
+import { connect, type Msg, type NatsConnection } from '@nats-io/transport-node';
+import { makeLean } from '../../src/transport/nats/lean-wire.js';
 
 export type OnReply = (error: Error | null, message: Msg | null) => void;
 

@@ -1,8 +1,13 @@
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
-import { KIND_PROJECTIONS } from '@metad/kinds/read';
-import { type PgDatabase, projectionOf, ProjectionVersion } from '@metad/projection';
-import { type Row, upsertStatement } from '@metad/projection';
+import { KIND_PROJECTIONS } from '@metad/kinds/projections';
+import {
+  projectionOf,
+  ProjectionVersion,
+  upsertStatement,
+  type PgDatabase,
+  type Row,
+} from '@metad/projection';
 
 const batchRows = 2_000;
 

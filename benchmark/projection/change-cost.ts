@@ -1,8 +1,15 @@
 import { readFileSync } from 'node:fs';
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import { systemClock as clock } from '@metad/client';
-import { logIndex, logTime, partitionId, seededRandom, term } from '@metad/foundation';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import {
+  logIndex,
+  logTime,
+  partitionId,
+  seededRandom,
+  term,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
 import {
   OrderedProcessor,
   openVersions,
@@ -12,7 +19,7 @@ import {
   type EntrySource,
 } from '@metad/projection';
 import { Client } from 'pg';
-import { KIND_PROJECTIONS } from '@metad/kinds/read';
+import { KIND_PROJECTIONS } from '@metad/kinds/projections';
 import { HistoryProjection } from '../../src/projection/history/history.projection.js';
 import { migrateReadModel } from '../../src/projection/schema/read-model-schema.js';
 

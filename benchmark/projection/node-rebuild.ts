@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { logIndex, logTime, partitionId } from '@metad/foundation';
-import { loadHasher } from '@metad/partition';
+import { loadHasher } from '@metad/contract';
 import { PgDatabase } from '@metad/projection';
 import type { MetadServers } from '../peers/metad/servers.js';
 import { partitionOfRecord, placeOf, tenantOf, tenants } from '../peers/metad/client.js';

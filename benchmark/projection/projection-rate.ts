@@ -21,7 +21,7 @@ import {
   type EntrySource,
   type RebuildSource,
 } from '@metad/projection';
-import { KIND_PROJECTIONS } from '@metad/kinds/read';
+import { KIND_PROJECTIONS } from '@metad/kinds/projections';
 import { bareLoop, type PlacedRecord } from './bare-loop.js';
 import type { Figure } from '../report/report.js';
 import { migrateReadModel } from '../../src/projection/schema/read-model-schema.js';

@@ -1,10 +1,22 @@
 import { subjectsUnder } from '@metad/contract';
 import { systemClock as clock } from '@metad/client';
-import { nodeName, partitionId, seededRandom } from '@metad/foundation';
-import type { NodeName, PartitionId } from '@metad/foundation';
-import { createRaftNode, immediateTurns, NatsTransport } from '@metad/raft';
-import { MemoryNodeLog, openNodeLog } from '@metad/raft';
-import type { NodeLog, ProposalObserver, RaftNode } from '@metad/raft';
+import {
+  nodeName,
+  partitionId,
+  seededRandom,
+  type NodeName,
+  type PartitionId,
+} from '@metad/foundation';
+import {
+  createRaftNode,
+  immediateTurns,
+  NatsTransport,
+  openNodeLog,
+  type NodeLog,
+  type ProposalObserver,
+  type RaftNode,
+} from '@metad/raft';
+import { MemoryNodeLog } from '@metad/raft/testing';
 import { connect } from '@nats-io/transport-node';
 import { MapMachine, noSnapshots } from './map-machine.js';
 import type { NodeReport, Order, Plan } from './plan.js';

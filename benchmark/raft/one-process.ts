@@ -3,10 +3,22 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { setTimeout as pause } from 'node:timers/promises';
-import { nodeName, partitionId, seededRandom } from '@metad/foundation';
-import type { Clock, NodeName, PartitionId } from '@metad/foundation';
-import { createRaftNode, immediateTurns, MemoryHub, MemoryNodeLog, openNodeLog } from '@metad/raft';
-import type { NodeLog, RaftNode } from '@metad/raft';
+import {
+  nodeName,
+  partitionId,
+  seededRandom,
+  type Clock,
+  type NodeName,
+  type PartitionId,
+} from '@metad/foundation';
+import {
+  createRaftNode,
+  immediateTurns,
+  openNodeLog,
+  type NodeLog,
+  type RaftNode,
+} from '@metad/raft';
+import { MemoryHub, MemoryNodeLog } from '@metad/raft/testing';
 import { MapMachine, noSnapshots } from './map-machine.js';
 
 // Three nodes in one process, frames handed over in memory: processor time of a commit without the

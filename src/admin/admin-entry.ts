@@ -1,4 +1,4 @@
-import { readReply } from '@metad/client';
+import { readReply, type NatsRequester } from '@metad/client';
 import {
   CLAIM_RULE,
   invalidField,
@@ -8,8 +8,7 @@ import {
   type Subjects,
 } from '@metad/contract';
 import type { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
-import type { IncomingRequest } from '../ground/door/incoming-request.js';
-import type { NatsRequester } from '@metad/client';
+import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { ActCaller, AdminRouter } from './admin-router.js';
 
 const timeoutMs = 30_000;

@@ -1,7 +1,7 @@
 import { readWith, unknownName } from '@metad/contract';
 import { invariant } from '@metad/foundation';
 import { z } from 'zod';
-import { asMetadError } from '../ground/door/incoming-request.js';
+import { asMetadError } from '../transport/incoming-request.js';
 
 /** One administrative act: `metad.v1.admin.<node>.<noun>.<verb>`, body checked by `schema`. */
 export interface AdminVerb {

@@ -6,11 +6,11 @@ import {
   type FieldFault,
 } from '@metad/contract';
 import { delay, type Clock } from '@metad/foundation';
-import { decideKinds, type KindCommand } from '@metad/decide';
-import type { ProgramKinds } from '@metad/kinds/own';
+import { decideKinds, type KindCommand } from '@metad/state-machine';
+import type { ProgramKinds } from '@metad/kinds/custom';
 import { differences, type AppliedKind, type AppliedKinds } from '@metad/kinds/rules';
 import type { Consensus } from '../consensus/consensus.js';
-import type { PeerAdmin } from '../consensus/joining/peer-admin.js';
+import type { PeerAdmin } from '../consensus/membership/peer-admin.js';
 import type { KindChanges } from '../consensus/kinds/kind-changes.js';
 import type { KnownKinds } from '../consensus/known-kinds.js';
 import type { PartitionDirectory } from '../consensus/partition-directory.js';

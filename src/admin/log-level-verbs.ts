@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { LOG_LEVELS } from '../ground/configuration.js';
-import type { Logger } from '../ground/logger.js';
+import { LOG_LEVELS } from '../config/configuration.js';
+import type { Logger } from '../common/logger.js';
 import { changes, NOTHING, reads, type AdminRouter } from './admin-router.js';
 
 /** How much this node says, until the next start, which reads METAD_LOG_LEVEL. */

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import type { Hello, RaftNode } from '@metad/raft';
-import type { NodeFacts } from '../ground/node-facts.js';
-import type { LevelRaises } from '../consensus/joining/level-raises.js';
-import type { ToldRules } from '../consensus/joining/rules-agreement.js';
-import type { Asker } from '../consensus/joining/membership.js';
+import type { NodeFacts } from '../common/node-facts.js';
+import type { LevelRaises } from '../consensus/membership/level-raises.js';
+import type { ToldRules } from '../consensus/membership/rules-agreement.js';
+import type { Asker } from '../consensus/membership/membership.js';
 import type { PartitionDirectory } from '../consensus/partition-directory.js';
 import { changes, NOTHING, reads, type AdminRouter } from './admin-router.js';
 import type { SystemLeader } from './system-leader.js';

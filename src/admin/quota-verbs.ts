@@ -6,9 +6,9 @@ import {
   namespaceUses,
   type NamespaceQuota,
   type SystemCommand,
-} from '@metad/decide';
+} from '@metad/state-machine';
 import { z } from 'zod';
-import type { Membership } from '../consensus/joining/membership.js';
+import type { Membership } from '../consensus/membership/membership.js';
 import type { PartitionMachines } from '../consensus/partition-machines.js';
 import type { Quotas } from '../consensus/quotas.js';
 import { changes, NOTHING, reads, type AdminRouter } from './admin-router.js';

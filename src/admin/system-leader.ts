@@ -1,6 +1,6 @@
 import type { LeaderSearches } from '../command/leader-search.js';
 import type { Consensus } from '../consensus/consensus.js';
-import type { PeerAdmin } from '../consensus/joining/peer-admin.js';
+import type { PeerAdmin } from '../consensus/membership/peer-admin.js';
 import { SYSTEM_PARTITION } from '../consensus/partition-machines.js';
 import { droppedError } from '../consensus/proposal-outcome.js';
 

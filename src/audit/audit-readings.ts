@@ -1,5 +1,6 @@
-import type { AuditFeed, AuditLog } from '@metad/audit';
-import type { Readings } from '../ground/telemetry/metrics.js';
+import type { AuditFeed } from './audit-feed.js';
+import type { AuditLog } from './audit-log.js';
+import type { Readings } from '../telemetry/metrics.js';
 
 /** How much is audited, and whether any of it was lost. */
 export const auditReadings = (audit: AuditLog, feed: AuditFeed): Readings => ({

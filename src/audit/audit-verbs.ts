@@ -1,5 +1,6 @@
 import { z } from 'zod';
-import { shown, type AuditLog, type StoredAuditEvent } from '@metad/audit';
+import { shown, type StoredAuditEvent } from './audit-event.js';
+import type { AuditLog } from './audit-log.js';
 import { MetadError } from '@metad/contract';
 import { reads, type AdminRouter } from '../admin/admin-router.js';
 

@@ -2,8 +2,11 @@ import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { AuditLog, AuditQueue, FileAuditStore, Unstorable } from '@metad/audit';
-import type { AuditEvent, AuditStore, StoredAuditEvent } from '@metad/audit';
+import { AuditLog } from './audit-log.js';
+import { AuditQueue } from './audit-queue.js';
+import { FileAuditStore } from './file-audit-store.js';
+import { Unstorable, type AuditStore } from './audit-store.js';
+import type { AuditEvent, StoredAuditEvent } from './audit-event.js';
 import { AdminRouter, changes, reads } from '../admin/admin-router.js';
 import { systemClock } from '@metad/client';
 import {

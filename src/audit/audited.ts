@@ -1,7 +1,7 @@
 import type { AdministrativeAct } from '../admin/admin-router.js';
 import type { CommandRejection } from '../command/command-exchange.js';
 import type { RefusedAccess } from '../http/access/front-door.js';
-import type { AuditEvent } from '@metad/audit';
+import type { AuditEvent } from './audit-event.js';
 
 type Audited = Omit<AuditEvent, 'at'>;
 

@@ -1,6 +1,11 @@
-import { AUDIT_KINDS, AuditChain, trimmed, Unstorable } from '@metad/audit';
-import type { AuditEvent, AuditKind, AuditQuery, AuditStore, Link } from '@metad/audit';
-import type { StoredAuditEvent } from '@metad/audit';
+import {
+  AUDIT_KINDS,
+  type AuditEvent,
+  type AuditKind,
+  type StoredAuditEvent,
+} from './audit-event.js';
+import { AuditChain, trimmed, type Link } from './audit-chain.js';
+import { Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
 import { failureOf, sqlStateOf, type SqlDatabase, type SqlSession } from '@metad/projection';
 
 const INSERT = `

@@ -1,8 +1,14 @@
 import { readFileSync } from 'node:fs';
-import { connect, credsAuthenticator, nkeyAuthenticator } from '@nats-io/transport-node';
-import type { Authenticator, NatsConnection, NodeConnectionOptions } from '@nats-io/transport-node';
-import { brokerLogin, brokerUrls } from '../ground/nats/broker-url.js';
-import { maskedUrl } from '../ground/settings/masked-url.js';
+import {
+  connect,
+  credsAuthenticator,
+  nkeyAuthenticator,
+  type Authenticator,
+  type NatsConnection,
+  type NodeConnectionOptions,
+} from '@nats-io/transport-node';
+import { brokerLogin, brokerUrls } from '../config/broker-url.js';
+import { maskedUrl } from '../config/masked-url.js';
 import { CannotConnect } from './errors.js';
 
 export interface BrokerAddress {

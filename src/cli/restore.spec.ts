@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { BUILT_IN } from '@metad/kinds/own';
+import { BUILT_IN } from '@metad/kinds/custom';
 import { restoreBackup, restoreFlags } from './restore.js';
 
 const backup = '/backups/prod';

@@ -1,11 +1,13 @@
-import { BackupFault, restore, RestoreRefused, type RestoreOptions } from '@metad/backup';
+import { BackupFault } from '../backup/manifest.js';
+import { restore, type RestoreOptions } from '../backup/restore/restore.js';
+import { RestoreRefused } from '../backup/restore/moment.js';
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { LogTime } from '@metad/foundation';
-import type { ProgramKinds } from '@metad/kinds/own';
+import type { ProgramKinds } from '@metad/kinds/custom';
 import { DirectoryError, directoryFault, LockedError } from '@metad/raft';
-import { UnknownFlagError } from '../ground/command-line.js';
-import { givenIn, readPlace } from '../ground/configuration.js';
-import { gather } from '../ground/settings/sources.js';
+import { UnknownFlagError } from '../config/command-line.js';
+import { givenIn, readPlace } from '../config/configuration.js';
+import { gather } from '../config/sources.js';
 import { systemClock } from '@metad/client';
 import { Progress } from './metactl/output/progress.js';
 

@@ -1,6 +1,6 @@
-import { checkQuota, checkWork, Room } from '@metad/decide';
+import { checkQuota, checkWork, Room } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
-import type { MemoryGauge } from '@metad/guard';
+import type { MemoryGauge } from '../limits/memory/memory-gauge.js';
 import { entryStamp } from '../consensus/entry-stamp.js';
 import type { PartitionDirectory } from '../consensus/partition-directory.js';
 import type { PartitionMachines } from '../consensus/partition-machines.js';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { partitionId } from '@metad/foundation';
-import { Shares } from '@metad/guard';
-import { AskedRequest } from '../ground/door/testing/asked-request.js';
+import { Shares } from '../limits/shares.js';
+import { AskedRequest } from '../transport/testing/asked-request.js';
 import { systemClock } from '@metad/client';
 import { CommandExchange, type RejectionListener, type Seeker } from './command-exchange.js';
 import type { RoutedCommand } from './command-router.js';

@@ -1,12 +1,19 @@
-import { MetadError, mustBeName, type CommandReply, type CommandRequest } from '@metad/contract';
+import {
+  MetadError,
+  mustBeName,
+  nameOf,
+  namespaceOf,
+  parseEnvelope,
+  type CommandReply,
+  type CommandRequest,
+  type RequestBody,
+} from '@metad/contract';
 import type { NodeName, PartitionId } from '@metad/foundation';
-import type { Shares } from '@metad/guard';
+import type { Shares } from '../limits/shares.js';
 import type { DropReason, ProposalObserver } from '@metad/raft';
-import { asMetadError, type IncomingRequest } from '../ground/door/incoming-request.js';
-import { nameOf, namespaceOf } from '@metad/requests';
-import type { RequestBody } from '@metad/requests';
-import type { Metrics } from '../ground/telemetry/metrics.js';
-import type { CommandTrace } from '../ground/telemetry/tracing/command-trace.js';
+import { asMetadError, type IncomingRequest } from '../transport/incoming-request.js';
+import type { Metrics } from '../telemetry/metrics.js';
+import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import { droppedError, unknownError } from '../consensus/proposal-outcome.js';
 import {
   replyName,
@@ -15,8 +22,7 @@ import {
   type Accepted,
   type ApplyResult,
   type PositionScope,
-} from '@metad/decide';
-import { parseEnvelope } from '@metad/requests';
+} from '@metad/state-machine';
 import type { RoutedCommand } from './command-router.js';
 import { isLeaderless, type LeaderSearch, type LeaderSearches } from './leader-search.js';
 

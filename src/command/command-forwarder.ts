@@ -1,8 +1,7 @@
-import { isAboutCommand, readReply, type RequestOutcome } from '@metad/client';
+import { isAboutCommand, readReply, type NatsRequester, type RequestOutcome } from '@metad/client';
 import { MetadError, type Subjects } from '@metad/contract';
-import { PROVED_COMMAND_LEVEL } from '@metad/decide';
+import { PROVED_COMMAND_LEVEL } from '@metad/state-machine';
 import type { Clock, PartitionId } from '@metad/foundation';
-import type { NatsRequester } from '@metad/client';
 import { droppedError, unknownError } from '../consensus/proposal-outcome.js';
 import { isLeaderless } from './leader-search.js';
 

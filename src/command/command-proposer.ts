@@ -11,7 +11,7 @@ import {
   encodeEntry,
   toCommandReply,
   type ApplyResult,
-} from '@metad/decide';
+} from '@metad/state-machine';
 import type { Admission } from './admission.js';
 import type { CommandExchange } from './command-exchange.js';
 import type { RoutedCommand } from './command-router.js';

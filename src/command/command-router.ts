@@ -1,12 +1,16 @@
-import { MetadError, type CommandRequest } from '@metad/contract';
-import { SET_RECORD_LEVEL } from '@metad/decide';
+import { MetadError, type CommandRequest, type Setting } from '@metad/contract';
+import { SET_RECORD_LEVEL } from '@metad/state-machine';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import type { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
 import type { PartitionDirectory } from '../consensus/partition-directory.js';
 import { movedError } from '../consensus/proposal-outcome.js';
-import type { Setting } from '@metad/requests';
-import { checkCommand, checkSetRecord, SET_RECORD } from '@metad/kinds/rules';
-import type { CheckedCommand, Routing } from '@metad/kinds/rules';
+import {
+  checkCommand,
+  checkSetRecord,
+  SET_RECORD,
+  type CheckedCommand,
+  type Routing,
+} from '@metad/kinds/rules';
 
 /** A command that is well-formed and knows where it belongs. */
 export interface RoutedCommand {

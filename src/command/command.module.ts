@@ -1,12 +1,12 @@
 import { Module } from '@nestjs/common';
 import { partitionId } from '@metad/foundation';
-import { MemoryGauge } from '@metad/guard';
-import { Door } from '../ground/door/door.js';
-import { joined, made, madeFrom } from '../ground/made-from.js';
-import { NodeShares } from '../ground/node-shares.js';
+import { MemoryGauge } from '../limits/memory/memory-gauge.js';
+import { Door } from '../transport/door.js';
+import { joined, made, madeFrom } from '../common/made-from.js';
+import { NodeShares } from '../limits/node-shares.js';
 import { NatsRequester } from '@metad/client';
-import { Metrics } from '../ground/telemetry/metrics.js';
-import { CLOCK, SUBJECTS } from '../ground/tokens.js';
+import { Metrics } from '../telemetry/metrics.js';
+import { CLOCK, SUBJECTS } from '../common/tokens.js';
 import { Consensus } from '../consensus/consensus.js';
 import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
 import { KindsUptake } from '../consensus/kinds/kinds-uptake.js';

@@ -4,7 +4,7 @@ import { logIndex, partitionId } from '@metad/foundation';
 import { apply, GPU_POOL } from '../consensus/kinds/testing/applied.js';
 import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
-import { AskedRequest } from '../ground/door/testing/asked-request.js';
+import { AskedRequest } from '../transport/testing/asked-request.js';
 import type { CommandExchange } from './command-exchange.js';
 import { CommandRouter } from './command-router.js';
 import { CommandService } from './command.service.js';

@@ -1,7 +1,7 @@
 import type { PartitionId } from '@metad/foundation';
-import type { Pace } from '@metad/guard';
-import { mustBeForOne } from '@metad/requests';
-import type { IncomingRequest } from '../ground/door/incoming-request.js';
+import type { Pace } from '../limits/pace.js';
+import { mustBeForOne } from '@metad/contract';
+import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { Consensus } from '../consensus/consensus.js';
 import { mayBeForKinds } from '../consensus/kinds/kinds-barrier.js';
 import {

@@ -12,10 +12,9 @@ import {
 } from '@nestjs/common';
 import { ExternalContextCreator } from '@nestjs/core';
 import { readReply } from '@metad/client';
-import { MetadError } from '@metad/contract';
-import { nameOf, namespaceOf, parseEnvelope } from '@metad/requests';
-import { Door, type Handler } from '../ground/door/door.js';
-import { IncomingRequest, type Failure } from '../ground/door/incoming-request.js';
+import { MetadError, nameOf, namespaceOf, parseEnvelope } from '@metad/contract';
+import { Door, type Handler } from '../transport/door.js';
+import { IncomingRequest, type Failure } from '../transport/incoming-request.js';
 
 /** What an application puts in front of commands. */
 export interface CommandPipeline {

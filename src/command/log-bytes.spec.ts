@@ -1,10 +1,14 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
-import type { FieldFault, MetadError } from '@metad/contract';
+import {
+  readRequestBody,
+  type FieldFault,
+  type MetadError,
+  type RequestBody,
+} from '@metad/contract';
 import fc from 'fast-check';
 import { logTime } from '@metad/foundation';
-import { decodeEntry, encodeCommand } from '@metad/decide';
-import { readRequestBody, type RequestBody } from '@metad/requests';
+import { decodeEntry, encodeCommand } from '@metad/state-machine';
 
 // The leader decides on what the door has parsed, every other replica on the bytes of the log. So
 // both must be the same, whatever a client sends.

@@ -1,7 +1,6 @@
-import { MetadError, type CommandReply, type Subjects } from '@metad/contract';
+import { MetadError, type CommandReply, type Setting, type Subjects } from '@metad/contract';
 import type { Consensus } from '../consensus/consensus.js';
 import { droppedError } from '../consensus/proposal-outcome.js';
-import type { Setting } from '@metad/requests';
 import type { CommandForwarder } from './command-forwarder.js';
 import type { CommandProposer } from './command-proposer.js';
 import type { CommandRouter } from './command-router.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { partitionId } from '@metad/foundation';
-import { workMax, type ApplyResult } from '@metad/decide';
+import { workMax, type ApplyResult } from '@metad/state-machine';
 import { RenewalBatcher, type RenewalRequest } from './renewal-batcher.js';
 
 const one = partitionId(1);

@@ -1,6 +1,6 @@
 import type { PartitionId } from '@metad/foundation';
 import { droppedError, unknownError } from '../consensus/proposal-outcome.js';
-import { workMax, type ApplyResult } from '@metad/decide';
+import { workMax, type ApplyResult } from '@metad/state-machine';
 
 /** Renewals in one entry; more wait for the next. */
 const requestsMax = 256;

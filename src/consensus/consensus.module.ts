@@ -1,13 +1,13 @@
 import { Global, Module, type InjectionToken, type Provider } from '@nestjs/common';
-import { Faults } from '../ground/faults.js';
-import { made, madeFrom } from '../ground/made-from.js';
-import { NodeFacts } from '../ground/node-facts.js';
+import { Faults } from '../common/faults.js';
+import { made, madeFrom } from '../common/made-from.js';
+import { NodeFacts } from '../common/node-facts.js';
 import { NatsRequester } from '@metad/client';
-import * as tokens from '../ground/tokens.js';
-import { LiveEventSource } from '../dispatch/live-event-source.js';
+import * as tokens from '../common/tokens.js';
+import { LiveEventSource } from '../events/live-event-source.js';
 import { ClockWatch, type ToldTime } from './comparison/clock-watch.js';
 import { StateComparison, type ToldMarks } from './comparison/state-comparison.js';
-import { ClusterBirth } from './joining/cluster-birth.js';
+import { ClusterBirth } from './membership/cluster-birth.js';
 import { Consensus } from './consensus.js';
 import { ConsensusStage, type ConsensusParts } from './consensus-stage.js';
 import { KindsBarrier } from './kinds/kinds-barrier.js';
@@ -17,15 +17,15 @@ import { KindsUptake } from './kinds/kinds-uptake.js';
 import { KnownKinds } from './known-kinds.js';
 import { LeaseExpiry } from './log/lease-expiry.js';
 import { openRaft } from './open-raft.js';
-import { Membership } from './joining/membership.js';
+import { Membership } from './membership/membership.js';
 import { OpenedRaft } from './opened-raft.js';
 import { PartitionDirectory } from './partition-directory.js';
 import { PartitionMachines, type MachineListener } from './partition-machines.js';
-import { PeerAdmin } from './joining/peer-admin.js';
+import { PeerAdmin } from './membership/peer-admin.js';
 import { Quotas } from './quotas.js';
 import { ReplayFeed } from './log/replay-feed.js';
-import { LevelRaises, type ToldProgram } from './joining/level-raises.js';
-import { RulesAgreement } from './joining/rules-agreement.js';
+import { LevelRaises, type ToldProgram } from './membership/level-raises.js';
+import { RulesAgreement } from './membership/rules-agreement.js';
 
 const SURROUNDINGS = {
   configuration: tokens.CONFIGURATION,

@@ -1,6 +1,10 @@
 import { MetadError } from '@metad/contract';
-import { encodeEntry } from '@metad/decide';
-import type { EntryStamp, SystemCommand, SystemResult } from '@metad/decide';
+import {
+  encodeEntry,
+  type EntryStamp,
+  type SystemCommand,
+  type SystemResult,
+} from '@metad/state-machine';
 import type { LogIndex, NodeName, PartitionId, Term } from '@metad/foundation';
 import type { LeaderChange, RaftNode } from '@metad/raft';
 import { SYSTEM_PARTITION } from './partition-machines.js';

@@ -1,5 +1,5 @@
 import type { Clock, LogTime } from '@metad/foundation';
-import type { EntryStamp } from '@metad/decide';
+import type { EntryStamp } from '@metad/state-machine';
 
 /** What every entry says of the moment at which its leader proposed it: see `LogClock`. */
 export const entryStamp = (clock: Clock, level: number): EntryStamp => ({

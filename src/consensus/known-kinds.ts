@@ -1,6 +1,6 @@
 import type { KindDeclaration } from '@metad/kinds';
 import { AppliedKinds, KINDS, type KindRegistry } from '@metad/kinds/rules';
-import type { SystemState } from '@metad/decide';
+import type { SystemState } from '@metad/state-machine';
 
 /**
  * The kinds that this node knows: those of its program, and those that applications have

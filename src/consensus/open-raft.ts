@@ -1,10 +1,17 @@
 import { randomInt } from 'node:crypto';
 import { freemem } from 'node:os';
 import { subjectsUnder } from '@metad/contract';
-import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import { nodeName, seededRandom } from '@metad/foundation';
-import { CoreUse, memoryMax, newNodeInbox } from '@metad/guard';
-import { UnknownLevel } from '@metad/decide';
+import {
+  nodeName,
+  seededRandom,
+  type Clock,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
+import { CoreUse } from '../limits/core-use.js';
+import { memoryMax } from '../limits/memory/process-memory.js';
+import { newNodeInbox } from '../transport/nats/inboxes.js';
+import { UnknownLevel } from '@metad/state-machine';
 import {
   createRaftNode,
   FileIdentity,
@@ -21,12 +28,12 @@ import {
   type SnapshotStore,
 } from '@metad/raft';
 import type { NatsConnection } from '@nats-io/transport-node';
-import type { Configuration } from '../ground/configuration.js';
-import type { Logger } from '../ground/logger.js';
-import { followNodeSecret } from '../ground/settings/followed-secret.js';
+import type { Configuration } from '../config/configuration.js';
+import type { Logger } from '../common/logger.js';
+import { followNodeSecret } from '../common/followed-secret.js';
 import { ArchiveReader } from './log/archive-reader.js';
 import type { OpenedRaft } from './opened-raft.js';
-import type { PeerAdmin } from './joining/peer-admin.js';
+import type { PeerAdmin } from './membership/peer-admin.js';
 import { PeerLog } from './log/peer-log.js';
 import { SYSTEM_PARTITION, type PartitionMachines } from './partition-machines.js';
 

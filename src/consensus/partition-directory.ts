@@ -1,7 +1,6 @@
-import { MetadError } from '@metad/contract';
+import { getPartitionKey, getPrefixPartitionKey, MetadError, PartitionMap } from '@metad/contract';
 import { nodeName, type NodeName, type PartitionId } from '@metad/foundation';
-import { getPartitionKey, getPrefixPartitionKey, PartitionMap } from '@metad/partition';
-import type { SystemState } from '@metad/decide';
+import type { SystemState } from '@metad/state-machine';
 
 /** What partition 0 says about the cluster, as this node has applied it. */
 export type ClusterState = Omit<SystemState, 'kinds'>;

@@ -1,13 +1,25 @@
 import { randomInt } from 'node:crypto';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
-import { newest } from '@metad/raft';
-import type { Entry, SnapshotMeta, StateMachine, ToldMembers } from '@metad/raft';
-import { BUILT_IN, type ProgramKinds } from '@metad/kinds/own';
+import {
+  newest,
+  type Entry,
+  type SnapshotMeta,
+  type StateMachine,
+  type ToldMembers,
+} from '@metad/raft';
+import { BUILT_IN, type ProgramKinds } from '@metad/kinds/custom';
 import type { KindRegistry, KindsState } from '@metad/kinds/rules';
-import { disksOf, FEATURE_LEVELS, PartitionMachine, SystemMachine } from '@metad/decide';
-import type { ComparedMachine, FeatureLevels, SystemState } from '@metad/decide';
-import type { CommandTrace } from '../ground/telemetry/tracing/command-trace.js';
+import {
+  disksOf,
+  FEATURE_LEVELS,
+  PartitionMachine,
+  SystemMachine,
+  type ComparedMachine,
+  type FeatureLevels,
+  type SystemState,
+} from '@metad/state-machine';
+import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 
 export const SYSTEM_PARTITION = 0 as PartitionId;
 

@@ -1,4 +1,4 @@
-import { quotasIn, type NamespaceQuota } from '@metad/decide';
+import { quotasIn, type NamespaceQuota } from '@metad/state-machine';
 import type { PartitionDirectory } from './partition-directory.js';
 
 /** What namespaces may take, as far as this node has applied partition 0. */

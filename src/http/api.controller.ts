@@ -1,7 +1,7 @@
 import { Controller, Get, Inject, Post, Req, Res } from '@nestjs/common';
 import type { Request, Response } from 'express';
 import { AdminRouter } from '../admin/admin-router.js';
-import { Door, type Area } from '../ground/door/door.js';
+import { Door, type Area } from '../transport/door.js';
 import { permittedTo } from './access/caller.js';
 import { answer } from './http-answer.js';
 import { HttpRequest } from './http-request.js';

@@ -16,7 +16,7 @@ import {
 import { callerName } from './access/caller.js';
 import { FrontDoor } from './access/front-door.js';
 import { LimitedAdapter } from './http-server.js';
-import { CutOffs } from '@metad/guard';
+import { CutOffs } from './open-connections.js';
 
 @Controller()
 class Who {

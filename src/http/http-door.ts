@@ -1,8 +1,8 @@
 import type { Server } from 'node:http';
 import { MetadError } from '@metad/contract';
-import type { CutOffs } from '@metad/guard';
+import type { CutOffs } from './open-connections.js';
 import type { NextFunction, Request, Response } from 'express';
-import { within } from '../ground/within.js';
+import { within } from '../common/within.js';
 import { answerError } from './http-answer.js';
 
 /** For what was written last to reach its readers, ms. */

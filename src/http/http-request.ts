@@ -1,9 +1,8 @@
 import type { IncomingMessage } from 'node:http';
-import { invalidField } from '@metad/contract';
+import { invalidField, tooLarge } from '@metad/contract';
 import type { Request, Response } from 'express';
-import type { Door } from '../ground/door/door.js';
-import { IncomingRequest, type Failure } from '../ground/door/incoming-request.js';
-import { tooLarge } from '@metad/requests';
+import type { Door } from '../transport/door.js';
+import { IncomingRequest, type Failure } from '../transport/incoming-request.js';
 import { callerName } from './access/caller.js';
 import { answer } from './http-answer.js';
 

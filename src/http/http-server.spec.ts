@@ -1,15 +1,14 @@
 import 'reflect-metadata';
 import { once } from 'node:events';
 import { connect, type AddressInfo, type Socket } from 'node:net';
-import { Controller, Get, Module, Post, Req, Res } from '@nestjs/common';
-import type { INestApplication } from '@nestjs/common';
+import { Controller, Get, Module, Post, Req, Res, type INestApplication } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import type { Request, Response } from 'express';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { Door } from '../ground/door/door.js';
+import { Door } from '../transport/door.js';
 import { HttpRequest } from './http-request.js';
 import { HTTP_LIMITS, LimitedAdapter } from './http-server.js';
-import { CutOffs } from '@metad/guard';
+import { CutOffs } from './open-connections.js';
 
 const door = new Door(1_000, console);
 

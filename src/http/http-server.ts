@@ -4,9 +4,9 @@ import { createServer as createPlain, type Server, type ServerOptions } from 'no
 import { createServer as createTls, type ServerOptions as TlsOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { alwaysTakeNext, limitByAddress, type CutOffs } from '@metad/guard';
+import { alwaysTakeNext, limitByAddress, type CutOffs } from './open-connections.js';
 import { ExpressAdapter } from '@nestjs/platform-express';
-import type { HttpSettings } from '../ground/configuration.js';
+import type { HttpSettings } from '../config/configuration.js';
 import { PROBES } from './access/route-access.js';
 
 export const HTTP_LIMITS = {

@@ -1,8 +1,8 @@
 import { Module } from '@nestjs/common';
 import { APP_FILTER } from '@nestjs/core';
-import { OpenIdProvider } from '@metad/guard';
-import { made } from '../ground/made-from.js';
-import { CONFIGURATION, LOGGER } from '../ground/tokens.js';
+import { OpenIdProvider } from '../auth/oidc/open-id-provider.js';
+import { made } from '../common/made-from.js';
+import { CONFIGURATION, LOGGER } from '../common/tokens.js';
 import { WatchModule } from '../watch/index.js';
 import { ApiController } from './api.controller.js';
 import { OpenApiController } from './openapi/openapi.controller.js';

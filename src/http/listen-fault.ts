@@ -1,4 +1,4 @@
-import type { HttpSettings } from '../ground/configuration.js';
+import type { HttpSettings } from '../config/configuration.js';
 
 /** What the system says, for whoever configured the node. */
 const MEANINGS: Readonly<Record<string, readonly [variable: string, what: string]>> = {

@@ -7,7 +7,7 @@ import { NestFactory } from '@nestjs/core';
 import type { NestExpressApplication } from '@nestjs/platform-express';
 import type { Response } from 'express';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { CutOffs } from '@metad/guard';
+import { CutOffs } from './open-connections.js';
 import { eventually } from '../../test/fixtures/eventually.js';
 import { HttpDoor } from './http-door.js';
 import { HTTP_LIMITS, LimitedAdapter } from './http-server.js';

@@ -1,10 +1,13 @@
 import type { NestExpressApplication } from '@nestjs/platform-express';
-import { isLoopback, OpenIdProvider, TokenBook, type CutOffs } from '@metad/guard';
+import { isLoopback } from '../config/loopback.js';
+import { OpenIdProvider } from '../auth/oidc/open-id-provider.js';
+import { TokenBook } from '../auth/tokens/token-book.js';
+import type { CutOffs } from './open-connections.js';
 import { AdminRouter } from '../admin/admin-router.js';
-import type { HttpSettings } from '../ground/configuration.js';
-import type { Logger } from '../ground/logger.js';
-import { orNull } from '../ground/made-from.js';
-import { Metrics, type Readings } from '../ground/telemetry/metrics.js';
+import type { HttpSettings } from '../config/configuration.js';
+import type { Logger } from '../common/logger.js';
+import { orNull } from '../common/made-from.js';
+import { Metrics, type Readings } from '../telemetry/metrics.js';
 import { FrontDoor, type RefusedAccess } from './access/front-door.js';
 import type { LimitedAdapter } from './http-server.js';
 

@@ -1,7 +1,7 @@
 import { Controller, Get, Inject, Param, Query, Req, Res } from '@nestjs/common';
 import type { Request, Response } from 'express';
 import { invalidField } from '@metad/contract';
-import { Door } from '../ground/door/door.js';
+import { Door } from '../transport/door.js';
 import { WatchService } from '../watch/index.js';
 import { EventStream } from './event-stream.js';
 import { HttpRequest } from './http-request.js';

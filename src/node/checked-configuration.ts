@@ -1,6 +1,6 @@
 import { accessSync, constants, readFileSync, statSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
-import { parseTokensFile } from '@metad/guard';
+import { parseTokensFile } from '../auth/tokens/tokens-file.js';
 import {
   ConfigurationError,
   readConfiguration,
@@ -8,7 +8,7 @@ import {
   type Configuration,
   type ConfigurationFault,
   type Variable,
-} from '../ground/configuration.js';
+} from '../config/configuration.js';
 
 const FILES = [
   'NATS_CREDS',

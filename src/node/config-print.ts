@@ -1,4 +1,4 @@
-import { UnknownFlagError } from '../ground/command-line.js';
+import { UnknownFlagError } from '../config/command-line.js';
 import {
   ConfigurationError,
   defaultSchema,
@@ -6,10 +6,10 @@ import {
   givenIn,
   type ConfigurationFault,
   type Variable,
-} from '../ground/configuration.js';
+} from '../config/configuration.js';
 import { checkedConfiguration } from './checked-configuration.js';
-import { masked } from '../ground/settings/masking.js';
-import { gather, type Gathered, type Source } from '../ground/settings/sources.js';
+import { masked } from '../config/masking.js';
+import { gather, type Gathered, type Source } from '../config/sources.js';
 
 interface PrintedSetting {
   readonly variable: Variable;

@@ -1,22 +1,24 @@
 import { randomBytes } from 'node:crypto';
 import { Global, Module, type DynamicModule } from '@nestjs/common';
 import { subjectsUnder } from '@metad/contract';
-import { MemoryGauge, memoryMax, NODE_INBOXES, ProcessMemory } from '@metad/guard';
-import type { ProgramKinds } from '@metad/kinds/own';
+import { MemoryGauge } from '../limits/memory/memory-gauge.js';
+import { memoryMax, ProcessMemory } from '../limits/memory/process-memory.js';
+import { NODE_INBOXES } from '../transport/nats/inboxes.js';
+import type { ProgramKinds } from '@metad/kinds/custom';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { AdminRouter } from '../admin/admin-router.js';
 import type { CommandPipeline } from '../command/guarded-commands.module.js';
-import type { Configuration } from '../ground/configuration.js';
-import { Door } from '../ground/door/door.js';
-import { Faults } from '../ground/faults.js';
+import type { Configuration } from '../config/configuration.js';
+import { Door } from '../transport/door.js';
+import { Faults } from '../common/faults.js';
 import { HealthChecks } from './health/health-checks.js';
-import type { Logger } from '../ground/logger.js';
-import { NodeFacts } from '../ground/node-facts.js';
-import { NatsHealth } from '../ground/nats/nats-connection.js';
+import type { Logger } from '../common/logger.js';
+import { NodeFacts } from '../common/node-facts.js';
+import { NatsHealth } from '../transport/nats/nats-connection.js';
 import { NatsRequester, systemClock } from '@metad/client';
-import { Stages } from '../ground/stages.js';
-import type { Tracing } from '../ground/telemetry/tracing/tracing.js';
-import * as tokens from '../ground/tokens.js';
+import { Stages } from '../common/stages.js';
+import type { Tracing } from '../telemetry/tracing/tracing.js';
+import * as tokens from '../common/tokens.js';
 
 /** What exists before the application does: made by main, handed in whole. */
 export interface Surroundings {

@@ -3,13 +3,13 @@ import { AdminRouter } from '../admin/admin-router.js';
 import { registerDrainVerbs } from '../admin/node-verbs.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { ConsensusStage } from '../consensus/consensus-stage.js';
-import { Faults } from '../ground/faults.js';
+import { Faults } from '../common/faults.js';
 import { Lifecycle } from './lifecycle.js';
-import { made } from '../ground/made-from.js';
-import { NatsHealth } from '../ground/nats/nats-connection.js';
-import { NodeFacts } from '../ground/node-facts.js';
-import { Stages } from '../ground/stages.js';
-import { CONFIGURATION, LOGGER } from '../ground/tokens.js';
+import { made } from '../common/made-from.js';
+import { NatsHealth } from '../transport/nats/nats-connection.js';
+import { NodeFacts } from '../common/node-facts.js';
+import { Stages } from '../common/stages.js';
+import { CONFIGURATION, LOGGER } from '../common/tokens.js';
 
 const lifecycle = made(
   Lifecycle,

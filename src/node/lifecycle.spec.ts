@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { describe, expect, it } from '@jest/globals';
 import { Lifecycle } from './lifecycle.js';
-import { Stages } from '../ground/stages.js';
+import { Stages } from '../common/stages.js';
 
 type Parts = ConstructorParameters<typeof Lifecycle>;
 type Strategy = Parameters<Lifecycle['untilStopped']>[0];

@@ -1,13 +1,13 @@
 import { MetadError } from '@metad/contract';
 import { delay, type PartitionId } from '@metad/foundation';
-import type { Configuration } from '../ground/configuration.js';
-import type { Logger } from '../ground/logger.js';
-import type { NatsHealth } from '../ground/nats/nats-connection.js';
-import type { NatsServerStrategy } from '../ground/nats/nats-server.strategy.js';
+import type { Configuration } from '../config/configuration.js';
+import type { Logger } from '../common/logger.js';
+import type { NatsHealth } from '../transport/nats/nats-connection.js';
+import type { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import type { ConsensusStage } from '../consensus/consensus-stage.js';
-import type { NodeFacts, NodeState } from '../ground/node-facts.js';
-import type { Stage, Stages } from '../ground/stages.js';
-import { within } from '../ground/within.js';
+import type { NodeFacts, NodeState } from '../common/node-facts.js';
+import type { Stage, Stages } from '../common/stages.js';
+import { within } from '../common/within.js';
 import { systemClock } from '@metad/client';
 
 const drainTimeoutMs = 10_000;

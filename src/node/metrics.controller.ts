@@ -1,6 +1,6 @@
 import { Controller, Get, Inject, Res } from '@nestjs/common';
 import type { Response } from 'express';
-import { Metrics } from '../ground/telemetry/metrics.js';
+import { Metrics } from '../telemetry/metrics.js';
 
 @Controller()
 export class MetricsController {

@@ -1,7 +1,7 @@
 import { statfsSync } from 'node:fs';
-import type { EndpointStatistics } from '../ground/nats/endpoint-statistics.js';
-import type { NodeFacts, NodeState } from '../ground/node-facts.js';
-import type { Readings } from '../ground/telemetry/metrics.js';
+import type { EndpointStatistics } from '../transport/nats/endpoint-statistics.js';
+import type { NodeFacts, NodeState } from '../common/node-facts.js';
+import type { Readings } from '../telemetry/metrics.js';
 
 const STATES: readonly NodeState[] = ['starting', 'serving', 'draining', 'drained', 'stopping'];
 

@@ -1,6 +1,5 @@
-import type { PartitionStatus } from '@metad/raft';
-import type { LogStats, RaftNode, TransportStats } from '@metad/raft';
-import { readingsOf, type Readings } from '../ground/telemetry/metrics.js';
+import type { LogStats, PartitionStatus, RaftNode, TransportStats } from '@metad/raft';
+import { readingsOf, type Readings } from '../telemetry/metrics.js';
 
 export interface RaftSources {
   readonly node: Pick<RaftNode, 'stats' | 'partitions' | 'status' | 'onLeaderChange'>;

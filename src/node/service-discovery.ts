@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
-import type { NodeFacts } from '../ground/node-facts.js';
+import type { NodeFacts } from '../common/node-facts.js';
 import type { Subjects } from '@metad/contract';
-import { Inboxes } from '@metad/guard';
+import { Inboxes } from '../transport/nats/inboxes.js';
 import type { Msg, NatsConnection, Subscription } from '@nats-io/transport-node';
-import type { Area } from '../ground/door/door.js';
-import type { EndpointStatistics } from '../ground/nats/endpoint-statistics.js';
+import type { Area } from '../transport/door.js';
+import type { EndpointStatistics } from '../transport/nats/endpoint-statistics.js';
 
 type DiscoveryFacts = Pick<NodeFacts, 'node' | 'cluster' | 'version' | 'startedAt'>;
 

@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { urlOf } from '@metad/projection';
-import { ConfigurationError, readConfiguration } from '../ground/configuration.js';
+import { ConfigurationError, readConfiguration } from '../config/configuration.js';
 import { checkedConfiguration } from './checked-configuration.js';
 import { configPrint } from './config-print.js';
-import { maskedUrl } from '../ground/settings/masked-url.js';
-import { secretsIn } from '../ground/settings/masking.js';
-import { gather } from '../ground/settings/sources.js';
-import { warningsOf } from '../ground/settings/warnings.js';
+import { maskedUrl } from '../config/masked-url.js';
+import { secretsIn } from '../config/masking.js';
+import { gather } from '../config/sources.js';
+import { warningsOf } from '../config/warnings.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-settings-'));
 const fileOf = (name: string, text: string): string => {

@@ -1,10 +1,15 @@
-import { boundedUses, namespaceUses, newestBackup, type NamespaceShare } from '@metad/decide';
+import {
+  boundedUses,
+  namespaceUses,
+  newestBackup,
+  type NamespaceShare,
+} from '@metad/state-machine';
 import type { ClockWatch } from '../consensus/comparison/clock-watch.js';
 import type { StateComparison } from '../consensus/comparison/state-comparison.js';
 import type { LeaseExpiry } from '../consensus/log/lease-expiry.js';
 import type { PartitionMachines } from '../consensus/partition-machines.js';
 import type { ProjectionStatus } from '../projection/projection-status.js';
-import type { Readings } from '../ground/telemetry/metrics.js';
+import type { Readings } from '../telemetry/metrics.js';
 
 /** What the state machines hold, and whether replicas and clocks agree with the other nodes'. */
 export function stateReadings(

@@ -1,6 +1,6 @@
 import type { AppliedKind, AppliedKinds } from '@metad/kinds/rules';
 import { DECLARATIONS } from '@metad/kinds';
-import { KIND_PROJECTIONS, projectionFor } from '@metad/kinds/read';
+import { KIND_PROJECTIONS, projectionFor } from '@metad/kinds/projections';
 import { changingTableOf } from '@metad/kinds/queries';
 import { orderDefinitions, projectionOf, type ProjectionDefinition } from '@metad/projection';
 import type { KnownKinds } from '../consensus/known-kinds.js';

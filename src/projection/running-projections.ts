@@ -7,7 +7,7 @@ import {
   OrderedProcessor,
   type ProjectionVersion,
 } from '@metad/projection';
-import { PositionCompacted } from '../dispatch/event-source.js';
+import { PositionCompacted } from '../events/event-source.js';
 import { FollowedKinds } from './followed-kinds.js';
 import { ProjectionJobs } from './jobs/projection-jobs.js';
 import type { Projected, ProjectionPorts } from './projection-ports.js';

@@ -8,7 +8,7 @@ import {
 } from '../../test/fixtures/projection/applied-log.js';
 import { allDefinitions } from '../../test/fixtures/projection/read-model.js';
 import { resource, tenant } from '@metad/kinds';
-import { eventClassesOf } from '@metad/kinds/read';
+import { eventClassesOf } from '@metad/kinds/projections';
 import { SideEffects } from './side-effects.js';
 
 const one = partitionId(1);

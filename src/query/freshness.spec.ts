@@ -1,12 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
-import type { MetadError } from '@metad/contract';
+import type { CheckedRequest, MetadError } from '@metad/contract';
 import { logIndex, partitionId, type Clock } from '@metad/foundation';
 import type { Consensus } from '../consensus/consensus.js';
 import type { PartitionDirectory } from '../consensus/partition-directory.js';
 import { Freshness } from './freshness.js';
 import { NodeBarrier } from './local/node-barrier.js';
 import type { ReadModel } from './query-ports.js';
-import type { CheckedRequest } from '@metad/requests';
 
 const one = partitionId(1);
 

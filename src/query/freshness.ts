@@ -4,12 +4,12 @@ import {
   invalidField,
   MetadError,
   parsePosition,
+  type CheckedRequest,
   type Position,
   type QueryReply,
 } from '@metad/contract';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ListQuery } from '@metad/kinds/queries';
-import type { CheckedRequest } from '@metad/requests';
 import type { Checkpoints, ReadBarrier, ReadModel } from './query-ports.js';
 
 /** What an answer from the tables must hold, and what it is measured by. */

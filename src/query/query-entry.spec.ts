@@ -3,7 +3,7 @@ import { logIndex, partitionId } from '@metad/foundation';
 import { openApiDocument } from '../http/openapi/openapi-document.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { informed } from '../consensus/kinds/testing/applied.js';
-import { AskedRequest } from '../ground/door/testing/asked-request.js';
+import { AskedRequest } from '../transport/testing/asked-request.js';
 import type { LeaderLookUps } from './leader-look-ups.js';
 import { QueryEntry } from './query-entry.js';
 import type { ReadBarrier, RecordLookup } from './query-ports.js';

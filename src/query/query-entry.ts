@@ -1,9 +1,8 @@
-import type { QueryReply, QueryRequest } from '@metad/contract';
+import { nameOf, namespaceOf, type QueryReply, type QueryRequest } from '@metad/contract';
 import { invariant, type PartitionId } from '@metad/foundation';
 import type { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
-import type { IncomingRequest } from '../ground/door/incoming-request.js';
-import { nameOf, namespaceOf } from '@metad/requests';
-import type { Metrics } from '../ground/telemetry/metrics.js';
+import type { IncomingRequest } from '../transport/incoming-request.js';
+import type { Metrics } from '../telemetry/metrics.js';
 import type { LeaderLookUps } from './leader-look-ups.js';
 import type { QueryService } from './query-service.js';
 

@@ -4,19 +4,27 @@ import {
   invalidField,
   LIMITS,
   MetadError,
+  mustBeAboutOne,
+  parseRequest,
   unknownName,
+  type CheckedRequest,
   type QueryReply,
   type QueryRequest,
 } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
-import type { Shares } from '@metad/guard';
+import type { Shares } from '../limits/shares.js';
 import type { KnownKinds } from '../consensus/known-kinds.js';
 import { movedError } from '../consensus/proposal-outcome.js';
 import { Freshness, type TablesDemand } from './freshness.js';
 import { pageStatement, readPage } from './page/page-reader.js';
-import { mustBeAboutOne, parseRequest, type CheckedRequest } from '@metad/requests';
-import { catalogOf, type QueryCatalog } from '@metad/kinds/queries';
-import type { ListQuery, OutcomeQuery, RecordQuery, RowQuery } from '@metad/kinds/queries';
+import {
+  catalogOf,
+  type ListQuery,
+  type OutcomeQuery,
+  type QueryCatalog,
+  type RecordQuery,
+  type RowQuery,
+} from '@metad/kinds/queries';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 
 export interface QueryServiceOptions {

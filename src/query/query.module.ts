@@ -1,10 +1,10 @@
 import { Module } from '@nestjs/common';
 import { partitionId } from '@metad/foundation';
-import { Door } from '../ground/door/door.js';
-import { joined, made, madeFrom, orNull } from '../ground/made-from.js';
-import { NodeShares } from '../ground/node-shares.js';
-import { Metrics } from '../ground/telemetry/metrics.js';
-import { CLOCK } from '../ground/tokens.js';
+import { Door } from '../transport/door.js';
+import { joined, made, madeFrom, orNull } from '../common/made-from.js';
+import { NodeShares } from '../limits/node-shares.js';
+import { Metrics } from '../telemetry/metrics.js';
+import { CLOCK } from '../common/tokens.js';
 import { CommandForwarder } from '../command/command-forwarder.js';
 import { CommandModule } from '../command/command.module.js';
 import { LeaderSearches } from '../command/leader-search.js';

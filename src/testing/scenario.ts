@@ -1,14 +1,14 @@
 import type { Decider, Value } from '@metad/eventsourcing';
 import { scenarioOf as scenarioOfDecider, type Given } from '@metad/eventsourcing/testing';
-import { ruledKind } from '@metad/kinds/own';
-import type {
-  CommandOf,
-  EventOf,
-  KindRules,
-  OwnCommands,
-  OwnKind,
-  RecordOf,
-} from '@metad/kinds/own';
+import {
+  ruledKind,
+  type CommandOf,
+  type EventOf,
+  type KindRules,
+  type OwnCommands,
+  type OwnKind,
+  type RecordOf,
+} from '@metad/kinds/custom';
 import { KINDS } from '@metad/kinds/rules';
 
 type DataOf<K extends OwnKind> = RecordOf<K> & Value;

@@ -2,17 +2,22 @@ import {
   invalidField,
   LIMITS,
   MetadError,
+  parseRequest,
   type QueryReply,
   type QueryRequest,
 } from '@metad/contract';
 import { logIndex, type PartitionId } from '@metad/foundation';
-import type { Shares } from '@metad/guard';
+import type { Shares } from '../limits/shares.js';
 import type { z } from 'zod';
 import type { KnownKinds } from '../consensus/known-kinds.js';
-import { PositionCompacted, type EventSource } from '../dispatch/event-source.js';
-import { parseRequest } from '@metad/requests';
-import { catchupParams } from '@metad/kinds/queries';
-import { changePasses, parseFilter, partitionsOf, type WatchFilter } from '@metad/kinds/queries';
+import { PositionCompacted, type EventSource } from '../events/event-source.js';
+import {
+  catchupParams,
+  changePasses,
+  parseFilter,
+  partitionsOf,
+  type WatchFilter,
+} from '@metad/kinds/queries';
 import type { WatchMessages } from './watch-message.js';
 import type { WatchedPartitions } from './watch-ports.js';
 import { parseStart, startIn, type WatchStart } from './watch-request.js';

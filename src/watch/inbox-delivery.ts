@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Subjects } from '@metad/contract';
-import { newNodeInbox } from '@metad/guard';
+import { newNodeInbox } from '../transport/nats/inboxes.js';
 import type { NatsConnection, Subscription } from '@nats-io/transport-node';
 import type { WatchSink } from './watch-ports.js';
 import type { Watcher } from './session/watcher.js';

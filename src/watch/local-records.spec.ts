@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { MachineLog } from '@metad/decide/testing';
+import { MachineLog } from '@metad/state-machine/testing';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { KINDS } from '@metad/kinds/rules';
 import { LocalRecords } from './local-records.js';

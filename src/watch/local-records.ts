@@ -3,7 +3,7 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { PartitionDirectory } from '../consensus/partition-directory.js';
 import type { PartitionMachines } from '../consensus/partition-machines.js';
 import type { KnownKinds } from '../consensus/known-kinds.js';
-import { recordText } from '@metad/decide';
+import { recordText } from '@metad/state-machine';
 import { wholeRecord } from '@metad/kinds/rules';
 
 /** The records of a partition as of one index. */

@@ -9,7 +9,7 @@ import {
   type Position,
 } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
-import type { Inboxes } from '@metad/guard';
+import type { Inboxes } from '../transport/nats/inboxes.js';
 import { z } from 'zod';
 import type { KnownKinds } from '../consensus/known-kinds.js';
 import { parseFilter, type WatchFilter } from '@metad/kinds/queries';

@@ -1,10 +1,9 @@
-import { mustBeName } from '@metad/contract';
+import { mustBeName, namespaceOf } from '@metad/contract';
 import { Rounds, type Clock } from '@metad/foundation';
-import { Inboxes } from '@metad/guard';
+import { Inboxes } from '../transport/nats/inboxes.js';
 import type { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
-import type { Configuration } from '../ground/configuration.js';
-import type { IncomingRequest } from '../ground/door/incoming-request.js';
-import { namespaceOf } from '@metad/requests';
+import type { Configuration } from '../config/configuration.js';
+import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { InboxDelivery } from './inbox-delivery.js';
 import { parseFilter } from '@metad/kinds/queries';
 import type { WatchedPartitions, WatchSink } from './watch-ports.js';

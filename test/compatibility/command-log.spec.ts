@@ -4,7 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import { logIndex, term } from '@metad/foundation';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { KINDS } from '@metad/kinds/rules';
-import { MachineLog } from '@metad/decide/testing';
+import { MachineLog } from '@metad/state-machine/testing';
 import { writeGoldenLog } from './golden-log.js';
 
 // A golden log is a log as some release wrote it, with what its rules made of it. Today's program

@@ -1,5 +1,5 @@
 import { KINDS } from '@metad/kinds/rules';
-import { MachineLog } from '@metad/decide/testing';
+import { MachineLog } from '@metad/state-machine/testing';
 
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
 const halves = [

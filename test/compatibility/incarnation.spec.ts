@@ -4,8 +4,13 @@ import { expect, it } from '@jest/globals';
 import { logIndex, term } from '@metad/foundation';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { KINDS } from '@metad/kinds/rules';
-import { encodeEntry, SystemMachine, type SystemCommand, type SystemState } from '@metad/decide';
-import { MachineLog } from '@metad/decide/testing';
+import {
+  encodeEntry,
+  SystemMachine,
+  type SystemCommand,
+  type SystemState,
+} from '@metad/state-machine';
+import { MachineLog } from '@metad/state-machine/testing';
 import type { Entry } from '@metad/raft';
 
 // The entries with which a restored cluster begins, as feature level 2 writes them, and what they

@@ -4,8 +4,8 @@ import { describe, expect, it } from '@jest/globals';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { logIndex, term } from '@metad/foundation';
 import { KINDS } from '@metad/kinds/rules';
-import type { PartitionMachine } from '@metad/decide';
-import { MachineLog, NO_MEMBERS } from '@metad/decide/testing';
+import type { PartitionMachine } from '@metad/state-machine';
+import { MachineLog, NO_MEMBERS } from '@metad/state-machine/testing';
 
 // The image that a release made of the state behind the golden log of feature level 1. Today's
 // program must restore the same state from it. A new level adds a file; none is ever rewritten.

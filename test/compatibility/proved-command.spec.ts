@@ -4,8 +4,8 @@ import { expect, it } from '@jest/globals';
 import { logIndex, term } from '@metad/foundation';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { KINDS } from '@metad/kinds/rules';
-import { decodeEntry, encodeCommand } from '@metad/decide';
-import { MachineLog } from '@metad/decide/testing';
+import { decodeEntry, encodeCommand } from '@metad/state-machine';
+import { MachineLog } from '@metad/state-machine/testing';
 
 // Entries that say who was proved to have sent their command, as feature level 2 writes them. Every
 // later program must read these very bytes to the same names.

@@ -1,6 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import { AUDIT_KINDS, bounded, ChainCheck } from '@metad/audit';
-import type { AuditEvent, AuditQuery, AuditStore, StoredAuditEvent } from '@metad/audit';
+import {
+  AUDIT_KINDS,
+  bounded,
+  type AuditEvent,
+  type StoredAuditEvent,
+} from '../../src/audit/audit-event.js';
+import { ChainCheck } from '../../src/audit/chain-check.js';
+import type { AuditQuery, AuditStore } from '../../src/audit/audit-store.js';
 
 export const ALL: AuditQuery = { before: null, limit: 1_000, kind: null, actor: null };
 export const event = (action: string, more: Partial<AuditEvent> = {}): AuditEvent => ({

@@ -1,9 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
-import { logIndex, nodeName, partitionId, seededRandom, term } from '@metad/foundation';
-import type { PartitionId } from '@metad/foundation';
+import {
+  logIndex,
+  nodeName,
+  partitionId,
+  seededRandom,
+  term,
+  type PartitionId,
+} from '@metad/foundation';
 import { SimulatedDisk } from '@metad/raft/testing';
-import { LogCorruption } from '../../libs/raft/src/storage/log/log-corruption.js';
-import { openNodeLog } from '../../libs/raft/src/storage/log/open-node-log.js';
+import { LogCorruption } from '../../libs/raft/src/storage/wal/log-corruption.js';
+import { openNodeLog } from '../../libs/raft/src/storage/wal/open-node-log.js';
 import type { NodeLog, RecoveredPartition } from '../../libs/raft/src/storage/log-port.js';
 import { dueRuns } from '../fixtures/share.js';
 import { entry, everything, snapshotAt, write } from './log-material.js';

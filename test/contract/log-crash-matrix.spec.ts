@@ -1,12 +1,18 @@
 import { describe, expect, it } from '@jest/globals';
-import { logIndex, nodeName, partitionId, seededRandom, term } from '@metad/foundation';
-import type { PartitionId } from '@metad/foundation';
+import {
+  logIndex,
+  nodeName,
+  partitionId,
+  seededRandom,
+  term,
+  type PartitionId,
+} from '@metad/foundation';
 import { PowerLoss, SimulatedDisk } from '@metad/raft/testing';
-import { openNodeLog } from '../../libs/raft/src/storage/log/open-node-log.js';
+import { openNodeLog } from '../../libs/raft/src/storage/wal/open-node-log.js';
 import {
   MemoryLogContent,
   MemoryNodeLog,
-} from '../../libs/raft/src/storage/memory/memory-node-log.js';
+} from '../../libs/raft/src/testing/memory/memory-node-log.js';
 import type { HardState, StoredLog } from '../../libs/raft/src/core/index.js';
 import type { LogFailure, NodeLog } from '../../libs/raft/src/storage/log-port.js';
 import { due } from '../fixtures/share.js';

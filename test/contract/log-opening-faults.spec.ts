@@ -5,7 +5,7 @@ import { describe, expect, it } from '@jest/globals';
 import { partitionId } from '@metad/foundation';
 import { SimulatedDisk } from '@metad/raft/testing';
 import type { FileSystem } from '../../libs/raft/src/storage/file-system-port.js';
-import { openNodeLog } from '../../libs/raft/src/storage/log/open-node-log.js';
+import { openNodeLog } from '../../libs/raft/src/storage/wal/open-node-log.js';
 import type { NodeLog } from '../../libs/raft/src/storage/log-port.js';
 import { entry, snapshotAt, write } from './log-material.js';
 import { stillClock } from './still-clock.js';

@@ -2,12 +2,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SimulatedDisk } from '@metad/raft/testing';
-import { openNodeLog } from '../../libs/raft/src/storage/log/open-node-log.js';
-import type { NodeLogOptions } from '../../libs/raft/src/storage/log/open-node-log.js';
+import { openNodeLog, type NodeLogOptions } from '../../libs/raft/src/storage/wal/open-node-log.js';
 import {
   MemoryLogContent,
   MemoryNodeLog,
-} from '../../libs/raft/src/storage/memory/memory-node-log.js';
+} from '../../libs/raft/src/testing/memory/memory-node-log.js';
 import { describeNodeLog } from './node-log.suite.js';
 import { stillClock } from './still-clock.js';
 

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
-import { MemoryNodeLog } from '../../libs/raft/src/storage/memory/memory-node-log.js';
+import { MemoryNodeLog } from '../../libs/raft/src/testing/memory/memory-node-log.js';
 import type { NodeLog, PartitionWrite } from '../../libs/raft/src/storage/log-port.js';
 import type { StoredLog } from '../../libs/raft/src/core/index.js';
 import { entry, everything, snapshotAt, write } from './log-material.js';

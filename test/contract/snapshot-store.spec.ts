@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, partitionId } from '@metad/foundation';
 import { PowerLoss, SimulatedDisk } from '@metad/raft/testing';
-import { MemorySnapshotStore } from '../../libs/raft/src/storage/memory/memory-snapshot-store.js';
+import { MemorySnapshotStore } from '../../libs/raft/src/testing/memory/memory-snapshot-store.js';
 import { openSnapshotStore } from '../../libs/raft/src/storage/snapshots/file-snapshot-store.js';
 import { SnapshotCorruption } from '../../libs/raft/src/storage/snapshot-port.js';
 import { snapshotAt } from './log-material.js';

@@ -1,9 +1,8 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { logIndex, partitionId, seededRandom } from '@metad/foundation';
-import type { Random } from '@metad/foundation';
+import { logIndex, partitionId, seededRandom, type Random } from '@metad/foundation';
 import { ArchiveCorruption, openArchive, openSnapshotStore, SnapshotCorruption } from '@metad/raft';
 import { SimulatedDisk } from '@metad/raft/testing';
-import { MemorySnapshotStore } from '../../libs/raft/src/storage/memory/memory-snapshot-store.js';
+import { MemorySnapshotStore } from '../../libs/raft/src/testing/memory/memory-snapshot-store.js';
 import { dueRuns } from '../fixtures/share.js';
 import { entriesFrom, readAll, runs } from './archive.suite.js';
 import { startReplica } from './crash/expect-promises-kept.js';

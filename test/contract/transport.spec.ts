@@ -1,9 +1,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { subjectsUnder } from '@metad/contract';
-import { nodeName, seededRandom } from '@metad/foundation';
-import type { NodeName } from '@metad/foundation';
-import { MemoryHub, NatsTransport } from '@metad/raft';
-import type { Membership, Transport } from '@metad/raft';
+import { nodeName, seededRandom, type NodeName } from '@metad/foundation';
+import { MemoryHub } from '@metad/raft/testing';
+import { NatsTransport, type Membership, type Transport } from '@metad/raft';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { connectTo, openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';

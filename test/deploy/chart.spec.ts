@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
-import { readConfiguration } from '../../src/ground/configuration.js';
+import { readConfiguration } from '../../src/config/configuration.js';
 import { describeWith } from '../fixtures/needs.js';
 import { manifestsIn, oneOf, type Manifest } from './kubernetes-shapes.js';
 

@@ -6,8 +6,8 @@ import { describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
 import { composeFile } from './compose-file.js';
 import { needOf, permits } from '../../src/http/access/route-access.js';
-import { parseTokensFile } from '@metad/guard';
-import { environmentSchema, readConfiguration } from '../../src/ground/configuration.js';
+import { parseTokensFile } from '../../src/auth/tokens/tokens-file.js';
+import { environmentSchema, readConfiguration } from '../../src/config/configuration.js';
 
 // What is shipped for running it elsewhere is checked as far as it can be without running it: every
 // setting must exist and be valid, and what refers to each other must be there.

@@ -3,8 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { checkCommand, kindOf, KindRegistry, KINDS } from '@metad/kinds/rules';
 import { queriesOf, tableOf } from '@metad/kinds/queries';
-import { MachineLog } from '@metad/decide/testing';
-import { errorOf, replyOf } from '@metad/decide/testing';
+import { errorOf, MachineLog, replyOf } from '@metad/state-machine/testing';
 import { maintenance } from './maintenance.js';
 
 const GUIDE = join(import.meta.dirname, '../../docs/guides/add-a-kind.md');

@@ -6,7 +6,7 @@ import {
   RequestStrategy,
   type NatsConnection as OfficialConnection,
 } from 'nats';
-import { EndpointStatistics } from '../../src/ground/nats/endpoint-statistics.js';
+import { EndpointStatistics } from '../../src/transport/nats/endpoint-statistics.js';
 import { ServiceDiscovery } from '../../src/node/service-discovery.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
 import { patienceMs } from '../fixtures/eventually.js';

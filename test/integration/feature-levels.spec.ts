@@ -1,14 +1,19 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { encodeCommand, encodeEntry } from '@metad/decide';
-import type { ApplyResult, FeatureLevels, SystemCommand } from '@metad/decide';
-import { LAST_LEVELS, NEXT_KINDS, NEXT_LEVELS } from '@metad/decide/testing';
+import {
+  encodeCommand,
+  encodeEntry,
+  type ApplyResult,
+  type FeatureLevels,
+  type SystemCommand,
+} from '@metad/state-machine';
+import { LAST_LEVELS, NEXT_KINDS, NEXT_LEVELS } from '@metad/state-machine/testing';
 import { partitionId, type NodeName } from '@metad/foundation';
-import { BUILT_IN } from '@metad/kinds/own';
+import { BUILT_IN } from '@metad/kinds/custom';
 import { Consensus } from '../../src/consensus/consensus.js';
 import { entryStamp } from '../../src/consensus/entry-stamp.js';
-import { LevelRaises } from '../../src/consensus/joining/level-raises.js';
+import { LevelRaises } from '../../src/consensus/membership/level-raises.js';
 import { PartitionMachines, SYSTEM_PARTITION } from '../../src/consensus/partition-machines.js';
-import type { Logger } from '../../src/ground/logger.js';
+import type { Logger } from '../../src/common/logger.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import type { VirtualTime } from './raft/test-time.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { subjectsUnder } from '@metad/contract';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
-import { NodeHints } from '../../src/ground/nats/node-hints.js';
+import { NodeHints } from '../../src/transport/nats/node-hints.js';
 import { connectTo, openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually } from '../fixtures/eventually.js';
 

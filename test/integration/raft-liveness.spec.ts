@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { partitionId, seededRandom } from '@metad/foundation';
-import type { NodeName } from '@metad/foundation';
-import type { MemoryHub } from '@metad/raft';
+import { partitionId, seededRandom, type NodeName } from '@metad/foundation';
+import type { MemoryHub } from '@metad/raft/testing';
 import type { Engine } from '../../libs/raft/src/node/engine.js';
 import type { Partition } from '../../libs/raft/src/node/partition/partition.js';
 import type { ClusterOptions, RaftCluster } from './raft/raft-cluster.js';

@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { nodeName, partitionId } from '@metad/foundation';
-import type { NodeName, PartitionId } from '@metad/foundation';
-import type { MemoryHub } from '@metad/raft';
+import { nodeName, partitionId, type NodeName, type PartitionId } from '@metad/foundation';
+import type { MemoryHub } from '@metad/raft/testing';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 

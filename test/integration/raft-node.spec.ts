@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { partitionId } from '@metad/foundation';
 import { NoLeaderError } from '@metad/raft';
-import type { MemoryHub } from '@metad/raft';
+import type { MemoryHub } from '@metad/raft/testing';
 import type { ClusterOptions, RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 

@@ -1,8 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { partitionId, logIndex, term } from '@metad/foundation';
-import type { LogIndex, NodeName } from '@metad/foundation';
-import { MemoryNodeLog } from '@metad/raft';
-import type { Entry, MemoryLogContent } from '@metad/raft';
+import { logIndex, partitionId, term, type LogIndex, type NodeName } from '@metad/foundation';
+import { MemoryNodeLog, type MemoryLogContent } from '@metad/raft/testing';
+import type { Entry } from '@metad/raft';
 import type { ClusterOptions, RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 

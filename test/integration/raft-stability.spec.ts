@@ -1,7 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { seededRandom } from '@metad/foundation';
-import type { NodeName, PartitionId } from '@metad/foundation';
-import type { MemoryHub } from '@metad/raft';
+import { seededRandom, type NodeName, type PartitionId } from '@metad/foundation';
+import type { MemoryHub } from '@metad/raft/testing';
 import { BusyLoop } from './raft/busy-loop.js';
 import type { ClusterOptions, RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { logTime, partitionId, type NodeName, type PartitionId } from '@metad/foundation';
-import type { Logger } from '../../src/ground/logger.js';
+import type { Logger } from '../../src/common/logger.js';
 import { StateComparison } from '../../src/consensus/comparison/state-comparison.js';
 import { Consensus } from '../../src/consensus/consensus.js';
 import type { PartitionDirectory } from '../../src/consensus/partition-directory.js';
 import { PartitionMachines } from '../../src/consensus/partition-machines.js';
-import { encodeCommand, type ApplyResult } from '@metad/decide';
+import { encodeCommand, type ApplyResult } from '@metad/state-machine';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { MetadError } from '@metad/contract';
-import { decideKinds, type KindCommand } from '@metad/decide';
+import { decideKinds, type KindCommand } from '@metad/state-machine';
 import { AppliedKinds, KINDS, type KindsState } from '@metad/kinds/rules';
 
 // Partitions take up the kinds when they need them: each from another generation, and after a

@@ -1,14 +1,12 @@
 import fc from 'fast-check';
 import { logIndex } from '@metad/foundation';
-import { Digest, recordHash } from '@metad/eventsourcing';
-import type { StoredRecord } from '@metad/eventsourcing';
-import type { ApplyResult, PartitionMachine } from '@metad/decide';
-import { MachineLog } from '@metad/decide/testing';
+import { Digest, recordHash, type StoredRecord } from '@metad/eventsourcing';
+import type { ApplyResult, PartitionMachine } from '@metad/state-machine';
+import { MachineLog } from '@metad/state-machine/testing';
 import { KINDS } from '@metad/kinds/rules';
 import { same } from '../fixtures/same.js';
 import type { RandomCommand } from './kind-commands.js';
-import { isOver, isSame } from './kind-model.js';
-import type { KindModel, ModelMoment } from './kind-model.js';
+import { isOver, isSame, type KindModel, type ModelMoment } from './kind-model.js';
 
 type Expect = Readonly<Record<string, unknown>>;
 

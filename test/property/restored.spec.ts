@@ -1,13 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { logTime } from '@metad/foundation';
-import type { PartitionMachine } from '@metad/decide';
-import { MachineLog } from '@metad/decide/testing';
+import type { PartitionMachine } from '@metad/state-machine';
+import { MachineLog } from '@metad/state-machine/testing';
 import { KINDS } from '@metad/kinds/rules';
 import { dueRuns } from '../fixtures/share.js';
 import { COMMANDS } from './kind-commands.js';
-import { stepsOf } from './model-run.js';
-import type { Step } from './model-run.js';
+import { stepsOf, type Step } from './model-run.js';
 
 // An image holds all that a machine knows: one machine is restored from its own image now and then,
 // another never, and both apply the same log.

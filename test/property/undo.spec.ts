@@ -1,12 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { toError, toRecordBody, type PartitionMachine } from '@metad/decide';
-import { MachineLog } from '@metad/decide/testing';
-import { sameContent, type StoredRecord } from '@metad/eventsourcing';
-import { formatIsoTime } from '@metad/eventsourcing';
+import { toError, toRecordBody, type PartitionMachine } from '@metad/state-machine';
+import { MachineLog } from '@metad/state-machine/testing';
+import { formatIsoTime, sameContent, type StoredRecord } from '@metad/eventsourcing';
 import { partitionId } from '@metad/foundation';
 import { checkSetRecord, KINDS } from '@metad/kinds/rules';
-import { carryOut, planUndo, settingBack, type Attempt, type ChangedRecord } from '@metad/undo';
+import { carryOut, type Attempt } from '../../src/cli/undo/carry-out.js';
+import { planUndo } from '../../src/cli/undo/plan.js';
+import { settingBack, type ChangedRecord } from '../../src/cli/undo/changed-record.js';
 import { dueRuns } from '../fixtures/share.js';
 import { COMMANDS, type RandomCommand } from './kind-commands.js';
 import { stepsOf, type Step } from './model-run.js';

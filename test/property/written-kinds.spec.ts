@@ -5,7 +5,7 @@ import type { StoredRecord } from '@metad/eventsourcing';
 import type { FieldDeclaration, KindDeclaration } from '@metad/kinds';
 import { queriesOf, tableOf } from '@metad/kinds/queries';
 import { checkCommand, KINDS, type KindDefinition, type Written } from '@metad/kinds/rules';
-import { MachineLog } from '@metad/decide/testing';
+import { MachineLog } from '@metad/state-machine/testing';
 
 // Kinds that nobody has thought of, and commands for them: whatever passes the door is applied or
 // refused, what was declared holds of every record, also after changes of the declaration, and a

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { workMax } from '@metad/decide';
+import { workMax } from '@metad/state-machine';
 import { AppliedKinds, KINDS } from '@metad/kinds/rules';
 import { catalogOf } from '@metad/kinds/queries';
 import { code, table } from './markdown.js';

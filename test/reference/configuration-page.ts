@@ -1,6 +1,6 @@
-import type { Variable } from '../../src/ground/configuration.js';
+import type { Variable } from '../../src/config/configuration.js';
 import { defaultOf, isRequired } from '../../src/node/config-print.js';
-import { SECRET_FILES, secretIn, type SecretFile } from '../../src/ground/settings/secrets.js';
+import { SECRET_FILES, secretIn, type SecretFile } from '../../src/config/secrets.js';
 import { table } from './markdown.js';
 
 const INTRODUCTION = `# Configuration

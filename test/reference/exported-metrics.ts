@@ -1,9 +1,9 @@
-import { memoryReadings } from '@metad/guard';
+import { memoryReadings } from '../../src/limits/memory/memory-readings.js';
 import { auditReadings } from '../../src/audit/audit-readings.js';
 import { cutOffReadings, refusalReadings } from '../../src/http/open-front-door.js';
-import { NodeShares } from '../../src/ground/node-shares.js';
+import { NodeShares } from '../../src/limits/node-shares.js';
 import { systemClock } from '@metad/client';
-import { Metrics } from '../../src/ground/telemetry/metrics.js';
+import { Metrics } from '../../src/telemetry/metrics.js';
 import { nodeReadings, requestReadings } from '../../src/node/node-readings.js';
 import { raftReadings } from '../../src/node/raft-readings.js';
 import { projectionReadings, stateReadings } from '../../src/node/state-readings.js';

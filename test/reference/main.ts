@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { loadHasher } from '@metad/partition';
+import { loadHasher } from '@metad/contract';
 import { referencePages } from './pages.js';
 
 // `npm run docs [-- <folder>]`: writes what the test beside it compares.

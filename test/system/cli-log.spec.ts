@@ -3,10 +3,9 @@ import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { logIndex, logTime, nodeName, partitionId, term } from '@metad/foundation';
-import { FileIdentity, openNodeLog } from '@metad/raft';
-import type { Entry } from '@metad/raft';
+import { FileIdentity, openNodeLog, type Entry } from '@metad/raft';
 import { systemClock } from '@metad/client';
-import { encodeCommand } from '@metad/decide';
+import { encodeCommand } from '@metad/state-machine';
 import { runMetactl } from '../fixtures/cli/metactl.js';
 
 const nowhere = 'nats://127.0.0.1:1';

@@ -3,10 +3,10 @@ import { seededRandom } from '../../dist/libs/foundation/src/index.js';
 import {
   createRaftNode,
   immediateTurns,
-  MemoryHub,
   openNodeLog,
   openSnapshotStore,
 } from '../../dist/libs/raft/src/index.js';
+import { MemoryHub } from '../../dist/libs/raft/src/testing/memory/memory-transport.js';
 
 // A process to be killed: one replica on the real file system, which proposes numbers one after
 // another and tells each on a line when it is acknowledged. First of all it tells what it holds.

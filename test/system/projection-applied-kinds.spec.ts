@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Consistency, MetadError } from '@metad/contract';
 import { logIndex, partitionId } from '@metad/foundation';
-import { programKinds, type RuledKind } from '@metad/kinds/own';
+import { programKinds, type RuledKind } from '@metad/kinds/custom';
 import type { AppliedKind, Written } from '@metad/kinds/rules';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';

@@ -1,9 +1,13 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { defineProjection, programKinds, type AnyProjection } from '@metad/kinds/own';
+import { defineProjection, programKinds, type AnyProjection } from '@metad/kinds/custom';
 import { partitionId, seededRandom } from '@metad/foundation';
 import { schemaScript } from '../../src/projection/schema/schema-script.js';
-import { AppliedLog, appendWorkload, partitionsUpTo } from '../fixtures/projection/applied-log.js';
-import { assigned } from '../fixtures/projection/applied-log.js';
+import {
+  appendWorkload,
+  AppliedLog,
+  assigned,
+  partitionsUpTo,
+} from '../fixtures/projection/applied-log.js';
 import { eventually, pause } from '../fixtures/eventually.js';
 import { ProjectedNode, type ProjectedNodeOptions } from '../fixtures/projection/projected-node.js';
 import { allDefinitions, schemaName } from '../fixtures/projection/read-model.js';

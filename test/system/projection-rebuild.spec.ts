@@ -22,7 +22,7 @@ import {
   verifyVersion,
 } from '@metad/projection';
 import { systemClock } from '@metad/client';
-import { LiveEventSource } from '../../src/dispatch/live-event-source.js';
+import { LiveEventSource } from '../../src/events/live-event-source.js';
 import { AppliedLog, appendWorkload, partitionsUpTo } from '../fixtures/projection/applied-log.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { openTestReadModel } from '../fixtures/projection/read-model.js';

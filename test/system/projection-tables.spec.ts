@@ -8,7 +8,7 @@ import {
   type ProjectionDefinition,
 } from '@metad/projection';
 import { activateVersion } from '../../libs/projection/src/rebuild/version-catalog.js';
-import { projectionFor } from '../../libs/kinds/src/read/projection.js';
+import { projectionFor } from '../../libs/kinds/src/projections/projection.js';
 import { openTestReadModel } from '../fixtures/projection/read-model.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { createUser } from '@nats-io/nkeys';
-import { createToken } from '@metad/guard';
+import { createToken } from '../../src/auth/tokens/create-token.js';
 import {
   makeAccount,
   makeCertificates,

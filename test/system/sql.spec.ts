@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { recordView, viewsIn } from '@metad/client/typeorm';
 import { logAge, logIndex, logTime, partitionId } from '@metad/foundation';
-import { programKinds, type RuledKind } from '@metad/kinds/own';
+import { programKinds, type RuledKind } from '@metad/kinds/custom';
 import { DataSource } from 'typeorm';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';

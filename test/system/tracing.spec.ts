@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { headers } from '@nats-io/transport-node';
-import { getPartitionKey, loadHasher } from '@metad/partition';
+import { getPartitionKey, loadHasher } from '@metad/contract';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { WholeCluster } from '../fixtures/whole-cluster.js';
 

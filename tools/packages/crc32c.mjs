@@ -2,7 +2,7 @@
  * Takes the place of `@node-rs/crc32` in metactl, which reads a log now and then and shall install
  * without native code: the loop that the log itself has for few bytes, over and over.
  */
-import { checksum } from '../../libs/raft/src/storage/log/format/checksum.ts';
+import { checksum } from '../../libs/raft/src/storage/wal/format/checksum.ts';
 
 const stepBytes = 64;
 

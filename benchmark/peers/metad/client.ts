@@ -1,7 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import type { Msg } from '@nats-io/transport-node';
-import { LIMITS, subjectsUnder } from '@metad/contract';
-import { getPrefixPartitionKey, PartitionMap, loadHasher } from '@metad/partition';
+import {
+  getPrefixPartitionKey,
+  LIMITS,
+  loadHasher,
+  PartitionMap,
+  subjectsUnder,
+} from '@metad/contract';
 import { InboxRequester } from '../inbox-requester.js';
 import type { Done, PeerAddress, PeerClient } from '../peer.js';
 import { benchRecords, namespace, type BenchKind, type BenchRecord } from './records.js';

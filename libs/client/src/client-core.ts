@@ -1,8 +1,13 @@
 import { randomBytes } from 'node:crypto';
-import { INBOX_PREFIX, inboxPrefixOf, subjectsUnder, type Subjects } from '@metad/contract';
+import {
+  INBOX_PREFIX,
+  inboxPrefixOf,
+  loadHasher,
+  subjectsUnder,
+  type Subjects,
+} from '@metad/contract';
 import type { Clock, Random } from '@metad/foundation';
 import { DECLARATIONS } from '@metad/kinds';
-import { loadHasher } from '@metad/partition';
 import { Caller } from './call/caller.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { loadHasher } from '@metad/partition';
+import { loadHasher } from '@metad/contract';
 import { MetadClient } from './metad-client.js';
 import { ManualClock, MemoryBroker } from './testing/index.js';
 

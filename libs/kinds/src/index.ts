@@ -43,14 +43,14 @@ export {
   OWNER_COLUMNS,
   viewColumns,
   viewName,
-} from './shown/columns.js';
-export type { FieldColumn, ViewColumn } from './shown/columns.js';
-export { dataSchema, recordSchema } from './shown/record-schema.js';
-export type { JsonSchema } from './shown/record-schema.js';
-export { dataFieldsOf, dataToMake, makerOf } from './shown/record-command.js';
-export { commandLine } from './shown/command-line.js';
-export { formOf, inWords, saidOf, textOf } from './shown/command-form.js';
-export type { FormField } from './shown/command-form.js';
+} from './presentation/columns.js';
+export type { FieldColumn, ViewColumn } from './presentation/columns.js';
+export { dataSchema, recordSchema } from './presentation/record-schema.js';
+export type { JsonSchema } from './presentation/record-schema.js';
+export { dataFieldsOf, dataToMake, makerOf } from './presentation/record-command.js';
+export { commandLine } from './presentation/command-line.js';
+export { formOf, inWords, saidOf, textOf } from './presentation/command-form.js';
+export type { FormField } from './presentation/command-form.js';
 export { filterTest, wantedLabels } from './record-filter.js';
 export type { RecordTest } from './record-filter.js';
 export type { Shard, ShardMapData, ShardMapEvents } from './shard-map.js';

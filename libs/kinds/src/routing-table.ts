@@ -1,4 +1,4 @@
-import type { ViewColumn } from './shown/columns.js';
+import type { ViewColumn } from './presentation/columns.js';
 import { defineKind } from './declaration.js';
 
 /** Its routes are what matters: rules, rows and look-ups are written in code. */

@@ -1,14 +1,14 @@
 import { z } from 'zod';
 import { logIndex, partitionId, type Clock } from '@metad/foundation';
-import { disksOf, newestBackup } from '@metad/decide';
-import { PartitionMap } from '@metad/partition';
+import { disksOf, newestBackup } from '@metad/state-machine';
+import { PartitionMap } from '@metad/contract';
 import type { Consensus } from '../../consensus/consensus.js';
 import { entryStamp } from '../../consensus/entry-stamp.js';
-import type { LevelRaises } from '../../consensus/joining/level-raises.js';
+import type { LevelRaises } from '../../consensus/membership/level-raises.js';
 import type { OpenedRaft } from '../../consensus/opened-raft.js';
 import type { ClusterState, PartitionDirectory } from '../../consensus/partition-directory.js';
 import { SYSTEM_PARTITION, type PartitionMachines } from '../../consensus/partition-machines.js';
-import type { NodeFacts } from '../../ground/node-facts.js';
+import type { NodeFacts } from '../../common/node-facts.js';
 import { reads, type AdminRouter, type AdminVerb } from '../admin-router.js';
 import type { SystemLeader } from '../system-leader.js';
 

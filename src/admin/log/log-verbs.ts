@@ -3,7 +3,7 @@ import { formatPosition, MetadError } from '@metad/contract';
 import { logIndex, partitionId } from '@metad/foundation';
 import { tellEntry, type Entry } from '@metad/raft';
 import type { OpenedRaft } from '../../consensus/opened-raft.js';
-import { decodeEntry } from '@metad/decide';
+import { decodeEntry } from '@metad/state-machine';
 import { reads, type AdminRouter } from '../admin-router.js';
 
 const readBytesMax = 256 * 1024;

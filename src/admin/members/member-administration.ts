@@ -6,11 +6,13 @@ import {
   lacksMajority,
   standingIn,
   wantedReplicas,
-} from '@metad/decide';
-import type { Member, SystemCommand, SystemState } from '@metad/decide';
+  type Member,
+  type SystemCommand,
+  type SystemState,
+} from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import type { Hello, RaftNode } from '@metad/raft';
-import type { Membership } from '../../consensus/joining/membership.js';
+import type { Membership } from '../../consensus/membership/membership.js';
 import type { PartitionMachines } from '../../consensus/partition-machines.js';
 import type { SystemLeader } from '../system-leader.js';
 

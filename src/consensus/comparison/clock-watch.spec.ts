@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeName } from '@metad/foundation';
-import type { Logger } from '../../ground/logger.js';
+import type { Logger } from '../../common/logger.js';
 import { offsetFromMedian } from './clock-offset.js';
 import { ClockWatch } from './clock-watch.js';
 

@@ -1,6 +1,6 @@
 import { Rounds, type Clock, type NodeName } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
-import type { Logger } from '../../ground/logger.js';
+import type { Logger } from '../../common/logger.js';
 import { offsetFromMedian } from './clock-offset.js';
 
 const roundMs = 5_000;

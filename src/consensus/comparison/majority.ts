@@ -1,4 +1,4 @@
-import type { StateMark } from '@metad/decide';
+import type { StateMark } from '@metad/state-machine';
 
 /** What the replicas of a partition say of their state at one index. */
 export interface Verdict {

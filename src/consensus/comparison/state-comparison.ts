@@ -1,6 +1,6 @@
 import { Rounds, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
-import type { Logger } from '../../ground/logger.js';
-import { encodeEntry, type StateMark } from '@metad/decide';
+import type { Logger } from '../../common/logger.js';
+import { encodeEntry, type StateMark } from '@metad/state-machine';
 import type { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
 import type { PartitionDirectory } from '../partition-directory.js';

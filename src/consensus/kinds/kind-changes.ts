@@ -1,7 +1,7 @@
 import { Rounds, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
-import { decideKinds, type KindCommand } from '@metad/decide';
+import { decideKinds, type KindCommand } from '@metad/state-machine';
 import { changeSince, type AppliedKind, type OffendingRecord } from '@metad/kinds/rules';
-import type { Logger } from '../../ground/logger.js';
+import type { Logger } from '../../common/logger.js';
 import type { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
 import type { KnownKinds } from '../known-kinds.js';

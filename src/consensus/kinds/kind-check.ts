@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MetadError } from '@metad/contract';
 import { partitionId, type Clock, type PartitionId } from '@metad/foundation';
-import { encodeCommand, misfitsOf } from '@metad/decide';
+import { encodeCommand, misfitsOf } from '@metad/state-machine';
 import { keyFieldsOf } from '@metad/kinds';
 import type { KindDefinition, OffendingRecord } from '@metad/kinds/rules';
 import type { Consensus } from '../consensus.js';

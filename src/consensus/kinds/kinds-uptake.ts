@@ -1,5 +1,5 @@
 import type { Clock, PartitionId } from '@metad/foundation';
-import { encodeEntry } from '@metad/decide';
+import { encodeEntry } from '@metad/state-machine';
 import { changeSince } from '@metad/kinds/rules';
 import type { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';

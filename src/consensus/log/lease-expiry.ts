@@ -1,6 +1,6 @@
 import { Rounds, type Clock, type PartitionId, type Term } from '@metad/foundation';
-import type { Logger } from '../../ground/logger.js';
-import { encodeEntry, type EntryStamp, type ExpiringRecord } from '@metad/decide';
+import type { Logger } from '../../common/logger.js';
+import { encodeEntry, type EntryStamp, type ExpiringRecord } from '@metad/state-machine';
 import { entryStamp } from '../entry-stamp.js';
 import type { PartitionDirectory } from '../partition-directory.js';
 import type { PartitionMachines } from '../partition-machines.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, partitionId, term, type Clock } from '@metad/foundation';
 import { tellEntry, type Entry } from '@metad/raft';
-import type { PeerAdmin } from '../joining/peer-admin.js';
+import type { PeerAdmin } from '../membership/peer-admin.js';
 import { PeerLog } from './peer-log.js';
 
 const entryAt = (index: number): Entry => ({

@@ -1,7 +1,7 @@
 import { MetadError } from '@metad/contract';
 import type { Clock, LogIndex, NodeName, PartitionId } from '@metad/foundation';
 import { heardEntry, type Entry, type ToldEntry } from '@metad/raft';
-import type { PeerAdmin } from '../joining/peer-admin.js';
+import type { PeerAdmin } from '../membership/peer-admin.js';
 
 const askMs = 5_000;
 /** How long a reader waits for a node that is away before the entries count as gone. */

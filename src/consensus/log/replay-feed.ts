@@ -1,7 +1,7 @@
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { KindRegistry } from '@metad/kinds/rules';
-import { PartitionMachine } from '@metad/decide';
-import type { ReplayPorts } from '../../dispatch/replay-ports.js';
+import { PartitionMachine } from '@metad/state-machine';
+import type { ReplayPorts } from '../../events/replay-ports.js';
 import type { OpenedRaft } from '../opened-raft.js';
 
 /**

@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { PartitionMachine } from '@metad/decide';
+import { PartitionMachine } from '@metad/state-machine';
 import { KINDS } from '@metad/kinds/rules';
 import { serveReplays } from '@metad/raft';
 

@@ -3,7 +3,7 @@ import { MetadError } from '@metad/contract';
 import { nodeName } from '@metad/foundation';
 import { command, report } from '../testing/sample-report.js';
 import type { NodeReport } from '../node/node-report.js';
-import type { PeerAdmin } from '../../consensus/joining/peer-admin.js';
+import type { PeerAdmin } from '../../consensus/membership/peer-admin.js';
 import type { PartitionMachines } from '../../consensus/partition-machines.js';
 import { ClusterWatch } from './cluster-watch.js';
 import { deltaOf, toldBy } from './snapshot-delta.js';

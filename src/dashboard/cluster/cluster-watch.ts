@@ -1,12 +1,12 @@
 import { Inject } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import type { Member } from '@metad/decide';
-import { Membership } from '../../consensus/joining/membership.js';
-import { PeerAdmin } from '../../consensus/joining/peer-admin.js';
+import type { Member } from '@metad/state-machine';
+import { Membership } from '../../consensus/membership/membership.js';
+import { PeerAdmin } from '../../consensus/membership/peer-admin.js';
 import { PartitionMachines } from '../../consensus/partition-machines.js';
-import type { Configuration } from '../../ground/configuration.js';
-import { CLOCK, CONFIGURATION } from '../../ground/tokens.js';
+import type { Configuration } from '../../config/configuration.js';
+import { CLOCK, CONFIGURATION } from '../../common/tokens.js';
 import { nodeReportSchema, type NodeReport } from '../node/node-report.js';
 import { NodeReporter } from '../node/node-reporter.js';
 import { newestCommands } from '../page/data/newest-commands.js';

@@ -2,9 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, logTime, partitionId, term } from '@metad/foundation';
-import type { RefusedCommand } from '../../command/refused-commands.js';
-import { RefusedCommands } from '../../command/refused-commands.js';
-import { EntryRing } from '@metad/memory';
+import { RefusedCommands, type RefusedCommand } from '../../command/refused-commands.js';
+import { EntryRing } from '../../events/entry-ring.js';
 import { KINDS } from '@metad/kinds/rules';
 import { isOfInterest, recentCommands } from './recent-commands.js';
 

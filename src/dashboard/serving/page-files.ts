@@ -9,12 +9,11 @@ export const PAGES: Readonly<Record<string, string>> = {
   ...{ '/': '/dashboard/index.html', '/docs': '/dashboard/docs.html' },
 };
 
-/** The page's own files, and the libraries of this house that its modules import. */
+/** The page's own files and the shared modules that it imports, by URL path. */
 const FOLDERS = {
   dashboard: '../page',
   'libs/kinds/src': '../../../libs/kinds/src',
-  'libs/sign-in/src': '../../../libs/sign-in/src',
-  'libs/openapi/src/read': '../../../libs/openapi/src/read',
+  'auth/browser': '../../auth/browser',
 } as const;
 
 /**

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { extname } from 'node:path';
 import { Controller, Get, Inject, NotFoundException, Req, Res } from '@nestjs/common';
-import { OpenIdProvider } from '@metad/guard';
-import type { SignInOffer } from '@metad/sign-in';
+import { OpenIdProvider } from '../../auth/oidc/open-id-provider.js';
+import type { SignInOffer } from '../../auth/browser/sign-in.js';
 import type { Request, Response } from 'express';
 import { PAGES, readPageFiles } from './page-files.js';
 
@@ -43,7 +43,7 @@ export class PageController {
     return { signIn, isAway };
   }
 
-  @Get(['/', 'docs', 'dashboard/*path', 'libs/:lib/src/*path'])
+  @Get(['/', 'docs', 'dashboard/*path', 'auth/browser/*path', 'libs/:lib/src/*path'])
   file(@Req() { path }: Request, @Res() response: Response): void {
     const { files, importMap } = this.page;
     const name = PAGES[path] ?? path;

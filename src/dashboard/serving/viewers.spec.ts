@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { describe, expect, it } from '@jest/globals';
 import type { Response } from 'express';
-import type { Logger } from '../../ground/logger.js';
+import type { Logger } from '../../common/logger.js';
 import type { ClusterSnapshot } from '../cluster/snapshot.js';
 import { Viewers, viewersMax } from './viewers.js';
 

@@ -2,9 +2,9 @@ import { Controller, Get, Inject, Res, type OnModuleDestroy } from '@nestjs/comm
 import type { Response } from 'express';
 import { MetadError } from '@metad/contract';
 import { delay, type Clock } from '@metad/foundation';
-import { asMetadError } from '../../ground/door/incoming-request.js';
-import type { Logger } from '../../ground/logger.js';
-import { CLOCK, LOGGER } from '../../ground/tokens.js';
+import { asMetadError } from '../../transport/incoming-request.js';
+import type { Logger } from '../../common/logger.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { answerError } from '../../http/http-answer.js';
 import { ClusterWatch } from '../cluster/cluster-watch.js';
 import { deltaOf, toldBy, type Told } from '../cluster/snapshot-delta.js';

@@ -1,7 +1,10 @@
 import type { TLSSocket } from 'node:tls';
 import { MetadError, provedName } from '@metad/contract';
-import { FailedAttempts, Holders, type Holder } from '@metad/guard';
-import type { OpenIdProvider, Right, TokenBook } from '@metad/guard';
+import { FailedAttempts } from '../../limits/failed-attempts.js';
+import { Holders, type Holder } from '../../auth/tokens/holders.js';
+import type { OpenIdProvider } from '../../auth/oidc/open-id-provider.js';
+import type { Right } from '../../auth/tokens/tokens-file.js';
+import type { TokenBook } from '../../auth/tokens/token-book.js';
 import type { NextFunction, Request, Response } from 'express';
 import { answerError } from '../http-answer.js';
 import { setSecurityHeaders } from '../security-headers.js';

@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import express from 'express';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { hashOf, newToken, TokenBook } from '@metad/guard';
+import { hashOf, newToken } from '../../auth/tokens/tokens-file.js';
+import { TokenBook } from '../../auth/tokens/token-book.js';
 import { FrontDoor } from './front-door.js';
 
 // A token is checked as a stream of events opens, and may be revoked while it goes on.

@@ -1,7 +1,7 @@
 import { ALL_NAMESPACES } from '@metad/contract';
-import type { Right } from '@metad/guard';
+import type { Right } from '../../auth/tokens/tokens-file.js';
 import type { Permitted } from './caller.js';
-import { decoded } from '../../ground/settings/masked-url.js';
+import { decoded } from '../../config/masked-url.js';
 
 /** What a request must be allowed to do. `namespace` null: all of them. */
 export type Need =
@@ -16,7 +16,7 @@ export type OnlyReads = (noun: string, verb: string) => boolean;
 export const PROBES = new Set(['/livez', '/readyz', '/startupz']);
 /** Pages that hold no data: a browser cannot send a token with them. Their requests for data do. */
 const PAGES = new Set(['/', '/docs', '/openapi.json', '/favicon.ico', '/favicon.svg']);
-const PAGE_FOLDERS = ['/dashboard/', '/libs/', '/assets/'];
+const PAGE_FOLDERS = ['/dashboard/', '/auth/browser/', '/libs/', '/assets/'];
 const OPERATE: Need = { kind: 'operate' };
 
 /** By method and raw path. What is not known here is an operator's alone. */

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import type { JsonSchema } from '@metad/kinds';
-import { Interface, type Description } from '@metad/openapi/read';
+import { Interface, type Description } from '../../dashboard/page/docs/openapi/interface.js';
 import { catalogOf } from '@metad/kinds/queries';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { apply, GPU_POOL } from '../../consensus/kinds/testing/applied.js';

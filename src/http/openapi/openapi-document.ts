@@ -1,16 +1,10 @@
 import { dataSchema, pascal, queryNames, recordSchema, type JsonSchema } from '@metad/kinds';
 import { catalogOf, queriesOf, type QueryDefinition } from '@metad/kinds/queries';
 import { BATCH, type AppliedKinds, type KindDefinition } from '@metad/kinds/rules';
-import {
-  commandReply,
-  ERROR_RESPONSES,
-  NamedSchemas,
-  operation,
-  OTHER_PATHS,
-  queryReply,
-  SHARED_SCHEMAS,
-} from '@metad/openapi';
-import { commandEnvelope, queryEnvelope } from '@metad/requests';
+import { commandReply, queryReply, SHARED_SCHEMAS } from './envelope-schemas.js';
+import { ERROR_RESPONSES, operation, OTHER_PATHS } from './operations.js';
+import { NamedSchemas } from './named-schemas.js';
+import { commandEnvelope, queryEnvelope } from '@metad/contract';
 
 type Schemas = Readonly<Record<string, JsonSchema>>;
 

@@ -3,7 +3,7 @@ import type { AppliedKinds } from '@metad/kinds/rules';
 import { Controller, Get, Inject, Res } from '@nestjs/common';
 import type { Response } from 'express';
 import { KnownKinds } from '../../consensus/known-kinds.js';
-import { NodeFacts } from '../../ground/node-facts.js';
+import { NodeFacts } from '../../common/node-facts.js';
 import { openApiDocument } from './openapi-document.js';
 
 /** `/openapi.json`: made once for all kinds of a generation. */

@@ -1,13 +1,13 @@
 import { Module } from '@nestjs/common';
 import { Rounds } from '@metad/foundation';
-import { MemoryGauge } from '@metad/guard';
+import { MemoryGauge } from '../../limits/memory/memory-gauge.js';
 import { ClockWatch } from '../../consensus/comparison/clock-watch.js';
 import { Consensus } from '../../consensus/consensus.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
-import { joined, orNull } from '../../ground/made-from.js';
-import { NatsHealth } from '../../ground/nats/nats-connection.js';
-import { Stages } from '../../ground/stages.js';
-import { CLOCK } from '../../ground/tokens.js';
+import { joined, orNull } from '../../common/made-from.js';
+import { NatsHealth } from '../../transport/nats/nats-connection.js';
+import { Stages } from '../../common/stages.js';
+import { CLOCK } from '../../common/tokens.js';
 import { ProjectionModule } from '../../projection/projection.module.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { Lifecycle } from '../lifecycle.js';

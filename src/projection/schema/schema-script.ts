@@ -9,7 +9,7 @@ import {
   type Statement,
 } from '@metad/projection';
 import type { QueryRunner } from 'typeorm';
-import { UnknownFlagError } from '../../ground/command-line.js';
+import { UnknownFlagError } from '../../config/command-line.js';
 import { MIGRATIONS } from '../../../migrations/index.js';
 import { MIGRATIONS_TABLE } from './read-model-schema.js';
 

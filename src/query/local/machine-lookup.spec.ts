@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { partitionId } from '@metad/foundation';
 import type { PartitionDirectory } from '../../consensus/partition-directory.js';
 import type { PartitionMachines } from '../../consensus/partition-machines.js';
-import { MachineLog } from '@metad/decide/testing';
+import { MachineLog } from '@metad/state-machine/testing';
 import { KINDS } from '@metad/kinds/rules';
 import { MachineLookup } from './machine-lookup.js';
 

@@ -3,7 +3,7 @@ import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import type { PartitionDirectory } from '../../consensus/partition-directory.js';
 import type { PartitionMachines } from '../../consensus/partition-machines.js';
-import { toCommandReply, toRecordBody } from '@metad/decide';
+import { toCommandReply, toRecordBody } from '@metad/state-machine';
 
 /** Look-ups by key in this node's own state machines. */
 export class MachineLookup {

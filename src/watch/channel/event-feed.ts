@@ -2,8 +2,8 @@ import type { Subjects } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import type { NatsConnection } from '@nats-io/transport-node';
-import { oneHeader } from '../../ground/nats/lean-wire.js';
-import type { EventSource } from '../../dispatch/event-source.js';
+import { oneHeader } from '../../transport/nats/lean-wire.js';
+import type { EventSource } from '../../events/event-source.js';
 import type { WatchMessages } from '../watch-message.js';
 
 export interface FeedPorts {

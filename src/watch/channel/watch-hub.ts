@@ -1,7 +1,7 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
-import type { Logger } from '../../ground/logger.js';
-import { PositionCompacted, type EventSource } from '../../dispatch/event-source.js';
+import type { Logger } from '../../common/logger.js';
+import { PositionCompacted, type EventSource } from '../../events/event-source.js';
 import { ChannelIndex } from './channel-index.js';
 import { WatchChannel } from './watch-channel.js';
 import { partitionsOf, type WatchFilter } from '@metad/kinds/queries';

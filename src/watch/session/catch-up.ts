@@ -1,12 +1,12 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, type PartitionId } from '@metad/foundation';
-import type { EventSource } from '../../dispatch/event-source.js';
+import type { EventSource } from '../../events/event-source.js';
 import { encodeEntry } from '../channel/watch-channel.js';
 import { changePasses, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchHub } from '../channel/watch-hub.js';
 import type { ChangeText } from '../change-text.js';
 import type { WatchMessages } from '../watch-message.js';
-import type { Shares } from '@metad/guard';
+import type { Shares } from '../../limits/shares.js';
 import { ReplayTurns } from './replay-turns.js';
 import type { Behind, Watcher } from './watcher.js';
 

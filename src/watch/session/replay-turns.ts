@@ -1,4 +1,4 @@
-import type { Shares } from '@metad/guard';
+import type { Shares } from '../../limits/shares.js';
 import type { Watcher } from './watcher.js';
 
 /** Whoever takes nothing for so long gives its turn to the next, and begins a new replay later. */

@@ -1,4 +1,4 @@
-import type { Readings } from '../../ground/telemetry/metrics.js';
+import type { Readings } from '../../telemetry/metrics.js';
 
 /** Open watches, and why others were ended. */
 export const watchReadings = (

@@ -1,5 +1,5 @@
 import { MetadError } from '@metad/contract';
-import { PositionCompacted, type EventSource } from '../../dispatch/event-source.js';
+import { PositionCompacted, type EventSource } from '../../events/event-source.js';
 import { CatchUp } from './catch-up.js';
 import { partitionsOf, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchHub } from '../channel/watch-hub.js';

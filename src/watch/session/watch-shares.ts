@@ -1,6 +1,6 @@
-import type { Shares } from '@metad/guard';
-import { replaysKeptMax } from '../../dispatch/event-source.js';
-import type { NodeShares } from '../../ground/node-shares.js';
+import type { Shares } from '../../limits/shares.js';
+import { replaysKeptMax } from '../../events/event-source.js';
+import type { NodeShares } from '../../limits/node-shares.js';
 
 /** Open watches of a node, and those of them that are being sent all records. */
 const watchesMax = 4_096;

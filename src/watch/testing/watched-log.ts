@@ -1,8 +1,8 @@
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { logIndex, partitionId, type LogIndex, type PartitionId } from '@metad/foundation';
-import { PositionCompacted, type EventSource } from '../../dispatch/event-source.js';
-import { Replayer } from '../../dispatch/replayer.js';
-import type { ReplayPorts } from '../../dispatch/replay-ports.js';
+import { PositionCompacted, type EventSource } from '../../events/event-source.js';
+import { Replayer } from '../../events/replayer.js';
+import type { ReplayPorts } from '../../events/replay-ports.js';
 import type { RecordImage } from '../local-records.js';
 import type { WatchedPartitions, WatchedRecords } from '../watch-ports.js';
 

@@ -1,7 +1,7 @@
 import { subjectsUnder } from '@metad/contract';
-import { DEFAULT_QUOTA, type NamespaceQuota } from '@metad/decide';
-import type { Logger } from '../../ground/logger.js';
-import { NodeShares } from '../../ground/node-shares.js';
+import { DEFAULT_QUOTA, type NamespaceQuota } from '@metad/state-machine';
+import type { Logger } from '../../common/logger.js';
+import { NodeShares } from '../../limits/node-shares.js';
 import { systemClock } from '@metad/client';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { CatchupQuery } from '../catchup-query.js';

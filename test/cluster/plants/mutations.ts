@@ -12,13 +12,13 @@ export interface Mutation {
 
 export type PlantName = 'double-apply' | 'early-preconditions' | 'next-level';
 
-const machine = 'libs/decide/src/partition-machine.js';
+const machine = 'libs/state-machine/src/partition-machine.js';
 
 export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
   /** No fault: a later release, which knows one feature level more. */
   'next-level': [
     {
-      module: 'libs/decide/src/feature-level.js',
+      module: 'libs/state-machine/src/feature-level.js',
       find: 'export const FEATURE_LEVELS = [',
       replace: `export const FEATURE_LEVELS = ['what comes next',`,
     },
@@ -44,7 +44,7 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
       replace: 'dryRun(namespace, command, request, now) { globalThis.metadApplies = false;',
     },
     {
-      module: 'libs/decide/src/command-runner.js',
+      module: 'libs/state-machine/src/command-runner.js',
       find: 'const unmet = command.expect === null ?',
       replace: 'const unmet = command.expect === null || globalThis.metadApplies ?',
     },

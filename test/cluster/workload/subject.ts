@@ -1,6 +1,9 @@
-import { subjectsUnder } from '@metad/contract';
-import { getPartitionKey, getPrefixPartitionKey } from '@metad/partition';
-import type { PartitionMap } from '@metad/partition';
+import {
+  getPartitionKey,
+  getPrefixPartitionKey,
+  subjectsUnder,
+  type PartitionMap,
+} from '@metad/contract';
 import type { Json } from '../check/json.js';
 
 export const namespace = 'chaos';

@@ -1,15 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { seededRandom } from '@metad/foundation';
-import type { Random } from '@metad/foundation';
-import type { PartitionMap } from '@metad/partition';
+import { seededRandom, type Random } from '@metad/foundation';
+import type { PartitionMap } from '@metad/contract';
 import type { RecordInput } from '../check/record-model.js';
-import { statusOf, WorkloadClient } from './client.js';
-import type { Attempt, Door } from './client.js';
-import { drawInput } from './generate.js';
-import type { Remembered } from './generate.js';
+import { statusOf, WorkloadClient, type Attempt, type Door } from './client.js';
+import { drawInput, type Remembered } from './generate.js';
 import { History } from './history.js';
-import { KINDS, subjectOf } from './subject.js';
-import type { Kind, Subject } from './subject.js';
+import { KINDS, subjectOf, type Kind, type Subject } from './subject.js';
 
 export interface WorkloadOptions {
   readonly seed: number;

@@ -1,13 +1,25 @@
 import { expect } from '@jest/globals';
-import { logIndex, nodeName, seededRandom } from '@metad/foundation';
-import type { PartitionId } from '@metad/foundation';
-import { DEFAULT_NODE_LIMITS, immediateTurns, MemoryHub } from '@metad/raft';
-import type { Archive, Entry, SnapshotMeta, StateMachine } from '@metad/raft';
-import type { SimulatedDisk } from '@metad/raft/testing';
+import { logIndex, nodeName, seededRandom, type PartitionId } from '@metad/foundation';
+import {
+  DEFAULT_NODE_LIMITS,
+  immediateTurns,
+  type Archive,
+  type Entry,
+  type SnapshotMeta,
+  type StateMachine,
+} from '@metad/raft';
+import { MemoryHub, type SimulatedDisk } from '@metad/raft/testing';
 import { openPartition } from '../../../libs/raft/src/node/partition/open-partition.js';
 import { everything, snapshotAt } from '../log-material.js';
-import { imageAt, impatientClock, openStorage, WORKED } from './storage-life.js';
-import type { Ledger, Ledgers, Storage } from './storage-life.js';
+import {
+  imageAt,
+  impatientClock,
+  openStorage,
+  WORKED,
+  type Ledger,
+  type Ledgers,
+  type Storage,
+} from './storage-life.js';
 
 /** A state machine that remembers what it was restored from. */
 class Restored implements StateMachine {

@@ -1,9 +1,22 @@
-import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
-import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import { MemorySnapshotStore, openArchive, openNodeLog, openSnapshotStore } from '@metad/raft';
-import type { Archive, Entry, NodeLog, SnapshotStore } from '@metad/raft';
-import { PowerLoss } from '@metad/raft/testing';
-import type { SimulatedDisk } from '@metad/raft/testing';
+import {
+  logIndex,
+  nodeName,
+  partitionId,
+  term,
+  type Clock,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
+import { MemorySnapshotStore, PowerLoss, type SimulatedDisk } from '@metad/raft/testing';
+import {
+  openArchive,
+  openNodeLog,
+  openSnapshotStore,
+  type Archive,
+  type Entry,
+  type NodeLog,
+  type SnapshotStore,
+} from '@metad/raft';
 import type { HardState } from '../../../libs/raft/src/core/index.js';
 import type { FileSystem } from '../../../libs/raft/src/storage/file-system-port.js';
 import { entry, snapshotAt, write } from '../log-material.js';

@@ -1,16 +1,22 @@
-import { nodeName, partitionId, seededRandom } from '@metad/foundation';
-import type { NodeName, PartitionId } from '@metad/foundation';
-import { createRaftNode, MemoryLogContent, MemoryNodeLog, MemorySnapshotStore } from '@metad/raft';
-import type {
-  ConfState,
-  NodeLimits,
-  NodeLog,
-  RaftNode,
-  Replayer,
-  SnapshotStore,
-  StateMachine,
-  Transport,
+import {
+  nodeName,
+  partitionId,
+  seededRandom,
+  type NodeName,
+  type PartitionId,
+} from '@metad/foundation';
+import {
+  createRaftNode,
+  type ConfState,
+  type NodeLimits,
+  type NodeLog,
+  type RaftNode,
+  type Replayer,
+  type SnapshotStore,
+  type StateMachine,
+  type Transport,
 } from '@metad/raft';
+import { MemoryLogContent, MemoryNodeLog, MemorySnapshotStore } from '@metad/raft/testing';
 import { ListMachine } from './list-machine.js';
 import type { TestTime } from './test-time.js';
 

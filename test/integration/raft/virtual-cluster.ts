@@ -1,9 +1,7 @@
 import type { NodeName } from '@metad/foundation';
-import { MemoryHub } from '@metad/raft';
-import { RaftCluster } from './raft-cluster.js';
-import type { ClusterOptions } from './raft-cluster.js';
-import { VirtualTime } from './test-time.js';
-import type { TestTime } from './test-time.js';
+import { MemoryHub } from '@metad/raft/testing';
+import { RaftCluster, type ClusterOptions } from './raft-cluster.js';
+import { VirtualTime, type TestTime } from './test-time.js';
 
 /** A cluster in virtual time, and the hub that decides what becomes of its frames. */
 export async function startVirtualCluster(

@@ -1,7 +1,7 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { hashOf, newToken, type Role } from '@metad/guard';
+import { hashOf, newToken, type Role } from '../../../src/auth/tokens/tokens-file.js';
 
 /** Tokens that the nodes under test know, by role. */
 export const tokens = { reader: newToken(), operator: newToken() };

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import { FEATURE_LEVELS } from '@metad/decide';
+import { FEATURE_LEVELS } from '@metad/state-machine';
 import { eventually } from '../../fixtures/eventually.js';
 import { whileStopped } from '../../fixtures/process-under-test.js';
 import type { Operator } from './operator.js';

@@ -7,9 +7,8 @@ import { keptSecret } from '../process/kept-secret.js';
 import type { Infrastructure } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
 import type { LogLine } from '@metad/foundation';
-import { SECRET_FILES } from '../../../src/ground/settings/secrets.js';
-import { NodeProcess } from './node-process.js';
-import type { NodeExit, NodePlan } from './node-process.js';
+import { SECRET_FILES } from '../../../src/config/secrets.js';
+import { NodeProcess, type NodeExit, type NodePlan } from './node-process.js';
 
 const restartDelayMs = 3_000;
 const restartDelayMsMax = 60_000;

@@ -1,8 +1,13 @@
 import { join } from 'node:path';
-import { brokerUrls } from '../../../src/ground/nats/broker-url.js';
-import { maskedUrl } from '../../../src/ground/settings/masked-url.js';
-import { NoPostgres, startBroker, startPostgres } from '../index.js';
-import type { PostgresOptions, PostgresPlaces } from '../index.js';
+import { brokerUrls } from '../../../src/config/broker-url.js';
+import { maskedUrl } from '../../../src/config/masked-url.js';
+import {
+  NoPostgres,
+  startBroker,
+  startPostgres,
+  type PostgresOptions,
+  type PostgresPlaces,
+} from '../index.js';
 import { nextFreePort } from '../process/free-port.js';
 import type { LaunchOptions } from './launch-options.js';
 

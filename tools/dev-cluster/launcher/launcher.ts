@@ -1,13 +1,12 @@
 import { readdirSync } from 'node:fs';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { maskedUrl } from '../../../src/ground/settings/masked-url.js';
+import { maskedUrl } from '../../../src/config/masked-url.js';
 import { brokerOf } from '../../../src/cli/broker-address.js';
 import { ServiceRequester } from '../../../src/cli/service-requester.js';
 import { LocalCluster } from './cluster.js';
 import { claimDataFolder } from './data-folder.js';
-import { bringUp } from './infrastructure.js';
-import type { Infrastructure } from './infrastructure.js';
+import { bringUp, type Infrastructure } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
 import { untilAllLed } from './leaders.js';
 import type { Terminal } from './terminal.js';

@@ -1,7 +1,11 @@
-import { gather } from '../../../src/ground/settings/sources.js';
+import { gather } from '../../../src/config/sources.js';
 import { Launcher } from './launcher.js';
-import { LAUNCH_USAGE, UsageError, parseLaunchOptions } from './launch-options.js';
-import type { LaunchOptions } from './launch-options.js';
+import {
+  LAUNCH_USAGE,
+  parseLaunchOptions,
+  UsageError,
+  type LaunchOptions,
+} from './launch-options.js';
 import { Terminal } from './terminal.js';
 
 /** A signal that repeats sooner than this is the same one: npm passes on what we also got. */

@@ -1,5 +1,4 @@
-import { ERROR_CODES, MetadError } from '@metad/contract';
-import type { Point } from '@metad/partition';
+import { ERROR_CODES, MetadError, type Point } from '@metad/contract';
 import type { RequestOutcome } from '../wire/requester.js';
 
 /** One command or query, ready to be sent as often as it takes: every attempt has these bytes. */

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { defineKind } from '@metad/kinds';
-import { loadHasher, PartitionMap } from '@metad/partition';
+import { loadHasher, PartitionMap } from '@metad/contract';
 import { MetadClient } from '../metad-client.js';
 import { MemoryBroker, type MemoryConnection } from '../testing/index.js';
 

@@ -1,6 +1,5 @@
-import type { Subjects } from '@metad/contract';
+import { PartitionMap, type PartitionMapData, type Point, type Subjects } from '@metad/contract';
 import type { Clock, PartitionId } from '@metad/foundation';
-import { PartitionMap, type PartitionMapData, type Point } from '@metad/partition';
 import { readReply } from '../wire/reply.js';
 import type { NatsRequester } from '../wire/requester.js';
 

@@ -1,5 +1,5 @@
 import { partitionKeyOf, queryNames, type KindDeclaration } from '@metad/kinds';
-import { getPrefixPartitionKey, type Point } from '@metad/partition';
+import { getPrefixPartitionKey, type Point } from '@metad/contract';
 
 type Fields = Readonly<Record<string, unknown>>;
 type Kinds = ReadonlyMap<string, KindDeclaration>;

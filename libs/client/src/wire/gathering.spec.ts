@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { LIMITS, MetadError } from '@metad/contract';
-import { loadHasher, PartitionMap } from '@metad/partition';
+import { LIMITS, loadHasher, MetadError, PartitionMap } from '@metad/contract';
 import type { ClientOptions } from '../client-options.js';
 import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryBroker, type Body, type MemoryConnection } from '../testing/index.js';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Value } from '@metad/eventsourcing';
 import { recordOf } from '@metad/eventsourcing/testing';
-import { projectionFor } from '../read/projection.js';
+import { projectionFor } from '../projections/projection.js';
 import { changingTableOf } from './table.js';
-import { readKind } from '../rules/written/read-kind.js';
+import { readKind } from '../rules/dynamic/read-kind.js';
 
 const pool = readKind(
   {

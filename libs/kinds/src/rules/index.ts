@@ -23,9 +23,9 @@ export type { KindDefinition, Routing } from './kind.js';
 export { kindOf } from './define-kind.js';
 export { wholeRecord } from './declared/whole-record.js';
 export { UniqueValues } from './declared/unique-values.js';
-export { readKind, readNewKind } from './written/read-kind.js';
-export { AppliedKinds, changeSince, stateAfter } from './written/applied-kinds.js';
-export { differences, isNarrower, lastingFaults } from './written/kind-changes.js';
+export { readKind, readNewKind } from './dynamic/read-kind.js';
+export { AppliedKinds, changeSince, stateAfter } from './dynamic/applied-kinds.js';
+export { differences, isNarrower, lastingFaults } from './dynamic/kind-changes.js';
 export type {
   AppliedKind,
   KindsChange,
@@ -33,4 +33,4 @@ export type {
   OffendingRecord,
   RefusedChange,
   Written,
-} from './written/applied-kinds.js';
+} from './dynamic/applied-kinds.js';

@@ -5,12 +5,11 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
 import type { Entry, SnapshotMeta } from '../core/index.js';
 import { realFileSystem } from '../storage/disk/real-file-system.js';
-import { openNodeLog } from '../storage/log/open-node-log.js';
-import { entriesIn } from '../storage/log/partition/entry-places.js';
+import { openNodeLog } from '../storage/wal/open-node-log.js';
+import { entriesIn } from '../storage/wal/partition/entry-places.js';
 import type { NodeLog, RecoveredPartition } from '../storage/log-port.js';
-import { MemorySnapshotStore } from '../storage/memory/memory-snapshot-store.js';
-import { ReplayThread } from './replay-thread.js';
-import type { ReplayThreadOptions } from './replay-thread.js';
+import { MemorySnapshotStore } from '../testing/memory/memory-snapshot-store.js';
+import { ReplayThread, type ReplayThreadOptions } from './replay-thread.js';
 
 const p1 = partitionId(1);
 const conf = { voters: [nodeName('n1')], votersOutgoing: [], learners: [], learnersNext: [] };

@@ -10,3 +10,6 @@ export type { Level as SimulationLevel } from './simulation/simulate.js';
 export { replayCommand } from './simulation/cli/arguments.js';
 export { linearizabilityFault } from './simulation/workload/history.js';
 export type { Operation } from './simulation/workload/history.js';
+export { MemoryLogContent, MemoryNodeLog } from './memory/memory-node-log.js';
+export { MemorySnapshotStore } from './memory/memory-snapshot-store.js';
+export { MemoryHub } from './memory/memory-transport.js';

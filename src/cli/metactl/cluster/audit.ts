@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
-import { AUDIT_KINDS, ChainCheck, type ChainVerdict, type StoredAuditEvent } from '@metad/audit';
+import { AUDIT_KINDS, type StoredAuditEvent } from '../../../audit/audit-event.js';
+import { ChainCheck, type ChainVerdict } from '../../../audit/chain-check.js';
 import { Degraded, UsageError } from '../../errors.js';
 import { NODE, asking } from '../action.js';
 import { text, whole } from '../flags.js';
 import { field, fields, time, yielding, type Column, type Row } from '../output/table.js';
-import type { Session } from '../session/session.js';
-import { rowsByNode, rowsOf } from '../session/session.js';
+import { rowsByNode, rowsOf, type Session } from '../session/session.js';
 
 const timeOf = ({ at }: Row): string => (typeof at === 'string' ? at : '');
 const COLUMNS: readonly Column[] = [

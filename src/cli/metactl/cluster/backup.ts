@@ -1,16 +1,16 @@
+import { AskedCluster } from '../../../backup/create/asked-cluster.js';
 import {
-  AskedCluster,
   BackupFault,
-  followCluster,
-  madeIn,
-  makeBackup,
   momentsOf,
-  readManifest,
-  verifyBackup,
   type BackupFaultCode,
   type BackupManifest,
-} from '@metad/backup';
-import { duration } from '../../../ground/configuration.js';
+} from '../../../backup/manifest.js';
+import { followCluster } from '../../../backup/create/follow-cluster.js';
+import { madeIn } from '../../../backup/s3/s3-place.js';
+import { makeBackup } from '../../../backup/create/make-backup.js';
+import { readManifest } from '../../../backup/read/open-backup.js';
+import { verifyBackup } from '../../../backup/read/verify-backup.js';
+import { duration } from '../../../config/configuration.js';
 import { systemClock } from '@metad/client';
 import { Degraded, NoAnswer, Refused, UsageError } from '../../errors.js';
 import { NODE, connected, offline, untilInterrupted } from '../action.js';

@@ -1,4 +1,4 @@
-import type { RaisedLevel } from '../../../consensus/joining/level-raises.js';
+import type { RaisedLevel } from '../../../consensus/membership/level-raises.js';
 import { asking } from '../action.js';
 import { BACKUP_FIRST, backUpFirst } from './backup-first.js';
 import { UsageError } from '../../errors.js';

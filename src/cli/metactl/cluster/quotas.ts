@@ -1,5 +1,5 @@
 import { byteSizeText } from '@metad/foundation';
-import type { NamespaceQuota, NamespaceUse } from '@metad/decide';
+import type { NamespaceQuota, NamespaceUse } from '@metad/state-machine';
 import { UsageError } from '../../errors.js';
 import { asking } from '../action.js';
 import { size, toggle, whole } from '../flags.js';

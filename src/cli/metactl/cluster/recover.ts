@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
+import { BackupFault } from '../../../backup/manifest.js';
 import {
-  BackupFault,
   NoRecovery,
   planRecovery,
-  readManifest,
   recoveryPlan,
   unheard,
   type RecoveryPlan,
   type ReplicaReport,
-} from '@metad/backup';
+} from '../../../backup/recovery/plan.js';
+import { readManifest } from '../../../backup/read/open-backup.js';
 import { sameContent } from '@metad/eventsourcing';
 import { UsageError } from '../../errors.js';
 import { asking, connected } from '../action.js';

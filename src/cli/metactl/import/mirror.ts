@@ -1,17 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadError, uuidV7 } from '@metad/client';
-import {
-  ConsulSource,
-  EtcdSource,
-  KeyMappings,
-  KeysFile,
-  mappings,
-  Mirror,
-  SourceFault,
-  type KeySource,
-  type Meant,
-} from '@metad/mirror';
+import { ConsulSource } from '../../mirror/consul-source.js';
+import { EtcdSource } from '../../mirror/etcd-source.js';
+import { KeyMappings, mappings, type Meant } from '../../mirror/key-mapping.js';
+import { KeysFile } from '../../mirror/keys-file.js';
+import { Mirror } from '../../mirror/mirror.js';
+import { SourceFault, type KeySource } from '../../mirror/key-source.js';
 import { parse } from 'yaml';
 import { CannotConnect, EXIT, UsageError } from '../../errors.js';
 import { connected, NAMESPACE, untilInterrupted } from '../action.js';

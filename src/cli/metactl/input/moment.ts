@@ -1,5 +1,5 @@
 import { parseIsoTime } from '@metad/eventsourcing';
-import { duration } from '../../../ground/configuration.js';
+import { duration } from '../../../config/configuration.js';
 
 /** A time with its zone, or how long ago: `2h`. Null for anything else, and for what is to come. */
 export function momentOf(text: string, now: number): Date | null {

@@ -1,6 +1,6 @@
 import { partitionId } from '@metad/foundation';
 import { dumpLog, type DumpedRecord, type Entry } from '@metad/raft';
-import { UnreadableEntry, decodeEntry } from '@metad/decide';
+import { UnreadableEntry, decodeEntry } from '@metad/state-machine';
 import { offline } from '../action.js';
 import { whole } from '../flags.js';
 import { explained } from './explained.js';

@@ -3,10 +3,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { logIndex, logTime, nodeName, partitionId, term } from '@metad/foundation';
-import { FileIdentity, openNodeLog, openSnapshotStore, verifyDirectory } from '@metad/raft';
-import type { Entry, NodeLog } from '@metad/raft';
-import { encodeEntry, SystemMachine } from '@metad/decide';
-import type { SystemCommand } from '@metad/decide';
+import {
+  FileIdentity,
+  openNodeLog,
+  openSnapshotStore,
+  verifyDirectory,
+  type Entry,
+  type NodeLog,
+} from '@metad/raft';
+import { encodeEntry, SystemMachine, type SystemCommand } from '@metad/state-machine';
 import { systemClock } from '@metad/client';
 import { withIdentity } from './verify-identity.js';
 

@@ -1,7 +1,12 @@
-import { DirectoryError, FileIdentity, readPartition } from '@metad/raft';
-import type { DirectoryVerdict, StoredPartition } from '@metad/raft';
+import {
+  DirectoryError,
+  FileIdentity,
+  readPartition,
+  type DirectoryVerdict,
+  type StoredPartition,
+} from '@metad/raft';
 import { SYSTEM_PARTITION } from '../../../consensus/partition-machines.js';
-import { SystemMachine, UnreadableEntry } from '@metad/decide';
+import { SystemMachine, UnreadableEntry } from '@metad/state-machine';
 
 /** What the log says of a directory, and what its identity adds. */
 export interface WholeVerdict extends DirectoryVerdict {

@@ -1,17 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { uuidV7 } from '@metad/client';
-import {
-  carryOut,
-  conflictTold,
-  declarationsOf,
-  planUndo,
-  settingBack,
-  told,
-  type Attempt,
-  type ChangedRecord,
-  type ToldRecord,
-  type UndoPlan,
-} from '@metad/undo';
+import { carryOut, type Attempt } from '../../undo/carry-out.js';
+import { conflictTold, told, type ToldRecord } from '../../undo/told.js';
+import { declarationsOf } from '../../undo/declarations.js';
+import { planUndo, type UndoPlan } from '../../undo/plan.js';
+import { settingBack, type ChangedRecord } from '../../undo/changed-record.js';
 import { EXIT, isFinal, isPassing, UsageError } from '../../errors.js';
 import { whoRuns } from '../../service-requester.js';
 import { NAMESPACES, asking } from '../action.js';

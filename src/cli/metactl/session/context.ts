@@ -3,7 +3,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { NAME_TOKEN } from '@metad/contract';
 import { brokerAt, brokerOf, type BrokerAddress } from '../../broker-address.js';
-import { readSecret } from '../../../ground/settings/secrets.js';
+import { readSecret } from '../../../config/secrets.js';
 import { UsageError } from '../../errors.js';
 
 const defaultServer = 'nats://127.0.0.1:4222';

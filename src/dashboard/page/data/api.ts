@@ -1,4 +1,4 @@
-import { nameInToken } from '@metad/sign-in';
+import { nameInToken } from '../../../auth/browser/person-name.js';
 
 /** What is wrong with one field of a request: `data.node` `is required`. */
 export interface Fault {

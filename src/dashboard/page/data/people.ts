@@ -1,4 +1,5 @@
-import { arrive, leave, nameInToken, type SignInOffer } from '@metad/sign-in';
+import { arrive, leave, type SignInOffer } from '../../../auth/browser/sign-in.js';
+import { nameInToken } from '../../../auth/browser/person-name.js';
 import { token } from './api.js';
 
 let offered: SignInOffer = { signIn: null, isAway: false };

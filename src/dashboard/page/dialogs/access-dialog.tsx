@@ -1,4 +1,4 @@
-import { nameInToken } from '@metad/sign-in';
+import { nameInToken } from '../../../auth/browser/person-name.js';
 import { token } from '../data/api.js';
 import type { Live as LiveStream } from '../data/live.js';
 import { offer, signIn } from '../data/people.js';

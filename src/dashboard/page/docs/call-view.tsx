@@ -4,7 +4,7 @@ import { messageOf, notice } from '../dialogs/dialog.js';
 import { ByHand } from '../parts/by-hand.js';
 import { Block, Button, Field, Heading, State } from '../parts/parts.js';
 import { tableOf } from '../parts/table.js';
-import type { Call, Field as FieldFacts, Interface } from '@metad/openapi/read';
+import type { Call, Field as FieldFacts, Interface } from './openapi/interface.js';
 
 /** Of an answer that does not end, such as a watch's. */
 const charsMax = 200_000;

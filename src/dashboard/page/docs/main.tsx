@@ -6,7 +6,7 @@ import { Empty, Filter, Heading } from '../parts/parts.js';
 import { Top } from '../parts/top.js';
 import { applyTheme } from '../theme.js';
 import { CallView } from './call-view.js';
-import { Interface, type Call, type Description } from '@metad/openapi/read';
+import { Interface, type Call, type Description } from './openapi/interface.js';
 
 const description = (await (await call('/openapi.json')).json()) as Description;
 const described = new Interface(description, newCommandId);

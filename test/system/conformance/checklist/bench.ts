@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { createToken } from '@metad/guard';
+import { createToken } from '../../../../src/auth/tokens/create-token.js';
 import { OneNode } from '../../../fixtures/secured/one-node.js';
 import { WholeCluster } from '../../../fixtures/whole-cluster.js';
 import { HandWatch } from './hand-watch.js';

@@ -107,7 +107,7 @@ export const ERRORS: Readonly<Record<string, ErrorRow>> = {
 
 /** Codes that nobody can bring about from outside in a test, and the spec that shows each. */
 export const SHOWN_ELSEWHERE: Readonly<Record<string, string>> = {
-  QUOTA_EXCEEDED: 'libs/decide/src/checks/quota.spec.ts',
+  QUOTA_EXCEEDED: 'libs/state-machine/src/checks/quota.spec.ts',
   STORAGE_FULL: 'src/command/command-proposer.spec.ts',
 };
 

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import { getPrefixPartitionKey, loadHasher } from '@metad/partition';
+import { getPrefixPartitionKey, loadHasher } from '@metad/contract';
 import { eventually } from '../../../fixtures/eventually.js';
 import { whileStopped } from '../../../fixtures/process-under-test.js';
 import type { DescribedPartition } from '../../../fixtures/whole-cluster.js';

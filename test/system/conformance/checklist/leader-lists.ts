@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import { getPrefixPartitionKey, loadHasher } from '@metad/partition';
+import { getPrefixPartitionKey, loadHasher } from '@metad/contract';
 import { eventually, patienceMs } from '../../../fixtures/eventually.js';
 import { partitions, type Bench } from './bench.js';
 import type { Fields } from './wire.js';

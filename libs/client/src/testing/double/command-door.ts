@@ -1,4 +1,12 @@
-import { LIMITS, type CommandReply } from '@metad/contract';
+import {
+  LIMITS,
+  mustBeForOne,
+  nameOf,
+  namespaceOf,
+  parseEnvelope,
+  readRequestBody,
+  type CommandReply,
+} from '@metad/contract';
 import {
   checkWork,
   dryRunReply,
@@ -6,10 +14,9 @@ import {
   encodeEntry,
   toCommandReply,
   type ApplyResult,
-} from '@metad/decide';
+} from '@metad/state-machine';
 import { checkCommand } from '@metad/kinds/rules';
 import { partitionId } from '@metad/foundation';
-import { mustBeForOne, nameOf, namespaceOf, parseEnvelope, readRequestBody } from '@metad/requests';
 import type { MemoryPartitions } from './memory-partitions.js';
 
 const RENEWALS = 'RenewInstances';

@@ -1,10 +1,15 @@
 import { randomBytes } from 'node:crypto';
-import { encodeEntry, FEATURE_LEVELS, PartitionMachine, type EntryStamp } from '@metad/decide';
+import {
+  encodeEntry,
+  FEATURE_LEVELS,
+  PartitionMachine,
+  type EntryStamp,
+} from '@metad/state-machine';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, logTime, partitionId, term, type PartitionId } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import { AppliedKinds, KindRegistry, kindOf, KINDS } from '@metad/kinds/rules';
-import { getPartitionKey, getPrefixPartitionKey, PartitionMap } from '@metad/partition';
+import { getPartitionKey, getPrefixPartitionKey, PartitionMap } from '@metad/contract';
 
 type Entry = Parameters<PartitionMachine['apply']>[0];
 

@@ -4,11 +4,17 @@ import {
   indexesIn,
   LIMITS,
   MetadError,
+  mustBeAboutOne,
+  nameOf,
+  namespaceOf,
   parsePosition,
+  parseRequest,
+  readRequestBody,
   unknownName,
+  type CheckedRequest,
   type QueryReply,
 } from '@metad/contract';
-import { toCommandReply, toRecordBody } from '@metad/decide';
+import { toCommandReply, toRecordBody } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import {
   catalogOf,
@@ -18,14 +24,6 @@ import {
   type ListQuery,
   type RecordQuery,
 } from '@metad/kinds/queries';
-import {
-  mustBeAboutOne,
-  nameOf,
-  namespaceOf,
-  parseRequest,
-  readRequestBody,
-  type CheckedRequest,
-} from '@metad/requests';
 import type { MemoryPartitions } from './memory-partitions.js';
 import { listsOf, type Row } from './rows.js';
 

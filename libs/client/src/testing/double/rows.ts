@@ -1,6 +1,6 @@
 import type { RecordBody } from '@metad/contract';
-import { toRecordBody } from '@metad/decide';
-import type { RecordChange, StoredRecord } from '@metad/eventsourcing';
+import { toRecordBody } from '@metad/state-machine';
+import { formatIsoTime, type RecordChange, type StoredRecord } from '@metad/eventsourcing';
 import {
   filterTest,
   queryNames,
@@ -8,7 +8,6 @@ import {
   type RoutingTableData,
   type ShardMapData,
 } from '@metad/kinds';
-import { formatIsoTime } from '@metad/eventsourcing';
 import type { MemoryPartitions } from './memory-partitions.js';
 
 type Params = Readonly<Record<string, unknown>>;

@@ -1,5 +1,13 @@
-import { formatPosition, formatPositions, indexesIn, LIMITS, parsePosition } from '@metad/contract';
-import { toRecordBody } from '@metad/decide';
+import {
+  formatPosition,
+  formatPositions,
+  indexesIn,
+  LIMITS,
+  namespaceOf,
+  parsePosition,
+  readRequestBody,
+} from '@metad/contract';
+import { toRecordBody } from '@metad/state-machine';
 import { formatIsoTime, type AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import {
@@ -9,7 +17,6 @@ import {
   recordPasses,
   type WatchFilter,
 } from '@metad/kinds/queries';
-import { namespaceOf, readRequestBody } from '@metad/requests';
 import type { MemoryPartitions } from './memory-partitions.js';
 
 type Send = (inbox: string, message: object) => void;

@@ -1,7 +1,7 @@
 import type { Shard, ShardMapData } from '../../index.js';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { loadHasher } from '@metad/partition';
+import { loadHasher } from '@metad/contract';
 import xxhash from 'xxhash-wasm';
 import { compareUtf8, HASH_END } from './keyspace.js';
 import { resolveShard } from './resolve-shard.js';

@@ -1,11 +1,10 @@
 import type { Shard, ShardMapData } from '../../index.js';
-import { hashHigh } from '@metad/partition';
-import { compareBounds } from './keyspace.js';
-import type { Bound } from './keyspace.js';
+import { hashHigh } from '@metad/contract';
+import { compareBounds, type Bound } from './keyspace.js';
 
 /**
  * The shard that holds `key`, by binary search: the last one that does not begin after it. Needs
- * `loadHasher()` (of `@metad/partition`) to have been awaited for hash keyspaces.
+ * `loadHasher()` (of `@metad/contract`) to have been awaited for hash keyspaces.
  */
 export function resolveShard({ keyspace, shards }: ShardMapData, key: string): Shard {
   const point: Bound = keyspace === 'hash' ? hashHigh(key) : key;

@@ -1,6 +1,13 @@
 import type { NodeName } from '@metad/foundation';
-import { leadingMore, planCountTransfer, planGathering, planLoadTransfer } from '@metad/partition';
-import type { LeadershipShare, LeadershipTransfer, LedPartition } from '@metad/partition';
+import {
+  leadingMore,
+  planCountTransfer,
+  planGathering,
+  planLoadTransfer,
+  type LeadershipShare,
+  type LeadershipTransfer,
+  type LedPartition,
+} from './leadership-plan.js';
 import type { Partition } from '../partition/partition.js';
 import type { Peers } from '../peer/peers.js';
 

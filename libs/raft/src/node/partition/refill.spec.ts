@@ -1,9 +1,15 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
-import type { LogIndex, NodeName } from '@metad/foundation';
+import {
+  logIndex,
+  nodeName,
+  partitionId,
+  term,
+  type LogIndex,
+  type NodeName,
+} from '@metad/foundation';
 import type { ConfState, Entry, HardState, LogPosition } from '../../core/index.js';
 import { LogFailure, NEWCOMER } from '../../storage/log-port.js';
-import { MemoryLogContent, MemoryNodeLog } from '../../storage/memory/memory-node-log.js';
+import { MemoryLogContent, MemoryNodeLog } from '../../testing/memory/memory-node-log.js';
 import { encodeInquiryAnswer } from '../frame/inquiry-frame.js';
 import { FRAME_KIND } from '../frame/round-frame.js';
 import { decodeTailInquiry, encodeTail } from '../frame/tail-frame.js';

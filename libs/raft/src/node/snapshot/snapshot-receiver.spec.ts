@@ -1,9 +1,13 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
 import type { StoredSnapshot } from '../../storage/snapshot-port.js';
-import { MemorySnapshotStore } from '../../storage/memory/memory-snapshot-store.js';
-import { decodeAnswer, encodeRequest } from './snapshot-frames.js';
-import type { SnapshotAnswer, SnapshotRequest } from './snapshot-frames.js';
+import { MemorySnapshotStore } from '../../testing/memory/memory-snapshot-store.js';
+import {
+  decodeAnswer,
+  encodeRequest,
+  type SnapshotAnswer,
+  type SnapshotRequest,
+} from './snapshot-frames.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 
 const n1 = nodeName('n1');

@@ -1,9 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
-import type { LogIndex } from '@metad/foundation';
-import { MemorySnapshotStore } from '../../storage/memory/memory-snapshot-store.js';
-import { DEFAULT_NODE_LIMITS } from '../node-options.js';
-import type { RaftNodeOptions } from '../node-options.js';
+import { logIndex, nodeName, partitionId, term, type LogIndex } from '@metad/foundation';
+import { MemorySnapshotStore } from '../../testing/memory/memory-snapshot-store.js';
+import { DEFAULT_NODE_LIMITS, type RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 

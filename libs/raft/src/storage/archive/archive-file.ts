@@ -1,7 +1,6 @@
 import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';
-import { logIndex, partitionId } from '@metad/foundation';
-import type { PartitionId } from '@metad/foundation';
+import { logIndex, partitionId, type PartitionId } from '@metad/foundation';
 import type { Entry } from '../../core/index.js';
 import {
   ByteReader,
@@ -10,10 +9,9 @@ import {
   readEntries,
   writeEntries,
 } from '../../codec/index.js';
-import { ArchiveCorruption } from '../archive-port.js';
-import type { ArchiveRange } from '../archive-port.js';
+import { ArchiveCorruption, type ArchiveRange } from '../archive-port.js';
 import type { DiskFile } from '../file-system-port.js';
-import { checksum } from '../log/format/checksum.js';
+import { checksum } from '../wal/format/checksum.js';
 
 /**
  * An archive file, version 1: a header, then blocks, each a run of entries compressed by raw

@@ -1,6 +1,5 @@
-import { checksum } from '../log/format/checksum.js';
-import { readWhole, writeWhole } from '../file-system-port.js';
-import type { FileSystem } from '../file-system-port.js';
+import { checksum } from '../wal/format/checksum.js';
+import { readWhole, writeWhole, type FileSystem } from '../file-system-port.js';
 
 /** Whose data directory this is. Written once, in two copies; JSON, so that people can read it. */
 export interface DirectoryStamp {

@@ -1,10 +1,8 @@
-import { logIndex, partitionId } from '@metad/foundation';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import { logIndex, partitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import { ByteReader, ByteWriter, readSnapshotMeta, writeSnapshotMeta } from '../../codec/index.js';
 import type { DiskFile, FileSystem } from '../file-system-port.js';
-import { checksum } from '../log/format/checksum.js';
-import type { StoredSnapshot } from '../snapshot-port.js';
-import { SnapshotCorruption } from '../snapshot-port.js';
+import { checksum } from '../wal/format/checksum.js';
+import { SnapshotCorruption, type StoredSnapshot } from '../snapshot-port.js';
 
 /**
  * A snapshot on disk, version 1: magic and version, then the chunks, then a footer that says what

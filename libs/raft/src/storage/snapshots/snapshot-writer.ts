@@ -1,7 +1,7 @@
 import type { PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
 import type { DiskFile, FileSystem } from '../file-system-port.js';
-import { checksum } from '../log/format/checksum.js';
+import { checksum } from '../wal/format/checksum.js';
 import type { StoredSnapshot } from '../snapshot-port.js';
 import {
   CHUNK_HEADER_BYTES,

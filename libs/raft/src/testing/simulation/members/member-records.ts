@@ -19,7 +19,7 @@ export interface Roster {
 
 /**
  * Who belongs to the cluster, as partition 0 would say (the rules are those of `member-rules.ts` in
- * `libs/decide`): changed in one place, read by nodes that may learn of it late.
+ * `libs/state-machine`): changed in one place, read by nodes that may learn of it late.
  */
 export class MemberRecords {
   /** Null until the cluster has begun. */

@@ -1,13 +1,15 @@
-import { nodeName } from '@metad/foundation';
-import type { Clock, NodeName } from '@metad/foundation';
-import { createReplica } from '../../../core/index.js';
-import type { ConfState, Message, ReplicaOptions } from '../../../core/index.js';
+import { nodeName, type Clock, type NodeName } from '@metad/foundation';
+import {
+  createReplica,
+  type ConfState,
+  type Message,
+  type ReplicaOptions,
+} from '../../../core/index.js';
 import type { Hello } from '../../../node/joining/join.js';
-import { MemoryHub } from '../../../transport/memory-transport.js';
+import { MemoryHub } from '../../memory/memory-transport.js';
 import { confOf } from '../../replica-group.js';
 import type { Plan } from '../faults/plan.js';
-import { plant } from '../faults/sabotage.js';
-import type { Sabotage } from '../faults/sabotage.js';
+import { plant, type Sabotage } from '../faults/sabotage.js';
 import type { MemberRecords, Roster } from '../members/member-records.js';
 import type { MemberGroup } from '../members/member-watch.js';
 import type { Oracle } from '../oracle/oracle.js';

@@ -2,7 +2,7 @@ import type { Clock, NodeName, Random } from '@metad/foundation';
 import { MARK_AT, u48At } from '../../../codec/index.js';
 import type { NodeLog } from '../../../storage/log-port.js';
 import { FileIdentity } from '../../../storage/disk/file-identity.js';
-import { KeptMarks } from '../../../storage/log/kept-marks.js';
+import { KeptMarks } from '../../../storage/wal/kept-marks.js';
 import { SimulatedDisk } from '../../simulated-disk.js';
 
 export const DIRECTORY = '/data';

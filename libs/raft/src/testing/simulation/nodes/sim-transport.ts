@@ -1,4 +1,4 @@
-import type { MemoryHub } from '../../../transport/memory-transport.js';
+import type { MemoryHub } from '../../memory/memory-transport.js';
 import type { Membership, Transport } from '../../../transport/transport-port.js';
 import type { Host } from '../world/host.js';
 

@@ -1,23 +1,25 @@
-import { partitionId, seededRandom } from '@metad/foundation';
-import type { Clock, NodeName, Random } from '@metad/foundation';
+import {
+  partitionId,
+  seededRandom,
+  type Clock,
+  type NodeName,
+  type Random,
+} from '@metad/foundation';
 import type { ConfChange, ConfState, ReplicaStatus } from '../../../core/index.js';
 import type { NodeLimits } from '../../../node/node-options.js';
-import { NotAdmitted } from '../../../node/joining/join.js';
-import type { Hello } from '../../../node/joining/join.js';
+import { NotAdmitted, type Hello } from '../../../node/joining/join.js';
 import { createRaftNode } from '../../../node/raft-driver.js';
 import type { PartitionStatus, RaftNode } from '../../../node/raft-node-port.js';
 import { FileIdentity } from '../../../storage/disk/file-identity.js';
 import type { NodeLog } from '../../../storage/log-port.js';
-import { openNodeLog } from '../../../storage/log/open-node-log.js';
+import { openNodeLog } from '../../../storage/wal/open-node-log.js';
 import { openSnapshotStore } from '../../../storage/snapshots/file-snapshot-store.js';
-import type { MemoryHub } from '../../../transport/memory-transport.js';
+import type { MemoryHub } from '../../memory/memory-transport.js';
 import type { Transport } from '../../../transport/transport-port.js';
 import type { SimulatedDisk } from '../../simulated-disk.js';
 import type { DiskFaults } from '../faults/plan.js';
-import { plant } from '../faults/sabotage.js';
-import type { Sabotage } from '../faults/sabotage.js';
-import { MemberWatch } from '../members/member-watch.js';
-import type { MemberGroup } from '../members/member-watch.js';
+import { plant, type Sabotage } from '../faults/sabotage.js';
+import { MemberWatch, type MemberGroup } from '../members/member-watch.js';
 import type { LastSeen, Oracle, Witness } from '../oracle/oracle.js';
 import { Violation } from '../oracle/violation.js';
 import { HONEST, KvMachine } from '../workload/kv-machine.js';

@@ -1,0 +1,53 @@
+import { faultsOf } from '../schema-faults.js';
+import { invalidArgument } from '../faults.js';
+import { LIMITS } from '../limits.js';
+import type { Consistency, QueryRequest } from '../envelope.js';
+import { z } from 'zod';
+
+/** A request whose every field has been checked. */
+export interface CheckedRequest {
+  readonly namespace: string;
+  readonly params: Readonly<Record<string, unknown>>;
+  readonly consistency: Consistency;
+  readonly position: string | undefined;
+  readonly maxLagMs: number | undefined;
+  readonly limit: number | undefined;
+  readonly cursor: string | undefined;
+}
+
+const levels = ['linearizable', 'session', 'bounded', 'any'] as const;
+
+const positionCharsMax = 1_048_576;
+
+/** What stands beside the parameters of every query. */
+export const queryEnvelope = z
+  .strictObject({
+    consistency: z.enum(levels).default('linearizable').describe('linearizable unless given'),
+    position: z.string().max(positionCharsMax).optional(),
+    maxLagMs: z.number().min(0).max(3_600_000).optional(),
+    limit: z.int().min(1).max(LIMITS.pageItemsMax).optional(),
+    // Of events it is a position.
+    cursor: z.string().max(positionCharsMax).optional(),
+  })
+  .refine(({ consistency, maxLagMs }) => consistency !== 'bounded' || maxLagMs !== undefined, {
+    path: ['maxLagMs'],
+    error: 'is required with consistency bounded',
+    when: () => true,
+  });
+
+/** Throws INVALID_ARGUMENT that names every faulty field of envelope and parameters. */
+export function parseRequest(
+  namespace: string,
+  schema: z.ZodType,
+  { params = {}, ...envelope }: QueryRequest,
+): CheckedRequest {
+  const inner = schema.safeParse(params);
+  const outer = queryEnvelope.safeParse(envelope);
+  if (!inner.success || !outer.success) {
+    const faults = [faultsOf(queryEnvelope, envelope, ''), faultsOf(schema, params, 'params')];
+    throw invalidArgument(faults.flat());
+  }
+  const { consistency, position, maxLagMs, limit, cursor } = outer.data;
+  const read = inner.data as CheckedRequest['params'];
+  return { namespace, params: read, consistency, position, maxLagMs, limit, cursor };
+}

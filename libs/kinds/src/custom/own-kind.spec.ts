@@ -1,0 +1,151 @@
+import { describe, expect, it } from '@jest/globals';
+import { accept, reject, rejection } from '@metad/eventsourcing';
+import { errorOf, MachineLog, replyOf } from '@metad/state-machine/testing';
+import { checkCommand } from '../rules/index.js';
+import { defineKind, defineRules, programKinds, type AnyRules } from './index.js';
+
+const pool = defineKind({
+  kind: 'gpu-pool',
+  about: 'Pools of accelerators',
+  key: ['region', 'pool'],
+  fields: {
+    size: { type: 'integer', min: 0 },
+    reserved: { type: 'integer', min: 0 },
+    labels: { type: 'labels' },
+  },
+});
+
+const rules = defineRules(pool, {
+  version: 1,
+  commands: { ReserveGpus: { count: { type: 'integer', min: 1 } } },
+  events: ['GpusReserved'],
+  decide({ value }, command) {
+    if (command.name === 'DeleteGpuPool' && value !== null && value.reserved > 0) {
+      return reject('RULE_VIOLATED', 'pool-is-unused', `${value.reserved} are reserved`);
+    }
+    if (command.name !== 'ReserveGpus' || value === null) return null;
+    const reserved = value.reserved + command.data.count;
+    return accept({ type: 'GpusReserved', data: { ...value, reserved } });
+  },
+  check: ({ size, reserved }) =>
+    reserved <= size ? null : rejection('RULE_VIOLATED', 'pool-fits', `${reserved} of ${size}`),
+});
+
+const name = { region: 'eu-1', pool: 'a100' };
+const logOf = (changed: Partial<AnyRules> = {}, heard: unknown[] = []) => {
+  const kind = { ...pool, rules: { ...rules, ...changed } };
+  const { registry } = programKinds([kind], true, (...about) => heard.push(about));
+  return new MachineLog(registry);
+};
+
+describe('a kind with rules in code', () => {
+  it('has commands of its own, whose events carry the record', () => {
+    const log = logOf();
+    expect(errorOf(log.send('ReserveGpus', { ...name, count: 3 })).message).toBe(
+      'there is no gpu-pool eu-1/a100',
+    );
+    log.send('PutGpuPool', { ...name, size: 8, reserved: 0 });
+    const reply = replyOf(log.send('ReserveGpus', { ...name, count: 3 }));
+    expect(reply.events).toEqual([
+      { type: 'GpusReserved', data: { ...name, size: 8, reserved: 3, labels: {} } },
+    ]);
+    expect(reply.record?.data).toEqual({ ...name, size: 8, reserved: 3, labels: {} });
+    expect(replyOf(log.send('PatchGpuPool', { ...name, size: 9 })).events[0]?.type).toBe(
+      'GpuPoolChanged',
+    );
+  });
+
+  it('refuses what the declaration would allow', () => {
+    const log = logOf();
+    log.send('PutGpuPool', { ...name, size: 8, reserved: 3 });
+    expect(errorOf(log.send('DeleteGpuPool', name)).details).toMatchObject({
+      rule: 'pool-is-unused',
+    });
+  });
+
+  it('has no record that fails its check, whichever command would make it', () => {
+    const log = logOf();
+    const fits = { rule: 'pool-fits' };
+    const put = log.send('PutGpuPool', { ...name, size: 8, reserved: 9 });
+    expect(errorOf(put).details).toMatchObject(fits);
+    log.send('PutGpuPool', { ...name, size: 8, reserved: 3 });
+    expect(errorOf(log.send('PatchGpuPool', { ...name, size: 2 })).details).toMatchObject(fits);
+    expect(errorOf(log.send('ReserveGpus', { ...name, count: 6 })).details).toMatchObject(fits);
+  });
+
+  it('checks the form of its own commands at the door, and where they go', () => {
+    const { registry } = programKinds([{ ...pool, rules }]);
+    const check = (data: object) =>
+      checkCommand(registry, 'prod', 'ReserveGpus', { data } as never, ({ key }) => key.length);
+    expect(check({ ...name, count: 1 })).toMatchObject({
+      partition: 'kinds/gpu-pool/prod/eu-1'.length,
+    });
+    expect(() => check({ ...name, count: 0 })).toThrow(/data.count must be 1 or more/);
+    expect(() => check({ pool: 'a100', count: 1 })).toThrow(/data.region/);
+  });
+
+  it.each([
+    ['of another form', { size: 'large' }, /size must be 0 or more/],
+    ['of another key', { pool: 'h100' }, /its key is not the one/],
+  ])('refuses records that its rules make %s', (_what, wrong, reason) => {
+    const data = { ...name, size: 1, reserved: 0, labels: {}, ...wrong };
+    const log = logOf({ decide: () => accept({ type: 'GpuPoolChanged', data }) });
+    const error = errorOf(log.send('PutGpuPool', { ...name, size: 1, reserved: 0 }));
+    expect(error.message).toMatch(reason);
+  });
+
+  it('refuses the command that its rules fail on, and tells why on the node alone', () => {
+    const fault = new TypeError('x is undefined');
+    const heard: unknown[] = [];
+    const decide = () => {
+      throw fault;
+    };
+    const log = logOf({ decide }, heard);
+    const error = errorOf(log.send('PutGpuPool', { ...name, size: 1, reserved: 0 }));
+    expect(error.details).toMatchObject({ rule: 'rules-failed' });
+    expect(error.message).not.toContain('undefined');
+    expect(heard).toEqual([['gpu-pool', 'PutGpuPool', fault]]);
+  });
+
+  it.each([
+    [{ commands: { PutGpuPool: {} } }, /rules.commands.PutGpuPool kind gpu-pool has one/],
+    [{ commands: { PlaceTenant: {} } }, /kind tenant has one of this name/],
+    [{ commands: { reserve: {} } }, /must begin with a capital/],
+    [{ events: ['GpuPoolDeleted'] }, /rules.events.GpuPoolDeleted/],
+    [{ commands: { Fill: { by: { type: 'int' } } } }, /command Fill: .*by/],
+  ])('says what is wrong with %j', (changed, reason) => {
+    expect(() => logOf(changed as Partial<AnyRules>)).toThrow(reason);
+  });
+});
+
+describe('the kinds of a program', () => {
+  const fingerprintOf = (...args: Parameters<typeof programKinds>) =>
+    programKinds(...args).fingerprint;
+
+  it('can do without the built-in ones', () => {
+    const { registry, fingerprint } = programKinds([pool], false);
+    expect(registry.kinds.map(({ kind }) => kind)).toEqual(['gpu-pool']);
+    expect(fingerprint).toMatchObject({ tenant: 'left out', 'routing-table': 'left out' });
+    expect(fingerprintOf([])).toEqual({});
+  });
+
+  it('have a fingerprint that changes with the version and with what is written', () => {
+    const prints = [
+      fingerprintOf([pool]),
+      fingerprintOf([{ ...pool, rules }]),
+      fingerprintOf([{ ...pool, rules: { ...rules, version: 2 } }]),
+      fingerprintOf([{ ...pool, rules: { ...rules, events: [] } }]),
+      fingerprintOf([{ ...pool, rules, owner: true }]),
+    ];
+    expect(new Set(prints.map((print) => print['gpu-pool'])).size).toBe(prints.length);
+    expect(prints[2]?.['gpu-pool']).toMatch(/^rules 2, declaration [0-9a-f]{16}$/);
+  });
+
+  it('have the same one however their text is laid out', () => {
+    const { kind, about, ...rest } = pool;
+    const decide: AnyRules['decide'] = (_state, _command) => null;
+    expect(fingerprintOf([{ ...rest, about, kind, rules: { ...rules, decide } }])).toEqual(
+      fingerprintOf([{ ...pool, rules }]),
+    );
+  });
+});

@@ -1,0 +1,101 @@
+import { faultsOf, invalidArgument, type FieldFault } from '@metad/contract';
+import { z } from 'zod';
+import type { KindDeclaration } from '../index.js';
+import { isOfPostgres, isTaken } from '../rules/dynamic/read-kind.js';
+import { about, fieldForm, fieldName, fieldsMax, indexes } from '../rules/dynamic/written-form.js';
+import type { AnyProjection } from './own-projection.js';
+
+const few = (all: object): boolean => Object.keys(all).length <= fieldsMax;
+const fields = z.record(fieldName, fieldForm).refine(few, `must be ${fieldsMax} or less`);
+
+const form = z.strictObject({
+  name: z
+    .string()
+    .max(40, 'must not exceed 40 characters')
+    .regex(/^[a-z][a-z0-9]*(_[a-z0-9]+)*$/, 'must be small letters, digits and _, as node_load'),
+  about: about.min(1, 'must say what the rows are'),
+  version: z.int('must be a whole number').min(1, 'must be 1 or more'),
+  of: z
+    .array(z.union([z.string(), z.looseObject({ kind: z.string() })], 'must be a kind or its name'))
+    .min(1, 'must name a kind'),
+  key: fields.default({}),
+  sums: z.record(fieldName, about).refine(few, `must be ${fieldsMax} or less`).optional(),
+  columns: fields.optional(),
+  indexes: indexes.default([]),
+  from: z.custom((from) => typeof from === 'function', 'must be a function'),
+});
+
+/** A projection as an application has written it, once it is checked. */
+export type WrittenProjection = Omit<z.output<typeof form>, 'of' | 'from'> & {
+  readonly of: readonly KindDeclaration[];
+  readonly from: AnyProjection['from'];
+};
+
+/** What tells rows apart is compared as a whole. */
+const KEY_TYPES: readonly string[] = ['id', 'text', 'integer', 'boolean', 'time', 'enum'];
+const RESERVED = {
+  sums: ['records', 'partition'],
+  columns: ['kind', 'namespace', 'id', 'partition'],
+} as const;
+
+/** `kinds`: those of the program. Throws INVALID_ARGUMENT with the faults of all projections. */
+export function readProjections(
+  projections: readonly AnyProjection[],
+  kinds: readonly KindDeclaration[],
+): readonly WrittenProjection[] {
+  const tables = new Set(kinds.map(({ kind }) => kind.replaceAll('-', '_')));
+  const faults: FieldFault[] = [];
+  const read: WrittenProjection[] = [];
+  for (const [at, projection] of projections.entries()) {
+    const path = `projections.${String((projection as Partial<AnyProjection>).name ?? at)}`;
+    const misformed = faultsOf(form, projection, path);
+    faults.push(...misformed);
+    if (misformed.length > 0) continue;
+    const { of, ...written } = form.parse(projection);
+    const seen = of.map((one) => (typeof one === 'string' ? one : one.kind));
+    const add = (field: string, reason: string): void =>
+      void faults.push({ field: `${path}.${field}`, reason });
+    for (const name of seen) {
+      const isKnown = kinds.some(({ kind }) => kind === name);
+      if (!isKnown) add('of', `names ${name}, which is no kind of this program`);
+    }
+    const { name } = written;
+    const kind = name.replaceAll('_', '-');
+    if (isTaken(kind) || isOfPostgres(kind)) add('name', `is a name of the service's`);
+    if (tables.has(name)) add('name', 'is the name of another table');
+    tables.add(name);
+    judgeColumns(written, add);
+    const known = kinds.filter(({ kind }) => seen.includes(kind));
+    read.push({ ...written, of: known, from: projection.from });
+  }
+  if (faults.length > 0) throw invalidArgument(faults);
+  return read;
+}
+
+function judgeColumns(
+  { key, sums, columns, indexes: searched }: Omit<z.output<typeof form>, 'of'>,
+  add: (field: string, reason: string) => void,
+): void {
+  const place = sums === undefined ? 'columns' : 'sums';
+  const rest = sums ?? columns ?? {};
+  if ((sums === undefined) === (columns === undefined)) {
+    add('sums', 'must be there, or columns, and not both');
+  }
+  if (sums !== undefined && Object.keys(key).length === 0) add('key', 'must name a column');
+  for (const [column, field] of Object.entries(key)) {
+    const isKey = KEY_TYPES.includes(field.type) && !('optional' in field && field.optional);
+    if (!isKey) add(`key.${column}`, `must be there in any case, as ${KEY_TYPES.join(', ')}`);
+    if (Object.hasOwn(rest, column)) add(`${place}.${column}`, 'is in the key, too');
+  }
+  for (const column of [...Object.keys(key), ...Object.keys(rest)]) {
+    if ((RESERVED[place] as readonly string[]).includes(column)) {
+      add(`${Object.hasOwn(key, column) ? 'key' : place}.${column}`, 'is there in every row');
+    }
+  }
+  const known = [...Object.keys(key), ...Object.keys(columns ?? {})];
+  for (const [at, index] of searched.entries()) {
+    const unknown = [index].flat().find((column) => !known.includes(column));
+    if (unknown !== undefined)
+      add(`indexes.${at}`, `names ${unknown}, which is no column to search by`);
+  }
+}

@@ -1,2 +1,0 @@
-export { Interface } from './interface.js';
-export type { Call, Description, Field } from './interface.js';

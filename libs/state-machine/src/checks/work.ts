@@ -1,0 +1,80 @@
+import { MetadError } from '@metad/contract';
+import { hashContent } from '@metad/eventsourcing';
+import type { CheckedCommand, CheckedStep } from '@metad/kinds/rules';
+import { JOINED_CHANGES_LEVEL } from '../feature-level.js';
+import type { RecordStore } from '../records/record-store.js';
+
+/**
+ * Work is counted in bytes of the records that a command touches, for each of its steps. So much of
+ * it holds a node for about 10 ms, as does an entry with as many renewals; 20 ms are the limit.
+ */
+export const workMax = 512 * 1024;
+
+/** What a renewal costs beside a change: it only reads the record. */
+const RENEWAL = 1 / 8;
+/** What another change costs that the batch joins with the one before: nobody else sees it. */
+const JOINED = 1 / 4;
+const JOINED_VERBS: readonly unknown[] = ['put', 'merge', 'patch'];
+
+/**
+ * For the leader, before it proposes; `level`: the feature level in force. Returns the work of a
+ * command about many records, and 0 for others, whose size is limited already. Throws TOO_LARGE.
+ */
+export function checkWork(
+  records: RecordStore,
+  namespace: string,
+  { steps }: CheckedCommand,
+  level: number,
+): number {
+  const [first] = steps;
+  if (first === undefined) return 0;
+  const isAboutMany = first.registered.definition.report !== undefined;
+  if (steps.length === 1 && !isAboutMany) return 0;
+  const work = isAboutMany
+    ? workOfRenewals(records, namespace, first)
+    : workOfBatch(records, namespace, steps, level);
+  if (work <= workMax) return work;
+  const message =
+    `the command would work through ${Math.ceil(work)} bytes of records at once, step by step; ` +
+    `work is limited to ${workMax}: send it in parts`;
+  throw new MetadError('TOO_LARGE', message, { limit: 'work', max: workMax });
+}
+
+function workOfRenewals(
+  records: RecordStore,
+  namespace: string,
+  { registered: { kind, definition }, data }: CheckedStep,
+): number {
+  let bytes = 0;
+  for (const key of new Set(definition.recordKeys(data))) {
+    bytes += records.sizeOf(kind.kind, namespace, key);
+  }
+  return bytes * RENEWAL;
+}
+
+function workOfBatch(
+  records: RecordStore,
+  namespace: string,
+  steps: readonly CheckedStep[],
+  level: number,
+): number {
+  const sizes = new Map<string, number>();
+  let work = 0;
+  for (const { registered, data } of steps) {
+    const { definition, kind } = registered;
+    const key = definition.recordKeys(data)[0] as string;
+    const name = `${kind.kind}/${key}`;
+    const before = sizes.get(name);
+    const size = Math.max(
+      before ?? records.sizeOf(kind.kind, namespace, key),
+      hashContent(data).bytes,
+    );
+    sizes.set(name, size);
+    const isJoined =
+      before !== undefined &&
+      level >= JOINED_CHANGES_LEVEL &&
+      JOINED_VERBS.includes(kind.declaration.commands[definition.name]);
+    work += isJoined ? size * JOINED : size;
+  }
+  return work;
+}

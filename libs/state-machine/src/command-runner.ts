@@ -1,0 +1,304 @@
+import { invariant } from '@metad/foundation';
+import {
+  PROLONGED,
+  recordHash,
+  rejection,
+  type Decision,
+  type DomainEvent,
+  type LeaseOf,
+  type RecordChange,
+  type Rejection,
+  type StoredRecord,
+  type Value,
+} from '@metad/eventsourcing';
+import { keyFieldsOf, type KindDeclaration } from '@metad/kinds';
+import { BATCH, SET_RECORD, type KindRegistry, type RegisteredCommand } from '@metad/kinds/rules';
+import { checkExpectation } from './checks/expectation.js';
+import { JOINED_CHANGES_LEVEL, SET_RECORD_LEVEL } from './feature-level.js';
+import { nextRecord, renewedLease, type RecordAddress } from './next-record.js';
+import type { Accepted, Outcome, Refused } from './outcome.js';
+import type { MachineSettings } from './machine-settings.js';
+import type { Execution } from './state/execution.js';
+import type { RecordStore } from './records/record-store.js';
+
+/** A command as it is run: its envelope's business is done. */
+export interface RunnableCommand {
+  readonly namespace: string;
+  readonly command: string;
+  readonly data: Value;
+  readonly expect: Value | null;
+}
+
+/** Runs commands against the records: `expect`, decide, evolve, versions; all or nothing. */
+export class CommandRunner {
+  constructor(
+    private readonly registry: KindRegistry,
+    private readonly store: RecordStore,
+    private readonly settings: () => MachineSettings,
+  ) {}
+
+  /** A refused command has changed nothing. */
+  run(command: RunnableCommand, execution: Execution): Outcome {
+    if (command.command === BATCH) {
+      return this.store.inOneGo(() => this.runBatch(command, execution));
+    }
+    const registered = this.registered(command.command, command.data, execution.context.level);
+    if (registered === null) return refused(unknown(command, execution), null, execution);
+    return registered.definition.report === undefined
+      ? this.runOne(registered, command, execution)
+      : this.runMany(registered, command, execution);
+  }
+
+  /** The record that a command is about, as it stands; undefined where that is not one record. */
+  recordOf(
+    { namespace, command, data }: Omit<RunnableCommand, 'expect'>,
+    level: number,
+  ): StoredRecord | null | undefined {
+    const registered = this.registered(command, data, level);
+    if (registered === null || registered.definition.report !== undefined) return undefined;
+    const key = registered.definition.recordKeys(data)[0] as string;
+    return this.store.get(registered.kind.kind, namespace, key);
+  }
+
+  /** Takes back everything the execution did, as if it had never run. */
+  undo(execution: Execution): void {
+    this.store.inOneGo(() => this.undoTo(execution, 0, 0));
+    execution.prolonged.length = 0;
+  }
+
+  /** Ends a lease of a record; the caller has found that it is over. */
+  expire(address: RecordAddress, lease: LeaseOf, record: StoredRecord, execution: Execution): void {
+    const event = address.kind.expiryOf(lease, record);
+    const refusal = this.applyEvents(address, record, [event], execution);
+    invariant(refusal === null, 'the end of a lease is never refused');
+  }
+
+  private registered(command: string, data: Value, level: number): RegisteredCommand | null {
+    return isSetting(command, level) ? this.registry.setting(data) : this.registry.command(command);
+  }
+
+  private runOne(
+    { kind, definition }: RegisteredCommand,
+    command: RunnableCommand,
+    execution: Execution,
+  ): Outcome {
+    const key = definition.recordKeys(command.data)[0] as string;
+    const address = { kind, namespace: command.namespace, key };
+    const before = this.store.get(kind.kind, command.namespace, key);
+    const unmet = command.expect === null ? null : checkExpectation(command.expect, before);
+    if (unmet !== null) return this.refusedAt(unmet, before, execution);
+    const decision = this.decide(address, before, command, execution);
+    if (!decision.accepted) return this.refusedAt(decision.rejection, before, execution);
+    const refusal = this.follow(address, before, decision, execution);
+    if (refusal !== null) return this.refusedAt(refusal, before, execution);
+    const changed = decision.events.length > 0 || decision.renews !== null;
+    const after = changed ? this.store.get(kind.kind, command.namespace, key) : before;
+    const { version } = after ?? execution;
+    return accepted(execution, changed, decision.events, after, version);
+  }
+
+  /** A command about many records: each decided by itself, the absent ones reported. */
+  private runMany(
+    { kind, definition }: RegisteredCommand,
+    command: RunnableCommand,
+    execution: Execution,
+  ): Outcome {
+    if (command.expect !== null) {
+      const message = `${command.command} is about many records; expect cannot be about one`;
+      const fault = rejection('INVALID_ARGUMENT', 'expect-one-record', message);
+      return refused(fault, null, execution);
+    }
+    const keys = new Set(definition.recordKeys(command.data));
+    const unknown = new Set<string>();
+    for (const key of keys) {
+      const address = { kind, namespace: command.namespace, key };
+      const before = this.store.get(kind.kind, command.namespace, key);
+      const decision = this.decide(address, before, command, execution);
+      if (!decision.accepted) unknown.add(key);
+      else this.follow(address, before, decision, execution);
+    }
+    const report = definition.report?.(command.data, unknown);
+    const events = report === undefined ? [] : [report];
+    return accepted(execution, unknown.size < keys.size, events, null);
+  }
+
+  private runBatch(command: RunnableCommand, execution: Execution): Outcome {
+    const commands = command.data['commands'] as readonly Omit<RunnableCommand, 'namespace'>[];
+    const events: DomainEvent[] = [];
+    let last: Accepted | null = null;
+    for (const [at, { command: name, data, expect }] of commands.entries()) {
+      const { namespace } = command;
+      invariant(name !== BATCH, 'a batch holds no batch: its form was checked at the door');
+      const one = { namespace, command: name, data, expect: expect ?? null };
+      const outcome = this.run(one, execution);
+      if (!outcome.accepted) {
+        this.undo(execution);
+        const { rejection: cause } = outcome;
+        const message = `commands.${at} (${name}): ${cause.message}`;
+        const details = { ...cause.details, at, command: name };
+        return { ...outcome, rejection: { ...cause, message, details } };
+      }
+      events.push(...outcome.events);
+      last = outcome;
+    }
+    const changed = execution.steps.length > 0;
+    if (last === null) return accepted(execution, changed, events, null);
+    const { version, record } = last;
+    if (execution.context.level < JOINED_CHANGES_LEVEL) {
+      return accepted(execution, changed, events, record, version);
+    }
+    execution.join(this.isWhole);
+    const joined = execution.changes.map(({ type, data }) => ({ type, data }));
+    return accepted(execution, changed, joined, record, version);
+  }
+
+  private readonly isWhole = ({ kind, type }: RecordChange): boolean =>
+    this.registry.kind(kind)?.declaration.events[type] === 'put';
+
+  private decide(
+    { kind, namespace, key }: RecordAddress,
+    before: StoredRecord | null,
+    command: RunnableCommand,
+    { context, age }: Execution,
+  ): Decision {
+    const state = {
+      value: before === null ? null : before.value,
+      version: before === null ? 0 : before.version,
+      ownership: before === null ? null : this.store.leases.ownershipAt(age, before),
+      dependents: this.store.dependentsOf(kind.kind, namespace, key),
+      hasParent: this.hasParent(kind.declaration, namespace, key),
+    };
+    const { command: name, data, expect } = command;
+    return kind.decide(state, { name, data, expect }, context);
+  }
+
+  private hasParent(kind: KindDeclaration, namespace: string, key: string): boolean {
+    const { parent } = kind;
+    if (parent?.required !== true) return true;
+    const named = keyFieldsOf(kind, key);
+    const above = parent.by.map((field) => named?.[field]).join('/');
+    return this.store.get(parent.kind, namespace, above) !== null;
+  }
+
+  /** Does what an accepted decision says. */
+  private follow(
+    address: RecordAddress,
+    before: StoredRecord | null,
+    decision: Decision & { accepted: true },
+    execution: Execution,
+  ): Rejection | null {
+    if (decision.renews !== null && before !== null) {
+      this.renew(address, decision.renews, before, execution);
+    }
+    if (decision.events.length === 0) return null;
+    return this.applyEvents(address, before, decision.events, execution);
+  }
+
+  private renew(
+    { kind, namespace, key }: RecordAddress,
+    of: LeaseOf,
+    before: StoredRecord,
+    execution: Execution,
+  ): void {
+    const { ownership } = before;
+    const lease = of === 'record' ? before.lease : (ownership?.lease ?? null);
+    invariant(lease !== null, 'only a time to live that runs is renewed');
+    const renewed = renewedLease(lease, execution);
+    const after =
+      of === 'ownership' && ownership !== null
+        ? { ...before, ownership: { ...ownership, lease: renewed } }
+        : { ...before, lease: renewed };
+    this.store.renew(before, after);
+    execution.steps.push(before, after);
+    if (renewed.shownEnd === lease.shownEnd) return;
+    const about = { kind: kind.kind, namespace, key, version: before.version };
+    execution.prolonged.push({ type: PROLONGED, ...about, data: {}, before, after });
+  }
+
+  /** All events or none: a record that would be too large refuses them all. */
+  private applyEvents(
+    { kind, namespace, key }: RecordAddress,
+    before: StoredRecord | null,
+    events: readonly DomainEvent[],
+    execution: Execution,
+  ): Rejection | null {
+    const { changes, steps, recordBytes } = execution;
+    const changesBefore = changes.length;
+    const stepsBefore = steps.length;
+    const bytesMax = this.settings().recordBytesMax;
+    let from = before;
+    for (const event of events) {
+      const version = execution.version + 1;
+      const after = nextRecord({ kind, namespace, key }, from, event, version, execution);
+      const hash = after === null ? undefined : recordHash(after);
+      const refusal =
+        hash !== undefined && hash.bytes > bytesMax
+          ? tooLarge(hash.bytes, bytesMax)
+          : after !== null && brings(from, after)
+            ? this.store.refusalOf(after, from === null)
+            : null;
+      if (refusal !== null) {
+        this.undoTo(execution, changesBefore, stepsBefore);
+        execution.recordBytes = recordBytes;
+        return refusal;
+      }
+      this.store.replace(from, after, hash);
+      const { type, data } = event;
+      const change = { type, kind: kind.kind, namespace, key, version, data, before: from, after };
+      execution.add(change, hash === undefined ? 0 : hash.bytes);
+      from = after;
+    }
+    return null;
+  }
+
+  /** Takes back what the execution did after it had so many changes and steps. */
+  private undoTo({ changes, steps }: Execution, changesMax: number, stepsMax: number): void {
+    for (let at = steps.length - 2; at >= stepsMax; at -= 2) {
+      this.store.replace(steps[at + 1] as StoredRecord | null, steps[at] as StoredRecord | null);
+    }
+    steps.length = stepsMax;
+    changes.length = changesMax;
+  }
+
+  private refusedAt(cause: Rejection, record: StoredRecord | null, execution: Execution): Refused {
+    if (record !== null) execution.recordBytes += recordHash(record).bytes;
+    return refused(cause, record, execution);
+  }
+}
+
+const isSetting = (command: string, level: number): boolean =>
+  command === SET_RECORD && level >= SET_RECORD_LEVEL;
+
+function unknown({ command, data }: RunnableCommand, { context }: Execution): Rejection {
+  const rules = "this cluster's rules know no";
+  return isSetting(command, context.level)
+    ? rejection('UNKNOWN_KIND', 'known-kind', `${rules} kind ${String(data['kind'])}`)
+    : rejection('UNKNOWN_COMMAND', 'known-command', `${rules} command ${command}`);
+}
+
+/** What a record had already stays allowed: the end of a lease is refused to nobody. */
+const brings = (before: StoredRecord | null, after: StoredRecord): boolean =>
+  before === null ||
+  before.value !== after.value ||
+  (before.ownership === null && after.ownership !== null);
+
+function refused(cause: Rejection, record: StoredRecord | null, { context }: Execution): Refused {
+  return { accepted: false, index: context.index, time: context.now, rejection: cause, record };
+}
+
+function accepted(
+  { context }: Execution,
+  changed: boolean,
+  events: readonly DomainEvent[],
+  record: StoredRecord | null,
+  version = 0,
+): Accepted {
+  const fence = record?.ownership?.fence ?? null;
+  const { index, now: time } = context;
+  return { accepted: true, changed, version, fence, index, time, events, record };
+}
+
+function tooLarge(bytes: number, max: number): Rejection {
+  const message = `the record would have ${bytes} bytes; recordBytesMax is ${max}`;
+  return rejection('TOO_LARGE', 'record-bytes', message, { limit: 'recordBytesMax', max });
+}

@@ -1,0 +1,362 @@
+import { invariant } from '@metad/foundation';
+import {
+  Digest,
+  recordHash,
+  rejection,
+  type ContentHash,
+  type Lease,
+  type Rejection,
+  type StoredRecord,
+} from '@metad/eventsourcing';
+import { UniqueValues, type KindDefinition, type KindRegistry } from '@metad/kinds/rules';
+import { NONE, RowIndex } from '../off-heap/row-index.js';
+import { LeaseSchedule } from './lease-schedule.js';
+import { RecordHeap } from './record-heap.js';
+import type { RecordImage } from './record-image.js';
+import { RecordNames, type NamespaceShare } from './record-names.js';
+import { RecordRows } from './record-rows.js';
+import { endAt, hasKey, leasesAt, readRecord, writeLeases, writeRecord } from './stored-record.js';
+
+/**
+ * All records of one partition, with what the rules count about them.
+ *
+ *     kind, namespace, key → index → row → bytes in a chunk
+ *
+ * Records are bytes until somebody asks for one: a million of them are a few thousand objects to
+ * the garbage collector, and an image of them is known by where their bytes lie.
+ */
+export class RecordStore {
+  readonly leases: LeaseSchedule;
+  private readonly rows = new RecordRows();
+  private readonly heap = new RecordHeap(this.rows);
+  private readonly index = new RowIndex();
+  private readonly names = new RecordNames();
+  private readonly kinds = new Map<string, RecordsOfKind>();
+  /** As it stands: most records that are written or read are asked for once more at once. */
+  private recent: StoredRecord | null = null;
+  private recentRow = -1;
+  /** Bytes of all records that were replaced or removed since the start. */
+  dropped = 0;
+  /** By row: records that are written when what changes them is complete, see `inOneGo`. */
+  private late: Map<number, LateRecord> | null = null;
+
+  /** `seed`: keys come from clients, who must not be able to choose them so that they collide. */
+  constructor(
+    registry: KindRegistry,
+    private readonly seed = 0,
+  ) {
+    this.take(registry);
+    this.leases = new LeaseSchedule(
+      this.rows,
+      (row) => this.read(row),
+      (row) => this.leasesOf(row),
+      (row) => this.bytesOfRow(row),
+    );
+  }
+
+  get size(): number {
+    return this.index.size;
+  }
+
+  get(kind: string, namespace: string, key: string): StoredRecord | null {
+    const { recent } = this;
+    if (recent?.key === key && recent.namespace === namespace && recent.kind === kind) {
+      return recent;
+    }
+    const row = this.find(kind, namespace, key);
+    if (row < 0) return null;
+    return this.keepRecent(row, this.read(row));
+  }
+
+  /** Bytes that the record takes; 0 when there is none. */
+  sizeOf(kind: string, namespace: string, key: string): number {
+    const row = this.find(kind, namespace, key);
+    return row < 0 ? 0 : this.bytesOfRow(row);
+  }
+
+  /** What one namespace has here: what a quota limits. */
+  shareOf(namespace: string): NamespaceShare {
+    return this.names.shareOf(namespace);
+  }
+
+  /** Of every namespace that has records here. */
+  get shares(): ReadonlyMap<string, NamespaceShare> {
+    return this.names.namespaces;
+  }
+
+  /** Records of all kinds whose parent this one is, or would be: it need not exist. */
+  dependentsOf(kind: string, namespace: string, key: string): number {
+    const { dependents } = this.ofKind(kind);
+    return dependents.size === 0 ? 0 : (dependents.get(dependentsKey(namespace, key)) ?? 0);
+  }
+
+  /** From now on these are the kinds. One that is gone has no records any more. */
+  take(registry: KindRegistry): void {
+    for (const { kind } of this.kinds.values()) {
+      if (registry.kind(kind.kind) !== null) continue;
+      const { names } = this;
+      invariant(
+        names.countAll(names.select(kind.kind, null)) === 0,
+        'a kind goes after its records',
+      );
+      this.kinds.delete(kind.kind);
+    }
+    for (const kind of registry.kinds) {
+      const known = this.kinds.get(kind.kind);
+      if (known?.kind === kind) continue;
+      const { digest = new Digest(), dependents = new Map<string, number>() } = known ?? {};
+      const unique = uniqueOf(kind);
+      this.kinds.set(kind.kind, { kind, digest, dependents, unique });
+      if (known === undefined || unique.length === 0) continue;
+      for (const record of this.records(kind.kind)) {
+        for (const values of unique) values.replace(null, record);
+      }
+    }
+  }
+
+  /** Why there cannot be such a record beside the others. */
+  refusalOf(record: StoredRecord, isNew: boolean): Rejection | null {
+    const { kind, unique } = this.ofKind(record.kind);
+    const misfit = kind.misfitOf?.(record, isNew) ?? null;
+    if (misfit !== null) return misfit;
+    for (const values of unique) {
+      const refusal = values.refusalOf(record);
+      if (refusal !== null) return refusal;
+    }
+    return kind.next ? this.orphanhood(kind.next, record) : null;
+  }
+
+  /** There was no need for a parent, and now there is. */
+  private orphanhood({ declaration }: KindDefinition, record: StoredRecord): Rejection | null {
+    const { parent } = declaration;
+    if (parent?.required !== true) return null;
+    const key = parent.by.map((field) => record.value[field]).join('/');
+    if (this.get(parent.kind, record.namespace, key) !== null) return null;
+    return rejection('RULE_VIOLATED', 'parent-exists', `there is no ${parent.kind} ${key}`);
+  }
+
+  /** Writes each record that `change` changes once, however many steps it takes before it ends. */
+  inOneGo<Result>(change: () => Result): Result {
+    if (this.late !== null) return change();
+    const late = new Map<number, LateRecord>();
+    this.late = late;
+    try {
+      return change();
+    } finally {
+      this.late = null;
+      for (const [row, { record, hash }] of late) {
+        this.write(row, record, hash);
+        this.heap.tidy();
+      }
+    }
+  }
+
+  /** Puts `after` where `before` stands now; either may be null, but not both. */
+  replace(before: StoredRecord | null, after: StoredRecord | null, hash?: ContentHash): void {
+    const record = (before ?? after) as StoredRecord;
+    const row = this.rowOf(record);
+    for (const values of this.ofKind(record.kind).unique) values.replace(before, after);
+    if (after === null) this.remove(row);
+    else this.keepRecent(this.put(row, after, hash ?? recordHash(after)), after);
+    this.heap.tidy();
+    if (before === null) this.countDependent(after as StoredRecord, 1);
+    if (after === null) this.countDependent(before as StoredRecord, -1);
+  }
+
+  /** Puts `after` in place of a record that differs from it in the ends of leases alone. */
+  renew(before: StoredRecord, after: StoredRecord): void {
+    const row = this.rowOf(before);
+    invariant(row >= 0, 'only a record that is there is renewed');
+    const late = this.late?.get(row);
+    this.keepRecent(row, after);
+    if (late !== undefined) {
+      late.record = after;
+      return;
+    }
+    this.heap.detach(row);
+    writeLeases(this.heap.chunk(this.rows.chunkOf(row)).view, this.rows.offsetOf(row), after);
+    this.heap.tidy();
+    this.schedule(row, after);
+  }
+
+  /** Bytes that the records take, and bytes that wait to be used again. */
+  get bytes(): { readonly live: number; readonly dead: number } {
+    return this.heap.bytes;
+  }
+
+  digestOf(kind: string): Digest {
+    return this.ofKind(kind).digest;
+  }
+
+  digest(): Digest {
+    const sum = new Digest();
+    for (const { digest } of this.kinds.values()) sum.merge(digest);
+    return sum;
+  }
+
+  /** Records of one kind and one namespace, of all where null, as they are now. */
+  image(kind: string | null = null, namespace: string | null = null): RecordImage {
+    const names = this.names.select(kind, namespace);
+    return this.heap.image(names, this.names.countAll(names));
+  }
+
+  /** The records of an image that is taken now, whenever they are asked for. */
+  records(kind: string | null = null, namespace: string | null = null): Iterable<StoredRecord> {
+    return releasing(this.image(kind, namespace));
+  }
+
+  private keepRecent(row: number, record: StoredRecord): StoredRecord {
+    this.recent = record;
+    this.recentRow = row;
+    return record;
+  }
+
+  /** The row of a record that was given out, or would have this name. */
+  private rowOf(record: StoredRecord): number {
+    if (record === this.recent) return this.recentRow;
+    return this.find(record.kind, record.namespace, record.key);
+  }
+
+  private find(kind: string, namespace: string, key: string): number {
+    const name = this.names.find(kind, namespace);
+    if (name < 0) return -1;
+    const { rows, index } = this;
+    const hash = hashOf(this.seed, name, key);
+    for (let link = index.first(hash); link !== NONE; link = index.after(link)) {
+      const row = link - 1;
+      if (rows.nameOf(row) !== name) continue;
+      if (hasKey(this.heap.chunk(rows.chunkOf(row)), rows.offsetOf(row), key)) return row;
+    }
+    return -1;
+  }
+
+  private read(row: number): StoredRecord {
+    const late = this.late?.get(row);
+    if (late !== undefined) return late.record;
+    const { rows } = this;
+    const chunk = this.heap.chunk(rows.chunkOf(row));
+    return readRecord(chunk, rows.offsetOf(row), this.names.nameOf(rows.nameOf(row)));
+  }
+
+  private bytesOfRow(row: number): number {
+    const at = this.rows.offsetOf(row);
+    return endAt(this.heap.chunk(this.rows.chunkOf(row)).view, at) - at;
+  }
+
+  /** None when the record is gone. */
+  private leasesOf(row: number): readonly (Lease | null)[] {
+    const { rows } = this;
+    if (!rows.isTaken(row)) return [];
+    return leasesAt(this.heap.chunk(rows.chunkOf(row)).view, rows.offsetOf(row));
+  }
+
+  /** Returns the row. */
+  private put(known: number, record: StoredRecord, hash: ContentHash): number {
+    if (known >= 0) {
+      if (this.late === null) this.write(known, record, hash);
+      else this.late.set(known, { record, hash });
+      return known;
+    }
+    const name = this.names.add(record.kind, record.namespace);
+    const row = this.rows.take(name);
+    this.index.add(row, hashOf(this.seed, name, record.key));
+    this.writeFirst(row, record, hash);
+    return row;
+  }
+
+  /** In place of what the row had. */
+  private write(row: number, record: StoredRecord, hash: ContentHash): void {
+    this.digestOf(record.kind).subtract(this.rows.digestOf(row));
+    this.drop(row);
+    this.writeFirst(row, record, hash);
+  }
+
+  private drop(row: number): void {
+    const bytes = this.heap.drop(row);
+    this.names.grow(this.rows.nameOf(row), -bytes);
+    this.dropped += bytes;
+  }
+
+  private writeFirst(row: number, record: StoredRecord, hash: ContentHash): void {
+    const { rows } = this;
+    const name = rows.nameOf(row);
+    this.names.grow(name, writeRecord(this.heap, row, name, record));
+    this.digestOf(record.kind).add(hash);
+    rows.setDigest(row, hash.high, hash.low);
+    this.schedule(row, record);
+  }
+
+  private schedule(row: number, { lease, ownership }: StoredRecord): void {
+    if (lease !== null) this.leases.add(row, lease.end);
+    if (ownership !== null && ownership.lease !== null) this.leases.add(row, ownership.lease.end);
+  }
+
+  private remove(row: number): void {
+    this.recent = null;
+    if (row < 0) return;
+    this.late?.delete(row);
+    const { rows } = this;
+    const name = rows.nameOf(row);
+    this.digestOf(this.names.nameOf(name).kind).subtract(rows.digestOf(row));
+    this.index.remove(row);
+    this.drop(row);
+    rows.release(row);
+    this.names.remove(name);
+  }
+
+  private countDependent({ kind, namespace, value }: StoredRecord, step: number): void {
+    const { parent } = this.ofKind(kind).kind.declaration;
+    if (parent === undefined) return;
+    const { dependents } = this.ofKind(parent.kind);
+    const key = dependentsKey(namespace, parent.by.map((field) => value[field]).join('/'));
+    const count = (dependents.get(key) ?? 0) + step;
+    if (count === 0) dependents.delete(key);
+    else dependents.set(key, count);
+  }
+
+  private ofKind(kind: string): RecordsOfKind {
+    const known = this.kinds.get(kind);
+    invariant(known !== undefined, 'every record is of a registered kind');
+    return known;
+  }
+}
+
+interface LateRecord {
+  record: StoredRecord;
+  readonly hash: ContentHash;
+}
+
+interface RecordsOfKind {
+  readonly kind: KindDefinition;
+  readonly digest: Digest;
+  /** How many records have a parent of this kind, by its namespace and key. */
+  readonly dependents: Map<string, number>;
+  /** Of the kind as it is, and as it is to become. */
+  readonly unique: readonly UniqueValues[];
+}
+
+const uniqueOf = (kind: KindDefinition): readonly UniqueValues[] =>
+  [kind, kind.next].flatMap((one) =>
+    one?.declaration.unique === undefined ? [] : [new UniqueValues(one.declaration)],
+  );
+
+function* releasing(image: RecordImage): Generator<StoredRecord> {
+  try {
+    yield* image.records();
+  } finally {
+    image.release();
+  }
+}
+
+/** Namespaces hold no slash, so this names one parent only. */
+const dependentsKey = (namespace: string, key: string): string => `${namespace}/${key}`;
+
+function hashOf(seed: number, name: number, key: string): number {
+  let hash = Math.imul(seed ^ name, 0x5bd1e995);
+  for (let at = 0; at < key.length; at += 1) {
+    hash = Math.imul(hash ^ key.charCodeAt(at), 0x85ebca6b);
+    hash ^= hash >>> 15;
+  }
+  hash = Math.imul(hash, 0xc2b2ae35);
+  return hash ^ (hash >>> 16);
+}

@@ -1,0 +1,229 @@
+import { invariant, type LogIndex, type Term } from '@metad/foundation';
+import { hashContent } from '@metad/eventsourcing';
+import type { KindsState } from '@metad/kinds/rules';
+import type { SnapshotMeta, StateImage } from '@metad/raft';
+import { mustKnow, type FeatureLevels } from '../feature-level.js';
+import type { LogClock } from '../log-clock.js';
+import type { MachineSettings } from '../machine-settings.js';
+import { takeUp, type MachineState } from './machine-state.js';
+import { ROW_BYTES, type Reason } from '../deduplication/command-rows.js';
+import type { ForgottenImage } from '../deduplication/forgotten-commands.js';
+import { ImageReader } from './image-reader.js';
+import {
+  BLOCK_HEAD_BYTES,
+  readBlock,
+  readBlockHead,
+  type RecordImage,
+} from '../records/record-image.js';
+import type { LeaseSchedule } from '../records/lease-schedule.js';
+import type { RecordName } from '../records/record-names.js';
+import type { RememberedImage } from '../deduplication/remembered-commands.js';
+
+/**
+ * The image of a partition's state: lines of JSON with runs of bytes among them, in chunks of about
+ * 256 KiB that need not end with a line.
+ *
+ *     header · N how many records, and their names by number, then blocks of records
+ *     (`record-image.ts`) · for each account of commands: C how many, then that many rows of 68
+ *     bytes, oldest first · O size and text of each outcome that is kept in full, oldest first ·
+ *     E footer
+ *
+ * It has the format of the feature level at which the partition is, and so has the digest: programs
+ * of two releases make the same of the same state.
+ *
+ * Nothing that it is made of is ever written again, so the image is consistent by knowing where
+ * everything lies as of the capture, while apply goes on. The footer repeats counts and digest:
+ * what is restored has been proved to be what was captured.
+ */
+const ROWS_PER_CHUNK = 4_096;
+
+interface Header {
+  readonly level: number;
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly version: number;
+  readonly clock: Pick<LogClock, 'time' | 'age' | 'term' | 'monotonic'>;
+  /** When all leases were last given their full time. */
+  readonly granted: LeaseSchedule['granted'];
+  readonly forgotten: ForgottenImage;
+  readonly settings: MachineSettings;
+  readonly kinds: KindsState;
+}
+
+interface Footer {
+  readonly records: number;
+  readonly commands: number;
+  readonly digest: string;
+}
+
+const headerOf = ({ records, remembered, clock, kinds, ...state }: MachineState): Header => ({
+  ...{ clock: { ...clock }, ...state },
+  kinds: { generation: kinds.generation, applied: kinds.applied },
+  granted: records.leases.granted,
+  forgotten: remembered.forgotten.image(),
+});
+
+/** Of all that replicas must have in common, but for what the outcomes of commands said. */
+export function stateDigest(state: MachineState): string {
+  const { records, remembered } = state;
+  const digest = records.digest();
+  const { kinds, ...header } = headerOf(state);
+  const { generation } = kinds;
+  digest.add(hashContent({ header, generation, commands: remembered.size }));
+  return digest.toString();
+}
+
+export function captureState(state: MachineState): StateImage {
+  const { records, remembered } = state;
+  const held: Held = {
+    header: headerOf(state),
+    records: records.image(),
+    remembered: remembered.image(),
+    digest: records.digest().toString(),
+  };
+  let isReleased = false;
+  return {
+    index: state.index,
+    // A record or an outcome in full has about as many bytes as an entry, a row a quarter.
+    entriesWorth: held.remembered.reduce(
+      (sum, { count, full }) => sum + full + (count >> 2),
+      held.records.count,
+    ),
+    chunks: () => {
+      invariant(!isReleased, 'an image is not read after its release');
+      return chunksOf(held);
+    },
+    release: () => {
+      if (isReleased) return;
+      isReleased = true;
+      held.records.release();
+      for (const queue of held.remembered) queue.release();
+    },
+  };
+}
+
+interface Held {
+  readonly header: Header;
+  readonly records: RecordImage;
+  readonly remembered: RememberedImage;
+  readonly digest: string;
+}
+
+async function* chunksOf({
+  header,
+  records,
+  remembered,
+  digest,
+}: Held): AsyncGenerator<Uint8Array> {
+  const names: NamesLine = { count: records.count, names: records.names };
+  yield Buffer.from(`${JSON.stringify(header)}\nN${JSON.stringify(names)}\n`);
+  yield* records.blocks();
+  let commands = 0;
+  for (const [account, queue] of remembered.entries()) {
+    const { count, full, reasons } = queue;
+    if (account > 0 && count === 0) continue;
+    const line: CommandsLine = { count, full, reasons, ...(account > 0 && { account }) };
+    yield Buffer.from(`C${JSON.stringify(line)}\n`);
+    yield* queue.rows();
+    yield* queue.outcomes();
+    commands += count;
+  }
+  const footer: Footer = { records: records.count, commands, digest };
+  yield Buffer.from(`E${JSON.stringify(footer)}\n`);
+}
+
+interface NamesLine {
+  readonly count: number;
+  /** By number; null for one that no record bears. */
+  readonly names: readonly (RecordName | null)[];
+}
+
+interface CommandsLine {
+  readonly count: number;
+  /** How many of the newest are kept in full. */
+  readonly full: number;
+  readonly reasons: readonly Reason[];
+  /** Absent for the first, which is there always. */
+  readonly account?: number;
+}
+
+/** Fills an empty state. Throws when the image is damaged, incomplete or of a newer program. */
+export async function restoreState(
+  state: MachineState,
+  meta: SnapshotMeta,
+  chunks: AsyncIterable<Uint8Array>,
+  levels: FeatureLevels,
+): Promise<void> {
+  const reader = new ImageReader(chunks);
+  const header = JSON.parse(await reader.line()) as Header;
+  mustKnow(header.level, levels);
+  readHeader(state, header);
+  const footer = await readLines(state, reader);
+  invariant(await reader.isAtEnd(), 'nothing follows the footer of an image');
+  invariant(footer.records === state.records.size, 'an image holds all its records');
+  invariant(footer.commands === state.remembered.size, 'an image holds all its commands');
+  invariant(footer.digest === state.records.digest().toString(), 'an image has its own digest');
+  invariant(state.index === meta.index, 'an image is of the index that its snapshot names');
+  state.term = meta.term;
+}
+
+function readHeader(state: MachineState, header: Header): void {
+  state.index = header.index;
+  state.term = header.term;
+  state.level = header.level;
+  state.version = header.version;
+  state.settings = header.settings;
+  const { generation, applied } = header.kinds;
+  takeUp(state, JSON.stringify({ generation, changed: applied, removed: [] }));
+  Object.assign(state.clock, header.clock);
+  state.remembered.forgotten.restore(header.forgotten);
+  state.records.leases.grantAll(header.granted);
+}
+
+async function readLines(state: MachineState, reader: ImageReader): Promise<Footer> {
+  await readBlocks(state, reader, contentOf<NamesLine>('N', await reader.line()));
+  let line = await reader.line();
+  while (line.startsWith('C')) {
+    await readCommands(state, reader, contentOf<CommandsLine>('C', line));
+    line = await reader.line();
+  }
+  return contentOf<Footer>('E', line);
+}
+
+async function readCommands(
+  { remembered }: MachineState,
+  reader: ImageReader,
+  { count, full, reasons, account = 0 }: CommandsLine,
+): Promise<void> {
+  const queue = remembered.queueOf(account);
+  queue.restoreReasons(reasons);
+  for (let from = 0; from < count; from += ROWS_PER_CHUNK) {
+    const run = Math.min(ROWS_PER_CHUNK, count - from);
+    queue.restoreRows(await reader.bytes(run * ROW_BYTES));
+  }
+  const outcomes: string[] = [];
+  while (outcomes.length < full) outcomes.push(await reader.line());
+  queue.restoreOutcomes(outcomes);
+}
+
+async function readBlocks(
+  { records }: MachineState,
+  reader: ImageReader,
+  { count, names }: NamesLine,
+): Promise<void> {
+  while (records.size < count) {
+    const head = readBlockHead(await reader.bytes(BLOCK_HEAD_BYTES));
+    const block = await reader.bytes(head.bytes);
+    const before = records.size;
+    for (const record of readBlock(block, names)) records.replace(null, record);
+    invariant(records.size === before + head.count, 'a block of an image holds all its records');
+    invariant(head.count > 0, 'a block of an image holds records');
+  }
+  invariant(records.size === count, 'an image holds as many records as it says');
+}
+
+/** What a line says behind the letter that it begins with. */
+function contentOf<Content>(letter: string, line: string): Content {
+  invariant(line.startsWith(letter), 'the parts of an image follow each other in their order');
+  return JSON.parse(line.slice(1)) as Content;
+}

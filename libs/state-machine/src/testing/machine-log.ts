@@ -1,0 +1,154 @@
+import { logIndex, logTime, partitionId, term, type LogIndex, type Term } from '@metad/foundation';
+import type { CommandRequest } from '@metad/contract';
+import type { AppliedEntry } from '@metad/eventsourcing';
+import type { Entry } from '@metad/raft';
+import { changeSince, type KindRegistry } from '@metad/kinds/rules';
+import { encodeCommand, encodeEntry, type EntryStamp } from '../command-codec.js';
+import { FEATURE_LEVELS } from '../feature-level.js';
+import type { MachineSettings } from '../machine-settings.js';
+import type { ApplyResult } from '../outcome.js';
+import { PartitionMachine } from '../partition-machine.js';
+import { misfitsOf } from '../records/misfits.js';
+import { decideKinds, type KindCommand } from '../system/kind-rules.js';
+
+/** A command as a test states it: the rest of the envelope is filled in. */
+export interface Sent extends Partial<Omit<CommandRequest, 'data'>> {
+  readonly namespace?: string;
+  readonly level?: number;
+  readonly provedBy?: string;
+}
+
+/**
+ * One machine under a log that the test writes: commits entries as a leader would, and keeps them,
+ * so that any other machine can be fed the same log.
+ */
+export class MachineLog {
+  readonly entries: Entry[] = [];
+  readonly applied: AppliedEntry[] = [];
+  readonly machine: PartitionMachine;
+  /** The leader's monotonic clock, in milliseconds. */
+  now = 1_000_000;
+  /** How far its wall clock is from that. */
+  wallOffset = 0;
+  term: Term = term(1);
+  private nextId = 1;
+
+  constructor(
+    private readonly registry: KindRegistry,
+    private readonly levels = FEATURE_LEVELS,
+  ) {
+    this.machine = this.newMachine((entry) => this.applied.push(entry));
+  }
+
+  send(command: string, data: CommandRequest['data'], sent: Sent = {}): ApplyResult {
+    const { namespace = 'prod', level = 1, provedBy = null, ...envelope } = sent;
+    const request: CommandRequest = { commandId: this.freshId(), data, ...envelope };
+    const body = Buffer.from(JSON.stringify(request));
+    const bytes = encodeCommand({ namespace, command, ...this.stamp(level), body, provedBy });
+    return this.commit(bytes) as ApplyResult;
+  }
+
+  /** Proposes the end of every lease that is over, as the leader does on its beat. */
+  expire(): number {
+    const due = this.machine.takeDueExpiries(this.term, this.now, 1_000, 1);
+    const records = due.map(({ kind, namespace, key, version }) => {
+      return { kind, namespace, key, version };
+    });
+    this.commit(encodeEntry('expiry', this.stamp(), { term: this.term, records }));
+    return records.length;
+  }
+
+  renew(command: string, requests: readonly CommandRequest[], namespace = 'prod'): ApplyResult[] {
+    const bodies = requests.map((request) => ({ namespace, body: JSON.stringify(request) }));
+    return this.commit(
+      encodeEntry('renewals', this.stamp(), { command, requests: bodies }),
+    ) as ApplyResult[];
+  }
+
+  settings(changed: Partial<MachineSettings>): void {
+    const settings = { ...this.machine.settings, ...changed };
+    this.commit(encodeEntry('settings', this.stamp(), settings));
+  }
+
+  /**
+   * Changes the applied kinds as partition 0 would, and has this partition take them up. Throws why
+   * the command is refused. A change that has to be prepared is settled by `settleKinds`.
+   */
+  kinds(command: KindCommand): void {
+    const after = decideKinds(this.machine.kinds, command);
+    const step = changeSince(this.machine.kinds, after);
+    this.commit(encodeEntry('kinds', this.stamp(), step));
+  }
+
+  /** Ends the changes that are prepared: they come about where no record stands in the way. */
+  settleKinds(): void {
+    for (const { kind, next, generation } of this.machine.kinds.applied) {
+      const definition = this.machine.kinds.registry.kind(kind);
+      if (next === undefined || definition === null) continue;
+      const records = [...misfitsOf(this.machine.records, definition)].filter(
+        (one) => one !== null,
+      );
+      const refused =
+        records.length === 0 ? null : { reason: 'records-fit', records, count: records.length };
+      this.kinds({ type: 'SettleKind', kind, generation, refused });
+    }
+  }
+
+  /** Another node leads: its term begins with a no-op. */
+  elect(): void {
+    this.term = term(this.term + 1);
+    this.append({ kind: 'noop', data: new Uint8Array() });
+  }
+
+  /** What the leader's clocks say now. */
+  stamp(level = 1): EntryStamp {
+    return { time: logTime(this.now + this.wallOffset), monotonic: this.now, level };
+  }
+
+  commit(data: Uint8Array): unknown {
+    return this.append({ kind: 'command', data });
+  }
+
+  /** Of version 4, which does not tell when it was made. */
+  freshId(): string {
+    const id = (this.nextId++).toString(16).padStart(12, '0');
+    return `00000000-0000-4000-8000-${id}`;
+  }
+
+  /** A machine that has applied this log up to `until`. */
+  replay(until: LogIndex = logIndex(this.entries.length)): PartitionMachine {
+    const machine = this.newMachine(() => undefined);
+    for (const entry of this.entries.slice(0, until)) machine.apply(entry, undefined);
+    return machine;
+  }
+
+  /** A machine restored from an image of `source`. */
+  async restored(source: PartitionMachine = this.machine): Promise<PartitionMachine> {
+    const machine = this.newMachine(() => undefined);
+    const image = source.capture();
+    const meta = { index: image.index, term: source.appliedTerm(), conf: NO_MEMBERS };
+    await machine.restore(meta, image.chunks());
+    image.release();
+    return machine;
+  }
+
+  newMachine(sink: (entry: AppliedEntry) => void): PartitionMachine {
+    const { registry, levels } = this;
+    return new PartitionMachine({ partition: partitionId(1), registry, levels, sink });
+  }
+
+  private append(what: Pick<Entry, 'kind' | 'data'>): unknown {
+    const index = logIndex(this.entries.length + 1);
+    const entry: Entry = { index, term: this.term, change: null, ...what };
+    this.entries.push(entry);
+    return this.machine.apply(entry, undefined);
+  }
+}
+
+export const NO_MEMBERS = {
+  voters: [],
+  votersOutgoing: [],
+  learners: [],
+  learnersNext: [],
+  autoLeave: false,
+} as const;

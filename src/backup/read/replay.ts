@@ -1,0 +1,102 @@
+import { logIndex, partitionId, type Clock, type PartitionId } from '@metad/foundation';
+import { PartitionMachine, SystemMachine } from '@metad/state-machine';
+import { BUILT_IN, type ProgramKinds } from '@metad/kinds/custom';
+import { loadHasher } from '@metad/contract';
+import type { Archive, SnapshotStore } from '@metad/raft';
+import { BackupFault } from '../manifest.js';
+import { historyOf, type BackedUpHistory } from './history.js';
+import type { OpenedBackup, ReadingOptions } from './open-backup.js';
+import { storesOf } from './stores.js';
+
+const SYSTEM = partitionId(0);
+
+export interface ReplayOptions extends Pick<ReadingOptions, 'fileSystem' | 'onProgress'> {
+  readonly clock: Clock;
+  /** Kinds of the program that decided; those of `metad` itself by default. */
+  readonly program?: ProgramKinds;
+}
+
+/**
+ * Runs every entry of a backup through the state machines, from where its history begins, and
+ * compares their state with that of each snapshot on the way. Entries in which the cluster compared
+ * its replicas are checked by the machines themselves. Throws `BackupFault`.
+ */
+export async function replayBackup(
+  { directory, manifest }: OpenedBackup,
+  { clock, program = BUILT_IN, fileSystem, onProgress }: ReplayOptions,
+): Promise<void> {
+  await loadHasher();
+  const { archive, snapshots } = storesOf({ directory, manifest }, clock, fileSystem);
+  const histories = manifest.partitions.map(
+    ({ partition }) => [partitionId(partition), historyOf(manifest, partition)] as const,
+  );
+  const total = histories.reduce((sum, [, { after, last }]) => sum + last - after, 0);
+  let done = 0;
+  for (const [partition, history] of histories) {
+    const replay = new Replay(partition, program, archive, snapshots);
+    for await (const count of replay.run(history)) onProgress?.((done += count), total);
+  }
+}
+
+class Replay {
+  constructor(
+    private readonly partition: PartitionId,
+    private readonly program: ProgramKinds,
+    private readonly archive: Archive,
+    private readonly snapshots: SnapshotStore,
+  ) {}
+
+  /** Yields how many entries it has applied. */
+  async *run({ after, last, snapshots }: BackedUpHistory): AsyncGenerator<number> {
+    const { partition, archive } = this;
+    const machine = after === 0 ? this.machine() : await this.restored(after);
+    if (last === after) return;
+    for await (const run of archive.read(partition, logIndex(after + 1))) {
+      const wanted = run.filter(({ index }) => index <= last);
+      for (const entry of wanted) {
+        try {
+          machine.apply(entry, undefined);
+        } catch (cause) {
+          throw this.fault(`entry ${entry.index} cannot be applied`, cause);
+        }
+        if (snapshots.includes(entry.index)) await this.compare(machine.digest(), entry.index);
+      }
+      yield wanted.length;
+      if (wanted.at(-1)?.index === last) return;
+    }
+  }
+
+  private machine(): SystemMachine | PartitionMachine {
+    const { partition, program } = this;
+    if (partition !== SYSTEM) {
+      return new PartitionMachine({ partition, registry: program.registry, sink: () => undefined });
+    }
+    return new SystemMachine(({ rules }) => {
+      const decided = Object.keys(rules?.agreed ?? {});
+      const unknown = decided.filter((kind) => program.fingerprint[kind] !== rules?.agreed[kind]);
+      if (unknown.length === 0) return;
+      const whose = `kind ${unknown.join(', ')} has rules of an application's program`;
+      throw new BackupFault(`${whose}: it cannot be replayed here`, { code: 'BACKUP_FOREIGN' });
+    });
+  }
+
+  private async restored(index: number): Promise<SystemMachine | PartitionMachine> {
+    const { partition, snapshots } = this;
+    const stored = snapshots.newestUpTo(partition, logIndex(index));
+    if (stored?.meta.index !== index) throw this.fault(`snapshot ${index} cannot be read`);
+    const machine = this.machine();
+    await machine.restore(stored.meta, snapshots.read(partition, stored.meta.index));
+    return machine;
+  }
+
+  private async compare(digest: string, index: number): Promise<void> {
+    if ((await this.restored(index)).digest() === digest) return;
+    throw this.fault(`its entries lead to another state than snapshot ${index} has`);
+  }
+
+  private fault(what: string, cause?: unknown): BackupFault {
+    if (cause instanceof BackupFault) return cause;
+    const why = cause === undefined ? '' : `: ${(cause as Error).message}`;
+    return new BackupFault(`partition ${this.partition}: ${what}${why}`, { cause });
+  }
+}

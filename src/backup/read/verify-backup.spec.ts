@@ -1,0 +1,104 @@
+import { beforeAll, describe, expect, it } from '@jest/globals';
+import type { PartitionId } from '@metad/foundation';
+import { SimulatedDisk } from '@metad/raft/testing';
+import { makeBackup } from '../create/make-backup.js';
+import { openManifest, sealManifest, type BackupManifest } from '../manifest.js';
+import { MemoryCluster } from '../testing/memory-cluster.js';
+import { verifyBackup } from './verify-backup.js';
+
+const directory = '/backups/prod';
+const manifestPath = `${directory}/backup.json`;
+const secret = 'only operators know it';
+const cluster = new MemoryCluster();
+let whole: SimulatedDisk;
+let disk: SimulatedDisk;
+let manifest: BackupManifest;
+
+beforeAll(async () => {
+  const { clock } = cluster;
+  whole = new SimulatedDisk({ clock, seed: 1 });
+  cluster.write(60);
+  await cluster.snapshot();
+  cluster.write(40);
+  manifest = await makeBackup({ directory, source: cluster, clock, fileSystem: whole, secret });
+});
+
+const verify = (given = secret) =>
+  verifyBackup(directory, {
+    ...{ fileSystem: disk, clock: cluster.clock, secret: given, withReplay: true },
+  });
+
+/** The manifest as somebody else would write it, who knows the secret or does not. */
+function forge(changed: Partial<BackupManifest>, sealedWith = secret): void {
+  const file = disk.open(manifestPath, 'create');
+  file.write(Buffer.from(sealManifest({ ...manifest, ...changed }, sealedWith)), 0);
+  file.close();
+}
+
+describe('a backup is refused', () => {
+  it('when any bit of any file has turned', async () => {
+    for (const path of [manifestPath, ...Object.keys(manifest.files)]) {
+      for (const share of [0, 0.3, 0.6, 0.99]) {
+        disk = whole.clone(1);
+        const full = path === manifestPath ? path : `${directory}/${path}`;
+        disk.flipBit(full, Math.floor(disk.bytesOf(full).length * share), 2);
+        await expect(verify()).rejects.toMatchObject({ code: 'BACKUP_DAMAGED' });
+      }
+    }
+  });
+
+  it('when a file is short or missing, and when there is no manifest', async () => {
+    const [path = ''] = Object.keys(manifest.files);
+    disk = whole.clone(1);
+    disk.open(`${directory}/${path}`, 'write').truncate(50);
+    await expect(verify()).rejects.toThrow(/has 50 bytes instead of \d+/);
+    disk.remove(`${directory}/${path}`);
+    await expect(verify()).rejects.toThrow(`${path} is missing`);
+    disk.remove(manifestPath);
+    await expect(verify()).rejects.toMatchObject({ code: 'NO_BACKUP' });
+  });
+
+  it('when the manifest was written without the secret, or names files elsewhere', async () => {
+    disk = whole.clone(1);
+    forge({ featureLevel: 2 }, 'guessed');
+    await expect(verify()).rejects.toThrow(/another secret/);
+    await expect(verify('')).rejects.toThrow(/sealed with a secret/);
+    forge({ files: { '../../etc/passwd': { bytes: 1, sha256: '0'.repeat(64) } } });
+    await expect(verify()).rejects.toThrow(/cannot be read: files/);
+  });
+
+  it('when entries are missing between its files', async () => {
+    disk = whole.clone(1);
+    const files = Object.entries(manifest.files).filter(([path]) => !path.includes('/p1.'));
+    forge({ files: Object.fromEntries(files) });
+    await expect(verify()).rejects.toThrow('entries of partition 1 are missing');
+  });
+
+  it('when its entries lead to another state than its snapshot has', async () => {
+    const other = new MemoryCluster();
+    other.write(59);
+    other.log.send('AssignResource', { tenantId: 'acme', resourceId: 'db-1', node: 'elsewhere' });
+    await other.snapshot();
+    const source: MemoryCluster = Object.assign(Object.create(cluster) as MemoryCluster, {
+      mark: async (partition: PartitionId) => ({
+        ...(await cluster.mark(partition)),
+        snapshot: other.snapshots.latest(partition),
+      }),
+      chunks: other.chunks.bind(other),
+    });
+    disk = new SimulatedDisk({ clock: cluster.clock, seed: 1 });
+    await makeBackup({ directory, source, clock: cluster.clock, fileSystem: disk, secret });
+    await expect(verify()).rejects.toThrow(/lead to another state than snapshot 60 has/);
+  });
+});
+
+describe('a manifest', () => {
+  it('names what a restore needs and ignores what lies beside', async () => {
+    disk = whole.clone(1);
+    disk.open(`${directory}/archive/p1.000000000000200-000000000000300.1.arc`, 'create').close();
+    disk.open(`${directory}/notes.txt`, 'create').close();
+    await expect(verify()).resolves.toEqual(manifest);
+    const sealed = Buffer.from(disk.bytesOf(manifestPath)).toString();
+    expect(openManifest(sealed, secret)).toEqual(manifest);
+  });
+});

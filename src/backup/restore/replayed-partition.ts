@@ -1,0 +1,68 @@
+import { logIndex, term, type LogTime, type PartitionId } from '@metad/foundation';
+import type { Entry, StateMachine } from '@metad/raft';
+import type { BackedUpHistory } from '../read/history.js';
+import type { PartitionStores } from '../read/stores.js';
+import { entriesBefore } from './moment.js';
+
+/** As a node archives them: to read on from an entry, its file is read from the beginning. */
+const fileEntriesMax = 10_000;
+
+export interface ReplayOptions {
+  readonly partition: PartitionId;
+  readonly history: BackedUpHistory;
+  /** Null: to its end. */
+  readonly moment: LogTime | null;
+  readonly from: PartitionStores;
+  readonly to: PartitionStores;
+  /** Called with entries that were copied, and again when they are applied. */
+  readonly onProgress: (entries: number) => void;
+}
+
+/** The newest entry of a log. */
+export type LogEnd = Pick<Entry, 'index' | 'term'>;
+
+/**
+ * Brings an empty state machine to where a partition stood at a moment, and copies the entries that
+ * led there.
+ */
+export async function replayPartition(
+  machine: StateMachine,
+  options: ReplayOptions,
+): Promise<LogEnd> {
+  const { partition, from, to, onProgress } = options;
+  const end = await copyEntries(options);
+  const snapshot = from.snapshots.newestUpTo(partition, end.index);
+  if (snapshot !== null) {
+    const { meta } = snapshot;
+    await machine.restore(meta, from.snapshots.read(partition, meta.index));
+  }
+  const applied = machine.appliedIndex();
+  if (applied === end.index) return snapshot?.meta ?? end;
+  for await (const run of to.archive.read(partition, logIndex(applied + 1))) {
+    for (const entry of run) machine.apply(entry, undefined);
+    onProgress(run.length);
+  }
+  return end;
+}
+
+async function copyEntries(options: ReplayOptions): Promise<LogEnd> {
+  const { partition, history, moment, from, to, onProgress } = options;
+  const { after, last } = history;
+  let end: LogEnd = { index: logIndex(after), term: term(0) };
+  if (after === last) return end;
+  const entries = from.archive.read(partition, logIndex(after + 1));
+  const runs = entriesBefore({ last: logIndex(last), moment }, entries);
+  let next = await runs.next();
+  const file = async function* (): AsyncGenerator<readonly Entry[]> {
+    for (let count = 0; next.done !== true && count < fileEntriesMax;) {
+      const run = next.value;
+      yield run;
+      end = run.at(-1) ?? end;
+      count += run.length;
+      onProgress(run.length);
+      next = await runs.next();
+    }
+  };
+  while (next.done !== true) await to.archive.write(partition, file());
+  return end;
+}

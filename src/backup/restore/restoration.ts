@@ -1,0 +1,138 @@
+import { partitionId, type LogTime, type PartitionId } from '@metad/foundation';
+import { sameContent } from '@metad/eventsourcing';
+import { PartitionMachine, SystemMachine, type SystemState } from '@metad/state-machine';
+import type { KindRegistry, KindsState } from '@metad/kinds/rules';
+import type { Disks, SnapshotMeta, StateMachine } from '@metad/raft';
+import { BackupFault, type BackupManifest } from '../manifest.js';
+import { historyOf, type BackedUpHistory } from '../read/history.js';
+import type { PartitionStores } from '../read/stores.js';
+import { beginHistory, FirstEntries, incarnationCommand } from './begin-incarnation.js';
+import { newestMoment, RestoreRefused } from './moment.js';
+import { replayPartition, type LogEnd } from './replayed-partition.js';
+
+const SYSTEM = partitionId(0);
+
+export interface RestorationOptions {
+  /** Null: everything that was backed up. */
+  readonly moment: LogTime | null;
+  /** Null: as the cluster was called. Under another name it is a copy. */
+  readonly cluster: string | null;
+  /** Nodes that come with empty disks. */
+  readonly expected: readonly string[];
+  /** What the program knows of itself. */
+  readonly program: {
+    readonly registry: KindRegistry;
+    readonly fingerprint: Readonly<Record<string, string>>;
+  };
+  /** Called with steps: each entry is copied, and then applied. */
+  readonly onReplayed: (done: number, total: number) => void;
+}
+
+/** Brings all partitions to a moment, one by one: the records of one are in memory at a time. */
+export class Restoration {
+  /** What the log of each partition goes on from. */
+  readonly begun = new Map<PartitionId, SnapshotMeta>();
+  readonly moment: LogTime;
+  records = 0;
+  private readonly first: FirstEntries;
+  private readonly histories: ReadonlyMap<PartitionId, BackedUpHistory>;
+  private readonly stepsMax: number;
+  private steps = 0;
+  /** The newest that a partition had taken up: by its clock, perhaps before partition 0 did. */
+  private kinds: KindsState = { generation: 0, applied: [] };
+
+  constructor(
+    private readonly manifest: BackupManifest,
+    private readonly stores: Readonly<Record<'from' | 'to', PartitionStores>>,
+    private readonly disks: Disks,
+    private readonly options: RestorationOptions,
+    now: LogTime,
+  ) {
+    this.moment = options.moment ?? newestMoment(manifest);
+    this.first = new FirstEntries(this.moment, now);
+    const ids = manifest.partitions.map(({ partition }) => partitionId(partition));
+    this.histories = new Map(ids.map((id) => [id, historyOf(manifest, id)]));
+    this.stepsMax = [...this.histories.values()].reduce((sum, one) => sum + stepsOf(one), 0);
+  }
+
+  /** Returns what partition 0 says at the beginning of the new incarnation. */
+  async run(): Promise<SystemState> {
+    const { options, disks, manifest } = this;
+    const system = new SystemMachine(() => undefined);
+    const end = await this.replay(system, SYSTEM);
+    const state = system.state();
+    if (state === null) throw new RestoreRefused('the cluster had not begun at that moment');
+    const { expected, program } = options;
+    checkCluster(state, manifest, program.fingerprint);
+    for (const partition of this.histories.keys()) {
+      if (partition !== SYSTEM) await this.restoreUsers(partition);
+    }
+    const { kinds } = this;
+    const clusterId = options.cluster ?? state.clusterId;
+    const after = { clusterId, disks, expected, kinds, rules: program.fingerprint };
+    const command = incarnationCommand(state, after);
+    await this.begin(system, SYSTEM, end, this.first.ofSystem(command));
+    return system.state() ?? state;
+  }
+
+  private async restoreUsers(partition: PartitionId): Promise<void> {
+    const { registry } = this.options.program;
+    const machine = new PartitionMachine({ partition, registry, sink: () => undefined });
+    const end = await this.replay(machine, partition);
+    await this.begin(machine, partition, end, this.first.ofUsers());
+    this.records += machine.records.size;
+    if (machine.kinds.generation > this.kinds.generation) this.kinds = machine.kinds;
+  }
+
+  private async replay(machine: StateMachine, partition: PartitionId): Promise<LogEnd> {
+    const { stores, steps, stepsMax } = this;
+    const { onReplayed, moment } = this.options;
+    const history = this.histories.get(partition) ?? NO_HISTORY;
+    const onProgress = (done: number): void => onReplayed((this.steps += done), stepsMax);
+    const options = { partition, history, moment, ...stores, onProgress };
+    const end = await replayPartition(machine, options).catch((fault: unknown) => {
+      throw faultOf(partition, fault);
+    });
+    // What lay in an image, or behind the moment, took none.
+    this.steps = steps + stepsOf(history);
+    return end;
+  }
+
+  private async begin(
+    machine: StateMachine,
+    partition: PartitionId,
+    end: LogEnd,
+    data: Uint8Array,
+  ): Promise<void> {
+    const { disks } = this;
+    const { to } = this.stores;
+    this.begun.set(partition, await beginHistory(machine, data, { partition, end, disks, to }));
+  }
+}
+
+const NO_HISTORY: BackedUpHistory = { after: 0, last: 0, snapshots: [] };
+
+const stepsOf = ({ after, last }: BackedUpHistory): number => 2 * (last - after);
+
+/** Whatever the disks do not complain of, the backup is to blame for. */
+function faultOf(partition: PartitionId, fault: unknown): unknown {
+  if ((fault as NodeJS.ErrnoException).errno !== undefined) return fault;
+  const message = `partition ${partition} cannot be restored: ${(fault as Error).message}`;
+  return new BackupFault(message, { cause: fault });
+}
+
+/** Throws unless the backup has the whole of a cluster that this program can go on with. */
+function checkCluster(
+  { began, rules }: SystemState,
+  { partitions }: BackupManifest,
+  own: Readonly<Record<string, string>>,
+): void {
+  const isWhole = partitions.every(({ partition }, at) => partition === at);
+  if (!isWhole || partitions.length !== began.partitions + 1) {
+    const what = `${partitions.length - 1} of ${began.partitions} partitions`;
+    throw new BackupFault(`this is the backup of ${what}: it would be half a cluster`);
+  }
+  if (sameContent(rules?.agreed ?? {}, own)) return;
+  const message = 'the cluster decides by other rules than this program brings';
+  throw new RestoreRefused(`${message}: restore with the program that its nodes run`);
+}

@@ -1,0 +1,249 @@
+import { createHash } from 'node:crypto';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { logTime, type LogTime } from '@metad/foundation';
+import { formatIsoTime } from '@metad/eventsourcing';
+import { KINDS } from '@metad/kinds/rules';
+import { loadHasher } from '@metad/contract';
+import { makeBackup } from '../create/make-backup.js';
+import { BackupFault, MANIFEST, openManifest, sealManifest } from '../manifest.js';
+import { beginNode } from '../testing/begun-node.js';
+import { MemoryCluster } from '../testing/memory-cluster.js';
+import { restore, type RestoreOptions } from './restore.js';
+
+let folder: string;
+let made = 0;
+
+beforeAll(async () => {
+  await loadHasher();
+  folder = mkdtempSync(join(tmpdir(), 'metad-restore-'));
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const newFolder = (): string => join(folder, `${(made += 1)}`);
+
+/** Makes a backup, and what to say to have all of it restored. */
+async function backedUp(cluster: MemoryCluster, withHistory = true): Promise<RestoreOptions> {
+  const [backup, { clock }] = [newFolder(), cluster];
+  await makeBackup({ directory: backup, source: cluster, clock, withHistory });
+  return {
+    ...{ backup, secret: '', moment: null, directory: newFolder(), node: 'n1', clock },
+    ...{ expected: ['n2', 'n3'], cluster: null, program: { registry: KINDS, fingerprint: {} } },
+    ...{ onChecked: () => undefined, onReplayed: () => undefined },
+  };
+}
+
+/** Restores, and starts on what was made. */
+async function restored(options: RestoreOptions) {
+  const result = await restore(options);
+  return { result, ...(await beginNode(options.directory, options.clock)) };
+}
+
+describe('a restored partition', () => {
+  it('holds what a model held before the first entry that is later', async () => {
+    const step = fc.record({
+      tenant: fc.nat(5),
+      cell: fc.option(fc.nat(3)),
+      passes: fc.integer({ min: -50, max: 200 }),
+      isImage: fc.boolean(),
+    });
+    const steps = fc.array(step, { maxLength: 40 });
+    const property = fc.asyncProperty(steps, fc.nat(3_000), async (all, ms) => {
+      const cluster = new MemoryCluster();
+      const { log } = cluster;
+      const moment = logTime(log.now + ms);
+      const model = new Map<string, string>();
+      let isLater = false;
+      for (const { tenant, cell, passes, isImage } of all) {
+        const tenantId = `t-${tenant}`;
+        log.wallOffset += passes;
+        isLater ||= log.now + log.wallOffset > moment;
+        if (cell === null) log.send('EvictTenant', { tenantId });
+        else log.send('PlaceTenant', { tenantId, cell: `c-${cell}` });
+        if (isImage) await cluster.snapshot();
+        if (isLater) continue;
+        if (cell === null) model.delete(tenantId);
+        else model.set(tenantId, `c-${cell}`);
+      }
+      log.now += 10_000;
+      const { user, archived } = await restored({ ...(await backedUp(cluster)), moment });
+      const records = [...user.records.records()].map(({ key, value }) => [key, value['cell']]);
+      expect(new Map(records as [string, string][])).toEqual(model);
+      expect(archived.slice(0, -1)).toEqual(log.entries.slice(0, archived.length - 1));
+      expect(user.appliedIndex()).toBe(archived.length);
+    });
+    await fc.assert(property, { numRuns: 30 });
+  });
+
+  it('answers a repeated command as before, and gives no version away twice', async () => {
+    const cluster = new MemoryCluster();
+    const { log } = cluster;
+    const request = { commandId: log.freshId(), data: { tenantId: 'acme', cell: 'eu' } };
+    log.send('PlaceTenant', request.data, request);
+    const lostMs = 3_600_000;
+    const options = await backedUp(cluster);
+    log.now += lostMs;
+    const { user } = await restored(options);
+    const repeated = user.dryRun('prod', 'PlaceTenant', request, log.stamp(2));
+    expect(repeated).toMatchObject({ duplicate: true, outcome: { version: 1, changed: true } });
+    const next = { commandId: log.freshId(), data: { tenantId: 'acme', cell: 'us' } };
+    const { outcome } = user.dryRun('prod', 'PlaceTenant', next, log.stamp(2));
+    expect(outcome).toMatchObject({ accepted: true });
+    expect(outcome.accepted && outcome.version).toBeGreaterThan(lostMs * 1_000);
+  });
+
+  it('gives leases their full time again', async () => {
+    const cluster = new MemoryCluster();
+    const { log } = cluster;
+    const data = { tenantId: 'acme', resourceId: 'db' };
+    log.send('AssignResource', { ...data, node: 'n1' });
+    log.send('ClaimOwnership', { ...data, owner: 'a', ttlMs: 10_000 });
+    log.now += 9_999;
+    cluster.write(1);
+    const options = await backedUp(cluster);
+    log.now += 3_600_000;
+    const { user } = await restored(options);
+    const { ownership } = user.lookup('resource', 'prod', 'acme/db') ?? {};
+    expect(ownership?.lease?.endsAt).toBe(log.now + 10_000);
+  });
+
+  it('can begin at a snapshot, without what was before', async () => {
+    const cluster = new MemoryCluster();
+    cluster.write(30);
+    await cluster.snapshot();
+    cluster.write(5);
+    const { user, archived } = await restored(await backedUp(cluster, false));
+    expect(user.digest('resource')).toBe(cluster.log.machine.digest('resource'));
+    expect(archived.map(({ index }) => index)).toEqual([31, 32, 33, 34, 35, 36]);
+  });
+});
+
+describe('a restored cluster', () => {
+  it('is one node in a new incarnation; the others may come, their old disks may not', async () => {
+    const cluster = new MemoryCluster();
+    const kind = { kind: 'pool', about: 'Pools', key: ['pool'], fields: {} };
+    cluster.log.kinds({ type: 'ApplyKind', written: kind });
+    const { system, user, recovered, disk, result } = await restored(await backedUp(cluster));
+    const own = disk?.own;
+    expect(system.state()).toMatchObject({
+      ...{ clusterId: 'c1', incarnation: result.incarnation, former: ['i1'], featureLevel: 2 },
+      ...{ began: { disks: { n1: own }, partitions: 1 }, forgotten: { n1: 'd1' } },
+      members: ['n1', 'n2', 'n3'].map((node) => ({ node, disk: node === 'n1' ? own : null })),
+    });
+    expect(disk?.members?.disks).toEqual({ n1: own });
+    expect(recovered.map(({ snapshot }) => snapshot.conf.voters)).toEqual([['n1'], ['n1']]);
+    // By the clock of its leader, the partition had heard of the kind before partition 0 did.
+    expect(system.state()?.kinds.applied).toEqual(user.kinds.applied);
+    expect(system.state()?.kinds.generation).toBe(1);
+  });
+
+  it('is a copy under another name, without a claim to the tables of the original', async () => {
+    const options = { ...(await backedUp(new MemoryCluster())), cluster: 'drill' };
+    await restore(options);
+    const { system } = await beginNode(options.directory, options.clock, 'drill');
+    expect(system.state()).toMatchObject({ clusterId: 'drill' });
+    expect(system.state()?.former).toBeUndefined();
+  });
+});
+
+describe('a restore', () => {
+  it('refuses a moment that the backup does not have, and names those that it has', async () => {
+    const cluster = new MemoryCluster();
+    cluster.write(3);
+    const options = await backedUp(cluster);
+    const until = cluster.log.now as LogTime;
+    for (const moment of [logTime(0), logTime(until + 1)]) {
+      const window = `outside of what this backup has: 1970-01-01T00:16:40.000Z to`;
+      const refused = `${window} ${formatIsoTime(until)}`;
+      await expect(restore({ ...options, moment })).rejects.toThrow(refused);
+    }
+    expect(() => readdirSync(options.directory)).toThrow('ENOENT');
+  });
+
+  it('refuses a backup of which any part is not as it was written', async () => {
+    const cluster = new MemoryCluster();
+    cluster.write(20);
+    await cluster.snapshot();
+    const options = await backedUp(cluster);
+    for (const name of readdirSync(options.backup, { recursive: true }) as string[]) {
+      const path = join(options.backup, name);
+      if (!/\.(json|arc|snap)$/.test(name) || name === 'cluster.json') continue;
+      const bytes = readFileSync(path);
+      const turned = Buffer.from(bytes);
+      turned.writeUInt8(turned.readUInt8(turned.length >> 1) ^ 4, turned.length >> 1);
+      for (const changed of [turned, bytes.subarray(0, -9), Buffer.alloc(0)]) {
+        writeFileSync(path, changed);
+        await expect(restore(options)).rejects.toThrow(BackupFault);
+      }
+      writeFileSync(path, bytes);
+    }
+    expect(() => readdirSync(options.directory)).toThrow('ENOENT');
+    expect((await restored(options)).user.records.size).toBe(20);
+  });
+
+  it('says which partition is damaged inside, where checksums were forged to match', async () => {
+    const cluster = new MemoryCluster();
+    cluster.write(20);
+    const options = await backedUp(cluster);
+    const sealed = join(options.backup, MANIFEST);
+    const manifest = openManifest(readFileSync(sealed, 'utf8'));
+    const [name = ''] = Object.keys(manifest.files).filter((path) => path.includes('/p1.'));
+    const bytes = readFileSync(join(options.backup, name)).fill(0, 200, 210);
+    writeFileSync(join(options.backup, name), bytes);
+    const sha256 = createHash('sha256').update(bytes).digest('hex');
+    const files = { ...manifest.files, [name]: { bytes: bytes.length, sha256 } };
+    writeFileSync(sealed, sealManifest({ ...manifest, files }));
+    await expect(restore(options)).rejects.toThrow(/^partition 1 cannot be restored: .* damaged/);
+    expect(readdirSync(options.directory)).toEqual([]);
+  });
+
+  it('ignores what somebody has put beside the files that the manifest names', async () => {
+    const [cluster, other] = [new MemoryCluster(), new MemoryCluster()];
+    cluster.write(3);
+    other.write(9);
+    const [options, forged] = [await backedUp(cluster), await backedUp(other)];
+    cpSync(forged.backup, options.backup, { recursive: true, force: false });
+    expect((await restored(options)).user.records.size).toBe(3);
+  });
+
+  it('refuses a directory that holds something, and leaves it as it is', async () => {
+    const options = await backedUp(new MemoryCluster());
+    mkdirSync(options.directory);
+    writeFileSync(join(options.directory, 'metad.stamp'), 'somebody');
+    await expect(restore(options)).rejects.toThrow('holds something (metad.stamp)');
+    expect(readdirSync(options.directory)).toEqual(['metad.stamp']);
+  });
+
+  it('begins anew after one that was interrupted, on a file system of its own too', async () => {
+    const cluster = new MemoryCluster();
+    cluster.write(3);
+    const options = await backedUp(cluster);
+    for (const part of ['restoring/archive', 'log', 'lost+found']) {
+      mkdirSync(join(options.directory, part), { recursive: true });
+    }
+    writeFileSync(join(options.directory, 'log/000000000001.log'), 'half');
+    const { user } = await restored(options);
+    expect(user.records.size).toBe(3);
+    const names = readdirSync(options.directory);
+    expect(names).toContain('lost+found');
+    expect(names).not.toContain('restoring');
+  });
+
+  it('by a program with other rules is given up, and leaves nothing behind', async () => {
+    const options = await backedUp(new MemoryCluster());
+    const program = { registry: KINDS, fingerprint: { pool: 'rules 1' } };
+    await expect(restore({ ...options, program })).rejects.toThrow('by other rules');
+    expect(readdirSync(options.directory)).toEqual([]);
+  });
+});

@@ -1,0 +1,40 @@
+import { partitionId, type Clock } from '@metad/foundation';
+import { PartitionMachine, SystemMachine } from '@metad/state-machine';
+import { KINDS } from '@metad/kinds/rules';
+import {
+  FileIdentity,
+  openArchive,
+  openNodeLog,
+  openSnapshotStore,
+  type ArchiveRange,
+  type Entry,
+} from '@metad/raft';
+
+/** What a node finds in its data directory when it starts. */
+export async function beginNode(directory: string, clock: Clock, cluster = 'metad') {
+  const log = await openNodeLog({ directory, clock, cluster, node: 'n1', segmentBytes: 1 << 20 });
+  const recovered = log.recovered();
+  await log.close();
+  const snapshots = openSnapshotStore({ directory });
+  const system = new SystemMachine(() => undefined);
+  const users: PartitionMachine[] = [];
+  for (const { partition, snapshot } of recovered) {
+    const sink = (): void => undefined;
+    const user = new PartitionMachine({ partition, registry: KINDS, sink });
+    const machine = partition === 0 ? system : user;
+    await machine.restore(snapshot, snapshots.read(partition, snapshot.index));
+    if (partition !== 0) users.push(user);
+  }
+  const [user] = users as [PartitionMachine];
+  const archived = await archivedIn(directory, clock);
+  return { system, users, user, recovered, archived, disk: FileIdentity.read(directory) };
+}
+
+/** The entries of partition 1. */
+async function archivedIn(directory: string, clock: Clock): Promise<readonly Entry[]> {
+  const archive = openArchive({ directory, clock, retention: 'keep' });
+  const { first } = archive.ranges(partitionId(1))[0] as ArchiveRange;
+  const archived: Entry[] = [];
+  for await (const run of archive.read(partitionId(1), first)) archived.push(...run);
+  return archived;
+}

@@ -1,0 +1,123 @@
+import {
+  logIndex,
+  nodeName,
+  partitionId,
+  term,
+  type Clock,
+  type PartitionId,
+} from '@metad/foundation';
+import { encodeEntry, SystemMachine } from '@metad/state-machine';
+import { MachineLog } from '@metad/state-machine/testing';
+import { KINDS } from '@metad/kinds/rules';
+import { MemorySnapshotStore } from '@metad/raft/testing';
+import type { Entry, StateMachine } from '@metad/raft';
+import type { BackupSource, ClusterFacts, PartitionMark } from '../create/backup-source.js';
+
+const CONF = {
+  ...{ voters: [nodeName('n1')], votersOutgoing: [], learners: [], learnersNext: [] },
+  autoLeave: false,
+};
+const runEntriesMax = 7;
+
+/** A cluster of partition 0 and one user partition, as far as a backup sees it. */
+export class MemoryCluster implements BackupSource {
+  facts: ClusterFacts = {
+    ...{ cluster: 'metad', clusterId: 'c1', incarnation: 'i1', featureLevel: 1, program: '0.1.0' },
+  };
+  readonly log = new MachineLog(KINDS);
+  readonly snapshots = new MemorySnapshotStore();
+  private readonly system: readonly Entry[];
+  private readonly systemMachine = new SystemMachine(() => undefined);
+  /** The first entry that is still there, by partition. */
+  readonly firstHeld = new Map<number, number>();
+  /** Called before each answer: what happens to a cluster meanwhile. */
+  onAsked: (what: 'mark' | 'chunks' | 'entries', partition: number) => void | Promise<void> = () =>
+    undefined;
+  /** The cluster's; nobody waits by it. */
+  readonly clock: Clock = {
+    now: () => this.log.now,
+    monotonic: () => this.log.now,
+    after: (_delayMs, callback) => {
+      queueMicrotask(callback);
+      return () => undefined;
+    },
+  };
+  /** When the newest backup ends that it was told of. */
+  noted = 0;
+  private sent = 0;
+
+  constructor() {
+    const began = { partitions: 1, disks: { n1: 'd1' } };
+    const data = encodeEntry('system', this.log.stamp(), {
+      ...{ type: 'InitCluster', clusterId: 'c1', incarnation: 'i1', began },
+    });
+    const entry = {
+      index: logIndex(1),
+      term: term(1),
+      kind: 'command',
+      data,
+      change: null,
+    } as const;
+    this.system = [entry];
+    this.systemMachine.apply(entry, undefined);
+  }
+
+  /** So many commands, a second apart. */
+  write(count: number): void {
+    for (let at = 0; at < count; at += 1) {
+      this.sent += 1;
+      this.log.now += 1_000;
+      const data = { tenantId: 'acme', resourceId: `db-${this.sent % 50}`, node: `n${this.sent}` };
+      this.log.send('AssignResource', data);
+    }
+  }
+
+  /** Takes a snapshot of both partitions, and drops those before the newest `keep`. */
+  async snapshot(keep = 1): Promise<void> {
+    await this.take(partitionId(0), this.systemMachine);
+    await this.take(partitionId(1), this.log.machine);
+    await this.snapshots.prune(partitionId(1), keep);
+  }
+
+  private async take(partition: PartitionId, machine: StateMachine): Promise<void> {
+    const image = machine.capture();
+    const meta = { index: image.index, term: term(1), conf: CONF };
+    await this.snapshots.write(partition, meta, image.chunks());
+    image.release();
+  }
+
+  async cluster() {
+    const partitions = [0, 1].map((partition) => ({
+      partition: partitionId(partition),
+      last: logIndex(this.entriesOf(partition).length),
+    }));
+    return { ...this.facts, partitions };
+  }
+
+  async mark(partition: PartitionId): Promise<PartitionMark> {
+    await this.onAsked('mark', partition);
+    const snapshot = this.snapshots.latest(partition);
+    const index = logIndex(this.entriesOf(partition).length);
+    return { index, time: this.log.now, snapshot };
+  }
+
+  async chunks(partition: PartitionId, index: number, first: number): Promise<Uint8Array[]> {
+    await this.onAsked('chunks', partition);
+    const chunk = await this.snapshots.readChunk(partition, logIndex(index), first);
+    return chunk === null ? [] : [chunk];
+  }
+
+  async entries(partition: PartitionId, from: number): Promise<readonly Entry[]> {
+    await this.onAsked('entries', partition);
+    if (from < (this.firstHeld.get(partition) ?? 1)) return [];
+    return this.entriesOf(partition).slice(from - 1, from - 1 + runEntriesMax);
+  }
+
+  async note(until: number): Promise<void> {
+    this.noted = until;
+  }
+
+  private entriesOf(partition: number): readonly Entry[] {
+    return partition === 0 ? this.system : this.log.entries;
+  }
+}

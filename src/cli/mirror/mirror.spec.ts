@@ -1,0 +1,178 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { KeyMappings } from './key-mapping.js';
+import { KeysFile } from './keys-file.js';
+import { Mirror } from './mirror.js';
+import type { Batch, KeySource } from './key-source.js';
+
+const MAPPINGS = new KeyMappings([
+  { keys: '/t/{tenantId}', put: 'PlaceTenant', remove: 'EvictTenant', fields: { cell: '.' } },
+  {
+    keys: '/t/{tenantId}/r/{resourceId}',
+    ...{ put: 'AssignResource', remove: 'ReleaseResource', fields: { node: 'at.host' } },
+    set: { type: 'db' },
+  },
+]);
+
+/** Another store with one writer: each change has the next revision. */
+class Store implements KeySource {
+  readonly name = 'a store of this test';
+  private readonly keys = new Map<string, { value: string; revision: number }>();
+  private revision = 0;
+  private changes: Batch['entries'][number][] = [];
+
+  put(key: string, value: string | null): void {
+    this.revision += 1;
+    if (value === null) this.keys.delete(key);
+    else this.keys.set(key, { value, revision: this.revision });
+    this.changes.push({ key, value, revision: String(this.revision) });
+  }
+
+  /** All keys, then, if asked for, what was put since. */
+  async *follow(): AsyncGenerator<Batch> {
+    const entries = Array.from(this.keys, ([key, { value, revision }]) => ({
+      ...{ key, value, revision: String(revision) },
+    }));
+    this.changes = [];
+    yield { standing: String(this.revision), isWhole: true, entries };
+    while (this.changes.length > 0) {
+      const changes = this.changes.splice(0);
+      yield { standing: String(this.revision), isWhole: false, entries: changes };
+    }
+  }
+
+  get content(): Record<string, string> {
+    return Object.fromEntries(Array.from(this.keys, ([key, { value }]) => [key, value]));
+  }
+}
+
+/** Records with a rule: a tenant goes after its resources. */
+class Records {
+  readonly held = new Map<string, object>();
+  readonly log: string[] = [];
+
+  readonly carry: ConstructorParameters<typeof Mirror>[2] = async (meant) => {
+    const { tenantId, resourceId } = meant.data as Record<string, string>;
+    const id = resourceId === undefined ? `${tenantId}` : `${tenantId}/${resourceId}`;
+    this.log.push(`${meant.command} ${id}`);
+    const children = [...this.held.keys()].some((other) => other.startsWith(`${id}/`));
+    if (meant.isRemoval && children) return 'it has resources';
+    if (meant.isRemoval) this.held.delete(id);
+    else this.held.set(id, meant.data);
+    return null;
+  };
+}
+
+let folder: string;
+let file: string;
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'metad-mirror-'));
+  file = join(folder, 'state');
+});
+afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+const quiet = { onProgress: () => undefined, onLevel: () => undefined };
+async function run(store: Store, records: Records, isOnce = false): Promise<Mirror> {
+  const mirror = new Mirror(MAPPINGS, await KeysFile.open(file, 'a'), records.carry, quiet);
+  await mirror.run(store, new AbortController().signal, isOnce);
+  return mirror;
+}
+
+describe('what keys mean', () => {
+  it('is told by their form, and by what their value holds', () => {
+    const entry = { key: '/t/acme/r/db-1', value: '{"at":{"host":"n1"}}' };
+    expect(MAPPINGS.meant(entry)).toEqual({
+      ...{ place: 1, isRemoval: false, command: 'AssignResource' },
+      data: { tenantId: 'acme', resourceId: 'db-1', node: 'n1', type: 'db' },
+    });
+    expect(MAPPINGS.meant({ key: '/t/acme/other', value: '' })).toBeNull();
+    expect(MAPPINGS.prefix).toBe('/t/');
+    expect(() => MAPPINGS.meant({ ...entry, value: 'n1' })).toThrow(/is no JSON/);
+  });
+});
+
+describe('a mirror', () => {
+  it('puts tenants before their resources, and removes them after', async () => {
+    const [store, records] = [new Store(), new Records()];
+    store.put('/t/acme/r/db-1', '{"at":{"host":"n1"}}');
+    store.put('/t/acme', 'eu-1');
+    await run(store, records);
+    store.put('/t/acme', null);
+    store.put('/t/acme/r/db-1', null);
+    await run(store, records);
+    expect(records.log).toEqual([
+      ...['PlaceTenant acme', 'AssignResource acme/db-1'],
+      ...['ReleaseResource acme/db-1', 'EvictTenant acme'],
+    ]);
+  });
+
+  it('tells what has no meaning and what was refused, and goes on', async () => {
+    const [store, records] = [new Store(), new Records()];
+    store.put('/t/acme/r/db-1', 'no JSON');
+    store.put('/t/acme/what', '');
+    store.put('/t/acme', 'eu-1');
+    const mirror = await run(store, records);
+    expect(mirror.counts).toEqual({ keys: 1, refused: 1, leftOut: 1 });
+    expect(mirror.refused()).toMatchObject([{ key: '/t/acme/r/db-1' }]);
+    store.put('/t/acme/r/db-1', '{"at":{"host":"n2"}}');
+    expect((await run(store, records)).counts).toMatchObject({ keys: 2, refused: 0 });
+  });
+
+  it('takes back in the end what could not be removed at first', async () => {
+    const [store, records] = [new Store(), new Records()];
+    store.put('/t/acme', 'eu-1');
+    store.put('/t/acme/r/db-1', '{"at":{"host":"n1"}}');
+    const mirror = new Mirror(MAPPINGS, await KeysFile.open(file, 'a'), records.carry, quiet);
+    const later = [
+      () => store.put('/t/acme', null),
+      () => store.put('/t/acme/r/db-1', null),
+      () => store.put('/t/other', 'eu-1'),
+    ];
+    const onLevel = (): void => later.shift()?.();
+    Object.assign(mirror, { events: { ...quiet, onLevel } });
+    await mirror.run(store, new AbortController().signal);
+    expect([...records.held.keys()]).toEqual(['other']);
+    expect(mirror.counts).toEqual({ keys: 1, refused: 0, leftOut: 0 });
+  });
+
+  it('refuses to go on with the state of something else', async () => {
+    await KeysFile.open(file, 'one');
+    await expect(KeysFile.open(file, 'other')).rejects.toThrow(/name another file/);
+  });
+
+  it('holds what the store holds, however often it stops and begins again', async () => {
+    const tenant = fc.constantFrom('a', 'b');
+    const step = fc.oneof(
+      fc.record({ tenant, value: fc.option(fc.constantFrom('eu', 'us')) }),
+      fc.record({ tenant, resource: fc.constantFrom('x', 'y'), value: fc.option(fc.nat(9)) }),
+      fc.constant('begin again' as const),
+    );
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+        rmSync(file, { force: true });
+        const [store, records] = [new Store(), new Records()];
+        for (const each of [...steps, 'begin again' as const]) {
+          if (each === 'begin again') await run(store, records, true);
+          else if ('resource' in each) {
+            const value = each.value === null ? null : `{"at":{"host":"n${each.value}"}}`;
+            store.put(`/t/${each.tenant}/r/${each.resource}`, value);
+          } else store.put(`/t/${each.tenant}`, each.value);
+        }
+        const meant = Object.entries(store.content).map(([key, value]) => {
+          const { data } = MAPPINGS.meant({ key, value }) ?? { data: {} };
+          return [key.slice(3).replace('/r/', '/'), data] as const;
+        });
+        // A tenant whose resources are still there stays, and is told.
+        for (const [id, data] of meant) expect(records.held.get(id)).toEqual(data);
+        for (const id of records.held.keys()) {
+          const isKept = [...records.held.keys()].some((other) => other.startsWith(`${id}/`));
+          expect(isKept || meant.some(([other]) => other === id)).toBe(true);
+        }
+      }),
+      { numRuns: 200 },
+    );
+  });
+});

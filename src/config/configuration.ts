@@ -1,0 +1,343 @@
+import { inboxPrefixOf, LIMITS, NAME_RULE, NAME_TOKEN } from '@metad/contract';
+import { nodeName, readByteSize } from '@metad/foundation';
+import { isLoopback, isSafeUrl } from './loopback.js';
+import { z } from 'zod';
+import { brokerUrls, isBrokerUrl } from './broker-url.js';
+import type { TracingSettings } from '../telemetry/tracing/open-tracing.js';
+import { latestSecret, SECRET_FILES, type SecretFile } from './secrets.js';
+import { misspeltVariables } from './unknown-variables.js';
+
+/**
+ * Everything that can be set from outside, checked and typed. Source:
+ * docs/reference/configuration.md.
+ */
+export type Configuration = Readonly<ReturnType<typeof toConfiguration>>;
+export type HttpSettings = Configuration['http'];
+export type NatsSettings = Configuration['nats'];
+
+export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
+
+const token = z.string().regex(NAME_TOKEN, NAME_RULE);
+const list = z.string().transform((text) => text.split(',').map((part) => part.trim()));
+const onOrOff = z.enum(['on', 'off'], { error: 'must be on or off' });
+
+const integer = (low: number, high: number) =>
+  z.coerce.number(`must be a whole number`).int('must be a whole number').min(low).max(high);
+const durationUnits = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+export const duration = z
+  .string()
+  .regex(/^\d{1,9}(ms|s|m|h|d)$/)
+  .transform((text) => {
+    const unit = /[a-z]+$/.exec(text)?.[0] as keyof typeof durationUnits;
+    return parseInt(text, 10) * durationUnits[unit];
+  });
+const memoryMin = 320 * 1024 * 1024;
+const memoryRule = 'must be a size from 320MiB on, such as 2GiB';
+const optional = z.string().optional();
+const brokers = 'must be URLs of brokers, such as nats://127.0.0.1:4222, with commas';
+const secretFiles = Object.fromEntries(
+  SECRET_FILES.map((variable) => [variable, optional]),
+) as Record<SecretFile, typeof optional>;
+const archive = z.union([z.enum(['keep', 'off']), duration], {
+  error: 'must be keep, off or a duration such as 30d',
+});
+
+/** The environment, variable by variable, with defaults. None of them is ever empty. */
+export const environmentSchema = z.object({
+  METAD_CLUSTER: token.default('metad'),
+  METAD_NODE: token,
+  METAD_MEMBERS: list.pipe(z.array(token).min(1).max(15)).optional(),
+  METAD_ZONE: token.optional(),
+  METAD_DATA_DIR: optional,
+  METAD_PARTITIONS: integer(1, 4_096).default(8),
+  NATS_URL: z
+    .string()
+    .transform(brokerUrls)
+    .refine((urls) => urls.every(isBrokerUrl), brokers),
+  NATS_CREDS: optional,
+  NATS_NKEY: optional,
+  NATS_TLS_CA: optional,
+  NATS_TLS_CERT: optional,
+  NATS_TLS_KEY: optional,
+  DATABASE_URL: z
+    .string()
+    .regex(/^postgres(ql)?:\/\//, 'must begin with postgres:// or postgresql://')
+    .optional(),
+  DATABASE_SCHEMA: z
+    .string()
+    .regex(/^[a-z_][a-z0-9_]{0,62}$/, 'must be a plain lower-case SQL identifier')
+    .optional(),
+  METAD_TABLES: z.enum(['own', 'shared'], { error: 'must be own or shared' }).default('shared'),
+  METAD_HTTP_HOST: z.string().default('127.0.0.1'),
+  METAD_HTTP_PORT: integer(0, 65_535).default(8080),
+  METAD_PROBE_PORT: integer(0, 65_535).optional(),
+  METAD_HTTP_CONNECTIONS_MAX: integer(4, 65_536).default(1_024),
+  METAD_HTTP_HOSTS: list.pipe(z.array(z.string().min(1)).max(32)).optional(),
+  METAD_HTTP_TOKENS_FILE: optional,
+  METAD_HTTP_TLS_CERT: optional,
+  METAD_HTTP_TLS_KEY: optional,
+  METAD_HTTP_TLS_CA: optional,
+  METAD_OIDC_ISSUER: z.string().refine(isSafeUrl, 'must be an https URL').optional(),
+  METAD_OIDC_CLIENT_ID: z.string().max(256).optional(),
+  METAD_OIDC_GROUPS_CLAIM: z.string().max(256).default('groups'),
+  METAD_SUBJECT_PREFIX: z
+    .string()
+    .regex(/^[A-Za-z0-9_-]{1,32}(\.[A-Za-z0-9_-]{1,32}){0,3}$/, 'must be 1 to 4 subject tokens')
+    .default('metad.v1'),
+  METAD_INBOX_PREFIX: z
+    .string()
+    .regex(
+      /^[A-Za-z0-9_-]{1,32}(\.[A-Za-z0-9_-]{1,32}){0,3}(\.\{namespace\})?$/,
+      'must be 1 to 4 subject tokens, and may end with .{namespace}',
+    )
+    .optional(),
+  METAD_NODE_SECRET: list
+    .pipe(z.array(z.string().min(1, 'must not be empty beside a comma')).max(2))
+    .optional(),
+  METAD_EVENT_FEED: onOrOff.default('on'),
+  METAD_LEADERS: z
+    .enum(['together', 'apart'], { error: 'must be together or apart' })
+    .default('together'),
+  METAD_HEARTBEAT_MS: integer(10, 60_000).default(100),
+  METAD_ELECTION_MS: integer(50, 600_000).default(1000),
+  METAD_SNAPSHOT_ENTRIES: integer(1, 100_000_000).default(10_000),
+  METAD_REPLAY_ENTRIES: integer(0, 100_000_000).default(50_000),
+  METAD_ARCHIVE: archive.default('keep'),
+  METAD_LEVEL: z.enum(['manual', 'auto'], { error: 'must be manual or auto' }).default('manual'),
+  METAD_TRACING: onOrOff.optional(),
+  METAD_TRACE_RATIO: z.coerce.number('must be a number').min(0).max(1).default(1),
+  OTEL_EXPORTER_OTLP_ENDPOINT: z
+    .url({ protocol: /^https?$/, error: 'must be an http URL' })
+    .optional(),
+  METAD_LOG_LEVEL: z.enum(LOG_LEVELS).default('info'),
+  METAD_AUDIT_MAX: integer(100, 10_000_000).default(100_000),
+  METAD_AUDIT_FEED: onOrOff.default('off'),
+  METAD_MEMORY_MAX: z
+    .string()
+    .transform(readByteSize)
+    .pipe(z.number(memoryRule).min(memoryMin, memoryRule))
+    .optional(),
+  METAD_REQUEST_BYTES_MAX: integer(1_024, 1_000_000).default(LIMITS.requestBytesMax),
+  METAD_PARTITION_IN_FLIGHT_MAX: integer(1, 65_536).default(LIMITS.inFlightPerPartitionMax),
+  METAD_NODE_IN_FLIGHT_MAX: integer(1, 262_144).default(LIMITS.inFlightPerNodeMax),
+  ...secretFiles,
+});
+
+export type Variable = keyof typeof environmentSchema.shape;
+
+export interface ConfigurationFault {
+  readonly variable: string;
+  readonly reason: string;
+}
+
+/** Every fault of a configuration, each naming its variable. */
+export class ConfigurationError extends Error {
+  override readonly name = 'ConfigurationError';
+  constructor(readonly faults: readonly ConfigurationFault[]) {
+    super(faults.map((fault) => `${fault.variable}: ${fault.reason}`).join('; '));
+  }
+}
+
+/**
+ * Reads and checks the environment. Throws ConfigurationError with all faults at once: of single
+ * variables, of those that do not go together, and of names that are nearly ours.
+ */
+export function readConfiguration(environment: NodeJS.ProcessEnv): Configuration {
+  const { values, faults } = readVariables(environment);
+  const all = [
+    ...faults,
+    ...crossFaults(values),
+    ...misspeltVariables(environment, Object.keys(environmentSchema.shape)),
+  ];
+  if (all.length > 0) throw new ConfigurationError(all);
+  return toConfiguration(values as Environment);
+}
+
+/** Whose data lie where: what is needed of a configuration while no node runs. */
+export function readPlace(environment: NodeJS.ProcessEnv): Place {
+  const { values, faults } = readVariables(environment);
+  const concerned = [...faults, ...crossFaults(values)].filter(({ variable }) =>
+    PLACE_VARIABLES.includes(variable),
+  );
+  if (concerned.length > 0) throw new ConfigurationError(concerned);
+  return placeOf(values as Environment);
+}
+
+type Environment = z.infer<typeof environmentSchema>;
+
+/** A variable as it counts: an empty one is not set, as compose files and charts leave them. */
+export function givenIn(environment: NodeJS.ProcessEnv, variable: string): string | undefined {
+  const text = environment[variable];
+  return text === undefined || text.trim() === '' ? undefined : text;
+}
+
+/** Each variable by itself, so that one fault hides no other. */
+export function readVariables(environment: NodeJS.ProcessEnv): {
+  readonly values: Partial<Environment>;
+  readonly faults: readonly ConfigurationFault[];
+} {
+  const values: Record<string, unknown> = {};
+  const faults: ConfigurationFault[] = [];
+  for (const [variable, schema] of Object.entries(environmentSchema.shape)) {
+    const given = givenIn(environment, variable);
+    const parsed = schema.safeParse(given);
+    if (parsed.success) values[variable] = parsed.data;
+    else {
+      const { issues } = parsed.error;
+      const reasons = issues.map(({ message }) => (given === undefined ? 'is required' : message));
+      for (const reason of new Set(reasons)) faults.push({ variable, reason });
+    }
+  }
+  return { values: values, faults };
+}
+
+const faultOf = (variable: Variable, reason: string): ConfigurationFault => ({ variable, reason });
+
+/** What does not go together; a variable that is faulty by itself is not spoken of again. */
+function* crossFaults(env: Partial<Environment>): Generator<ConfigurationFault> {
+  const { METAD_ELECTION_MS: election, METAD_HEARTBEAT_MS: heartbeat } = env;
+  const members = env.METAD_MEMBERS ?? [];
+  if (new Set(members).size !== members.length) {
+    yield faultOf('METAD_MEMBERS', 'must not name a node twice');
+  }
+  if (election !== undefined && heartbeat !== undefined && election < heartbeat * 3) {
+    const reason = `must be at least three heartbeats (METAD_HEARTBEAT_MS is ${heartbeat})`;
+    yield faultOf('METAD_ELECTION_MS', reason);
+  }
+  for (const door of ['NATS_TLS', 'METAD_HTTP_TLS'] as const) {
+    if ((env[`${door}_CERT`] === undefined) === (env[`${door}_KEY`] === undefined)) continue;
+    yield faultOf(`${door}_CERT`, `must be given together with ${door}_KEY`);
+  }
+  const { METAD_INBOX_PREFIX, METAD_SUBJECT_PREFIX: own = '' } = env;
+  const inboxes = METAD_INBOX_PREFIX && inboxPrefixOf(METAD_INBOX_PREFIX, null);
+  if (inboxes !== undefined && (isUnder(inboxes, own) || isUnder(own, inboxes))) {
+    yield faultOf('METAD_INBOX_PREFIX', `must not overlap with METAD_SUBJECT_PREFIX (${own})`);
+  }
+  if (env.NATS_CREDS !== undefined && env.NATS_NKEY !== undefined) {
+    yield faultOf('NATS_CREDS', 'and NATS_NKEY must not both be given');
+  }
+  if (env.METAD_PROBE_PORT !== 0 && env.METAD_PROBE_PORT === env.METAD_HTTP_PORT) {
+    yield faultOf('METAD_PROBE_PORT', 'must be another than METAD_HTTP_PORT');
+  }
+  // HTTP is open to this machine alone, unless callers must prove who they are.
+  const { METAD_HTTP_HOST: host = '127.0.0.1', METAD_HTTP_TLS_CA: ca } = env;
+  if (ca !== undefined && env.METAD_HTTP_TLS_CERT === undefined) {
+    yield faultOf('METAD_HTTP_TLS_CA', 'needs METAD_HTTP_TLS_CERT and METAD_HTTP_TLS_KEY');
+  }
+  const { METAD_OIDC_ISSUER: issuer, METAD_OIDC_CLIENT_ID: clientId } = env;
+  if ('METAD_OIDC_ISSUER' in env && (issuer === undefined) !== (clientId === undefined)) {
+    yield faultOf('METAD_OIDC_ISSUER', 'must be given together with METAD_OIDC_CLIENT_ID');
+  }
+  if (issuer !== undefined && env.METAD_HTTP_TOKENS_FILE === undefined) {
+    yield faultOf('METAD_OIDC_ISSUER', 'needs METAD_HTTP_TOKENS_FILE, which says who may do what');
+  }
+  if (!isLoopback(host) && env.METAD_HTTP_TOKENS_FILE === undefined && ca === undefined) {
+    const reason =
+      `${host} can be reached from other machines: give METAD_HTTP_TOKENS_FILE, or ` +
+      'METAD_HTTP_TLS_CERT, _KEY and _CA so that clients must show a certificate';
+    yield faultOf('METAD_HTTP_HOST', reason);
+  }
+}
+
+const isUnder = (subject: string, prefix: string): boolean =>
+  `${subject}.`.startsWith(`${prefix}.`);
+
+/** One for the cluster, or one for each node. */
+export const defaultSchema = (tables: Environment['METAD_TABLES'], node: string): string =>
+  tables === 'shared' ? 'metad' : `metad_${node.toLowerCase().replaceAll('-', '_')}`;
+
+const PLACE_VARIABLES = ['METAD_CLUSTER', 'METAD_NODE', 'METAD_MEMBERS', 'METAD_DATA_DIR'];
+export type Place = Readonly<ReturnType<typeof placeOf>>;
+
+const placeOf = (env: Environment) => ({
+  cluster: env.METAD_CLUSTER,
+  node: nodeName(env.METAD_NODE),
+  members: (env.METAD_MEMBERS ?? [env.METAD_NODE]).map(nodeName).sort(),
+  dataDir: env.METAD_DATA_DIR ?? `./data/${env.METAD_NODE}`,
+});
+
+function toConfiguration(env: Environment) {
+  const place = placeOf(env);
+  const schema = env.DATABASE_SCHEMA ?? defaultSchema(env.METAD_TABLES, place.node);
+  return {
+    ...place,
+    zone: env.METAD_ZONE ?? null,
+    partitions: env.METAD_PARTITIONS,
+    nats: {
+      servers: env.NATS_URL,
+      /** The same, as they say now who this node is. */
+      latest: env.NATS_URL_FILE === undefined ? null : latestSecret(env.NATS_URL_FILE),
+      /** Where clients may be answered besides `_INBOX.…`, or each namespace's; null: nowhere. */
+      inboxPrefix: env.METAD_INBOX_PREFIX ?? null,
+      credsFile: env.NATS_CREDS ?? null,
+      nkeyFile: env.NATS_NKEY ?? null,
+      tls: {
+        ca: env.NATS_TLS_CA ?? null,
+        cert: env.NATS_TLS_CERT ?? null,
+        key: env.NATS_TLS_KEY ?? null,
+      },
+    },
+    database: databaseOf(env, schema),
+    http: httpSettings(env),
+    subjectPrefix: env.METAD_SUBJECT_PREFIX,
+    nodeSecrets: env.METAD_NODE_SECRET ?? [],
+    nodeSecretFile: env.METAD_NODE_SECRET_FILE ?? null,
+    hasEventFeed: env.METAD_EVENT_FEED === 'on',
+    leaders: env.METAD_LEADERS,
+    heartbeatMs: env.METAD_HEARTBEAT_MS,
+    electionMs: env.METAD_ELECTION_MS,
+    snapshotEntries: env.METAD_SNAPSHOT_ENTRIES,
+    /** Behind all snapshots, from which on a second thread helps at the start; 0: never. */
+    replayEntries: env.METAD_REPLAY_ENTRIES,
+    /** `keep` for ever, `off`, or milliseconds. */
+    archive: env.METAD_ARCHIVE,
+    /** Who raises the feature level. */
+    levelRaise: env.METAD_LEVEL,
+    logLevel: env.METAD_LOG_LEVEL,
+    /** Null: no tracing, and no part of it is loaded. */
+    tracing: tracingOf(env),
+    audit: { rowsMax: env.METAD_AUDIT_MAX, isSentOn: env.METAD_AUDIT_FEED === 'on' },
+    /** Bytes; null: what the container or the machine has. */
+    memoryMax: env.METAD_MEMORY_MAX ?? null,
+    /**
+     * What this node admits. Limits that decide outcomes are no node's own: they are replicated, or
+     * the same in every build (`LIMITS`).
+     */
+    limits: {
+      requestBytesMax: env.METAD_REQUEST_BYTES_MAX,
+      inFlightPerPartitionMax: env.METAD_PARTITION_IN_FLIGHT_MAX,
+      inFlightPerNodeMax: env.METAD_NODE_IN_FLIGHT_MAX,
+    },
+  };
+}
+
+/** On where a receiver is named, unless it is switched off. */
+function databaseOf({ DATABASE_URL: url, DATABASE_URL_FILE: file }: Environment, schema: string) {
+  if (url === undefined) return null;
+  return { url: file === undefined ? url : latestSecret(file), schema };
+}
+
+function tracingOf(env: Environment): TracingSettings | null {
+  const { METAD_TRACING: wish, OTEL_EXPORTER_OTLP_ENDPOINT: endpoint } = env;
+  if (wish === 'off' || (wish === undefined && endpoint === undefined)) return null;
+  return { endpoint: endpoint ?? 'http://127.0.0.1:4318', ratio: env.METAD_TRACE_RATIO };
+}
+
+function httpSettings(env: Environment) {
+  const { METAD_HTTP_TLS_CERT: cert, METAD_HTTP_TLS_KEY: key, METAD_HTTP_TLS_CA: ca } = env;
+  const { METAD_HTTP_PORT: port, METAD_OIDC_GROUPS_CLAIM: groupsClaim } = env;
+  const { METAD_OIDC_ISSUER: issuer, METAD_OIDC_CLIENT_ID: clientId } = env;
+  return {
+    host: env.METAD_HTTP_HOST,
+    port,
+    probePort: env.METAD_PROBE_PORT ?? (port === 0 || port > 64_535 ? 0 : port + 1_000),
+    connectionsMax: env.METAD_HTTP_CONNECTIONS_MAX,
+    /** Names besides the loopback's that a request may be addressed to. */
+    hosts: env.METAD_HTTP_HOSTS ?? [],
+    tokensFile: env.METAD_HTTP_TOKENS_FILE ?? null,
+    /** Who vouches for people; null: nobody. */
+    openId: issuer && clientId ? { issuer, clientId, groupsClaim } : null,
+    /** Paths; with `ca`, clients must show a certificate of it. Null: plain HTTP. */
+    tls: cert === undefined || key === undefined ? null : { cert, key, ca: ca ?? null },
+  };
+}

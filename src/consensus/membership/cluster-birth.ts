@@ -1,0 +1,60 @@
+import { randomBytes } from 'node:crypto';
+import { Rounds, type Clock } from '@metad/foundation';
+import type { Configuration } from '../../config/configuration.js';
+import type { Logger } from '../../common/logger.js';
+import { FEATURE_LEVELS, type SystemCommand } from '@metad/state-machine';
+import type { Consensus } from '../consensus.js';
+import { entryStamp } from '../entry-stamp.js';
+import { SYSTEM_PARTITION, type PartitionMachines } from '../partition-machines.js';
+import type { DiskIdentity } from '@metad/raft';
+
+const roundMs = 200;
+
+/**
+ * Tells partition 0 that the cluster exists, once. Whoever leads it proposes, and it is decided at
+ * apply, so that proposing twice does no harm.
+ */
+export class ClusterBirth {
+  /** Watch over partition 0 until it knows. */
+  readonly rounds: Rounds;
+  private isProposing = false;
+
+  constructor(
+    private readonly configuration: Configuration,
+    private readonly consensus: Consensus,
+    private readonly machines: PartitionMachines,
+    private readonly disk: DiskIdentity,
+    private readonly clock: Clock,
+    private readonly logger: Logger,
+  ) {
+    this.rounds = new Rounds(clock, roundMs, () => this.round());
+  }
+
+  private round(): void {
+    if (this.machines.system.state() !== null) void this.rounds.stop();
+    else void this.propose();
+  }
+
+  private async propose(): Promise<void> {
+    const disks = this.disk.members?.disks;
+    if (this.isProposing || disks === undefined || !this.consensus.serves(SYSTEM_PARTITION)) return;
+    this.isProposing = true;
+    try {
+      const { cluster: clusterId, partitions } = this.configuration;
+      this.logger.info({ members: Object.keys(disks), partitions }, 'a new cluster begins');
+      const incarnation = randomBytes(6).toString('hex');
+      const about = { clusterId, incarnation, began: { disks, partitions } };
+      const command: SystemCommand = {
+        ...{ type: 'InitCluster', ...about },
+        featureLevel: FEATURE_LEVELS.length,
+        rules: this.machines.program.fingerprint,
+      };
+      const stamp = entryStamp(this.clock, FEATURE_LEVELS.length);
+      await this.consensus.proposeSystem(stamp, command);
+    } catch (error) {
+      this.logger.debug({ err: error }, 'partition 0 did not take it yet; trying again');
+    } finally {
+      this.isProposing = false;
+    }
+  }
+}

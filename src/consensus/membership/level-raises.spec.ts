@@ -1,0 +1,125 @@
+import { beforeEach, describe, expect, it } from '@jest/globals';
+import type { SystemCommand } from '@metad/state-machine';
+import { nodeName } from '@metad/foundation';
+import type { Logger } from '../../common/logger.js';
+import type { Consensus } from '../consensus.js';
+import type { PartitionMachines } from '../partition-machines.js';
+import { LevelRaises } from './level-raises.js';
+
+const hour = 3_600_000;
+
+/** Three nodes, of which n1 leads partition 0. */
+let raises: LevelRaises;
+/** By node: the highest level that its program knows; null while it does not answer. */
+let known: Record<string, number | null>;
+let featureLevel: number;
+let isLeader: boolean;
+let time: number;
+let proposed: SystemCommand[];
+let next: () => void;
+
+beforeEach(() => {
+  known = { n1: 2, n2: 2, n3: 2 };
+  [featureLevel, isLeader, time, proposed] = [1, true, 0, []];
+  const members = Object.keys(known).map((node) => ({ node }));
+  const levels = ['what there always was', 'colours'];
+  raises = new LevelRaises({
+    ...{ self: nodeName('n1'), version: '0.2.0' },
+    machines: {
+      system: { levels, state: () => ({ featureLevel, members }) },
+    } as unknown as PartitionMachines,
+    consensus: {
+      serves: () => isLeader,
+      proposeSystem: async (_stamp: object, command: SystemCommand) => {
+        proposed.push(command);
+        featureLevel = (command as { level: number }).level;
+        return { accepted: true, changed: true };
+      },
+    } as unknown as Consensus,
+    ask: async (node) => {
+      const knownLevel = known[node] ?? null;
+      if (knownLevel === null) return null;
+      return { version: `0.${knownLevel}.0`, knownLevel, featureLevel };
+    },
+    clock: {
+      now: () => time,
+      monotonic: () => time,
+      after: (_ms, round) => ((next = round), () => undefined),
+    },
+    logger: { info: () => undefined } as unknown as Logger,
+  });
+});
+
+describe('the feature level', () => {
+  it('is raised when asked for, once all members know the new one', async () => {
+    const raised = { outcome: 'raised', before: 1, featureLevel: 2, brings: ['colours'] };
+    expect(await raises.raise(true)).toEqual(raised);
+    expect(proposed).toEqual([]);
+    expect(await raises.raise(false)).toEqual(raised);
+    expect(proposed).toEqual([{ type: 'RaiseFeatureLevel', level: 2, knownBy: 'metad 0.2.0' }]);
+    expect(await raises.raise(false)).toMatchObject({ outcome: 'unchanged', featureLevel: 2 });
+    expect(proposed).toHaveLength(1);
+  });
+
+  it('waits for members that do not know it, or do not answer, and names them', async () => {
+    known = { n1: 2, n2: 1, n3: null };
+    await expect(raises.raise(true)).rejects.toMatchObject({
+      code: 'RULE_VIOLATED',
+      message: expect.stringContaining('n2 (metad 0.1.0) does not, n3 does not answer'),
+      details: { rule: 'members-know-level', featureLevel: 2, unaware: ['n2'], silent: ['n3'] },
+    });
+  });
+});
+
+describe('a cluster that raises its level by itself', () => {
+  let isBackedUp: boolean;
+  const pass = async (hours: number): Promise<number> => {
+    time += hours * hour;
+    if (isBackedUp) raises.noteBackup(time);
+    next();
+    await new Promise((resolve) => setImmediate(resolve));
+    return featureLevel;
+  };
+  beforeEach(() => {
+    isBackedUp = true;
+    raises.rounds.start();
+  });
+
+  it('waits for a backup that is younger than a day', async () => {
+    time = 100 * hour;
+    isBackedUp = false;
+    expect([await pass(1), await pass(30)]).toEqual([1, 1]);
+    raises.noteBackup(time - 25 * hour);
+    expect(await pass(0)).toBe(1);
+    raises.noteBackup(time - 23 * hour);
+    expect(await pass(0)).toBe(2);
+  });
+
+  it('does so when all members have known the new one for a day', async () => {
+    known['n3'] = 1;
+    expect(await pass(30)).toBe(1);
+    known['n3'] = 2;
+    expect([await pass(1), await pass(23)]).toEqual([1, 1]);
+    expect(await pass(1)).toBe(2);
+  });
+
+  it('waits for one that does not answer, and begins anew where one went back', async () => {
+    await pass(0);
+    known['n2'] = null;
+    expect(await pass(25)).toBe(1);
+    known['n2'] = 1;
+    expect(await pass(1)).toBe(1);
+    known['n2'] = 2;
+    expect([await pass(1), await pass(23)]).toEqual([1, 1]);
+    expect(await pass(1)).toBe(2);
+  });
+
+  it('begins anew with a new leader of partition 0', async () => {
+    await pass(0);
+    isLeader = false;
+    await pass(23);
+    isLeader = true;
+    expect([await pass(2), await pass(23)]).toEqual([1, 1]);
+    expect(await pass(1)).toBe(2);
+  });
+});

@@ -1,0 +1,149 @@
+import { beforeEach, describe, expect, it } from '@jest/globals';
+import { decideSystem, disksOf, type SystemCommand, type SystemState } from '@metad/state-machine';
+import { partitionId, term, type PartitionId } from '@metad/foundation';
+import type { Hello, WantedReplicas } from '@metad/raft';
+import type { Logger } from '../../common/logger.js';
+import { Membership, type MembershipPorts } from './membership.js';
+
+const disks = { n1: 'a', n2: 'b', n3: 'c' };
+const one = partitionId(1);
+
+const stateAfter = (...commands: readonly SystemCommand[]): SystemState => {
+  const began = { disks, partitions: 1 };
+  const first = { type: 'InitCluster', clusterId: 'c', incarnation: 'i', began } as const;
+  let state: SystemState | null = null;
+  for (const command of [first, ...commands]) ({ state } = decideSystem(state, command));
+  return state as unknown as SystemState;
+};
+
+// The node n1, which leads both partitions; the others are what it hears of them.
+describe('the members, as a leader sees to them', () => {
+  let state: SystemState;
+  let peers: Hello[];
+  let proposed: SystemCommand[];
+  let moved: [PartitionId, WantedReplicas][];
+  let linearized: PartitionId[];
+  let at: number;
+  let round: () => Promise<void>;
+  let membership: Membership;
+  let fatal: Error[];
+  let asked: number;
+
+  const hello = (node: string, forgotten: readonly string[] = []): Hello => ({
+    ...{ node, cluster: 'c', members: ['n1', 'n2', 'n3'], partitions: 1, asOf: 5 },
+    ...{ identity: disks[node as 'n1'], hasLog: true, disks: disksOf(state), forgotten },
+    began: state.began,
+    incarnation: state.incarnation,
+  });
+
+  beforeEach(() => {
+    [state, proposed, moved, linearized, at, fatal] = [stateAfter(), [], [], [], 1, []];
+    [peers, asked] = [[hello('n2'), hello('n3')], 0];
+    let next: () => void = () => undefined;
+    const conf = { voters: ['n1', 'n2'], votersOutgoing: [], learners: [], learnersNext: [] };
+    const ports = {
+      consensus: {
+        ledPartitions: () => [partitionId(0), one],
+        termOf: () => term(at),
+        serves: () => true,
+        leaderOf: () => 'n1',
+        linearize: async (partition: PartitionId) => linearized.push(partition),
+        proposeSystem: async (_stamp: unknown, command: SystemCommand) => {
+          proposed.push(command);
+          return { accepted: true, changed: true };
+        },
+        node: {
+          self: 'n1',
+          partitions: () => [partitionId(0), one],
+          status: () => ({ state: 'running', conf, confInForce: conf }),
+          moveTowards: (partition: PartitionId, wanted: WantedReplicas) => {
+            moved.push([partition, wanted]);
+            return { kind: 'settled' };
+          },
+        },
+      },
+      machines: { system: { state: () => state }, members: { disks: disksOf(state) } },
+      clock: {
+        now: () => 1,
+        monotonic: () => 1,
+        after: (_ms: number, callback: () => void) => ((next = callback), () => undefined),
+      },
+      logger: {
+        debug: ({ err }: { err: Error }) => {
+          throw err;
+        },
+      } as unknown as Logger,
+      hello: () => hello('n1', Object.values(state.forgotten ?? {})),
+      ask: async () => {
+        asked += 1;
+        return peers;
+      },
+      onFatal: (error: Error) => fatal.push(error),
+    };
+    membership = new Membership(ports as unknown as MembershipPorts);
+    membership.rounds.start(0);
+    round = async () => {
+      next();
+      await new Promise((resolve) => setImmediate(resolve));
+    };
+  });
+
+  it('are looked at once in each term, after partition 0 was read', async () => {
+    await round();
+    await round();
+    expect([moved.length, linearized]).toEqual([2, [0]]);
+    at = 2;
+    await round();
+    expect([moved.length, linearized]).toEqual([4, [0, 0]]);
+  });
+
+  it('get a new disk only when all have recorded that the old one is gone', async () => {
+    const gone = [
+      { type: 'DismissMember', node: 'n3', returns: true },
+      { type: 'ForgetDisk', node: 'n3', disk: 'c' },
+    ] as const;
+    state = stateAfter(...gone);
+    peers = [hello('n2')];
+    membership.heard({ node: 'n3', identity: 'new', hasLog: false });
+    await round();
+    expect(proposed).toEqual([]);
+    peers = [hello('n2', ['c'])];
+    await round();
+    expect(proposed).toEqual([{ type: 'AdmitDisk', node: 'n3', disk: 'new' }]);
+  });
+
+  it('are forgotten when no partition counts on them', async () => {
+    state = stateAfter({ type: 'DismissMember', node: 'n2', returns: false });
+    await round();
+    expect(proposed).toEqual([]); // Both partitions still have it.
+    state = stateAfter({ type: 'DismissMember', node: 'n3', returns: false });
+    await round();
+    expect(proposed).toEqual([{ type: 'ForgetDisk', node: 'n3', disk: 'c' }]);
+  });
+
+  it('are not joined by who has a log, or was not expected', async () => {
+    membership.heard({ node: 'n4', identity: 'd', hasLog: true });
+    expect(membership.asking()).toEqual([]);
+    membership.heard({ node: 'n4', identity: 'd', hasLog: false });
+    await round();
+    expect([membership.asking().length, proposed]).toEqual([1, []]);
+  });
+
+  it('end this node when a new history goes on without it', async () => {
+    const since = { incarnation: 'ii', former: ['i'] };
+    await round();
+    expect(fatal).toEqual([]);
+    membership.heard({ node: 'n2', identity: 'new', hasLog: true, former: ['i'] });
+    peers = [{ ...hello('n2'), identity: 'new', disks: { n2: 'new' }, ...since }];
+    await round();
+    expect(fatal).toEqual([expect.objectContaining({ name: 'NotAdmitted' })]);
+  });
+
+  it('call those of the history that ended, now and then', async () => {
+    for (let count = 0; count < 11; count += 1) await round();
+    expect(asked).toBe(0);
+    state = { ...stateAfter(), former: ['h'] };
+    for (let count = 0; count < 11; count += 1) await round();
+    expect(asked).toBe(2);
+  });
+});

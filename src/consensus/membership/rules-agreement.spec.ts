@@ -1,0 +1,141 @@
+import { describe, expect, it } from '@jest/globals';
+import {
+  encodeEntry,
+  SystemMachine,
+  type RulesFingerprint,
+  type SystemCommand,
+  type SystemResult,
+} from '@metad/state-machine';
+import { logIndex, logTime, nodeName, term } from '@metad/foundation';
+import type { Logger } from '../../common/logger.js';
+import { RulesAgreement } from './rules-agreement.js';
+
+const names = ['n1', 'n2', 'n3'];
+const first = { pool: 'rules 1' };
+const second = { pool: 'rules 2' };
+
+interface Started {
+  readonly agreement: RulesAgreement;
+  readonly heard: { opened: number; readonly errors: string[]; fatal: string | null };
+  readonly waiting: (() => void)[];
+}
+
+/** Partition 0 of three nodes, which all hear of each of its entries at once. */
+class Cluster {
+  private readonly machine = new SystemMachine((state) => {
+    for (const { agreement } of this.nodes.values()) agreement.learn(state);
+  });
+  private readonly nodes = new Map<string, Started>();
+  private index = 0;
+
+  constructor(rules: RulesFingerprint) {
+    const disks = Object.fromEntries(names.map((name) => [name, name]));
+    const about = { clusterId: 'c', incarnation: 'i', began: { disks, partitions: 1 } };
+    this.commit({ type: 'InitCluster', ...about, rules });
+    for (const name of names) this.start(name, rules);
+  }
+
+  start(node: string, rules: RulesFingerprint): void {
+    const heard: Started['heard'] = { opened: 0, errors: [], fatal: null };
+    const waiting: (() => void)[] = [];
+    const agreement = new RulesAgreement({
+      ...{ node, rules, zone: null },
+      consensus: {
+        linearize: async () => logIndex(1),
+        leaderOf: () => nodeName('n1'),
+        serves: () => node === 'n1',
+        proposeSystem: async (_stamp, command) => this.commit(command),
+      },
+      clock: {
+        now: () => 1,
+        monotonic: () => 1,
+        after: (_ms, round) => (waiting.push(round), () => undefined),
+      },
+      logger: {
+        error: (_about: object, text: string) => heard.errors.push(text),
+        debug: ({ err }: { err: Error }) => {
+          throw err;
+        },
+      } as unknown as Logger,
+      tell: async (leader, told) => this.nodes.get(leader)?.agreement.register(told),
+      onFatal: ({ message }) => (heard.fatal = message),
+    });
+    this.nodes.set(node, { agreement, heard, waiting });
+    agreement.start(() => (heard.opened += 1));
+    const state = this.machine.state();
+    if (state !== null) agreement.learn(state);
+  }
+
+  /** Every node does what it does again and again. */
+  async round(): Promise<void> {
+    for (const { waiting } of this.nodes.values()) waiting.shift()?.();
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+
+  of(node: string) {
+    const { agreement, heard } = this.nodes.get(node) as Started;
+    return { mayDecide: agreement.mayDecide, ...heard };
+  }
+
+  private commit(command: SystemCommand): SystemResult {
+    this.index += 1;
+    const stamp = { time: logTime(1), monotonic: 1, level: 1 };
+    const data = encodeEntry('system', stamp, command);
+    const about = { index: logIndex(this.index), term: term(1), kind: 'command', change: null };
+    return this.machine.apply({ ...about, data } as never, undefined) as SystemResult;
+  }
+}
+
+describe('nodes agree on their rules', () => {
+  it('at once where nobody has rules of their own', () => {
+    const cluster = new Cluster({});
+    expect(names.map((name) => cluster.of(name).mayDecide)).toEqual([true, true, true]);
+  });
+
+  it('as soon as partition 0 is known as it is now', async () => {
+    const cluster = new Cluster(first);
+    expect(cluster.of('n2').mayDecide).toBe(false);
+    await cluster.round();
+    for (const name of names) {
+      expect(cluster.of(name)).toEqual({ mayDecide: true, opened: 1, errors: [], fatal: null });
+    }
+  });
+
+  it('before they decide: one with others waits, and all are told its name', async () => {
+    const cluster = new Cluster(first);
+    await cluster.round();
+    cluster.start('n3', second);
+    await cluster.round();
+    const told = expect.stringMatching(
+      /^n3 has other rules than n1, n2 for kind pool \(rules 2 instead of rules 1\)/,
+    );
+    expect(cluster.of('n3')).toEqual({ mayDecide: false, opened: 0, errors: [told], fatal: null });
+    expect(cluster.of('n1')).toEqual({ mayDecide: true, opened: 1, errors: [told], fatal: null });
+  });
+
+  it('on the ones that most have: then those serve who waited, and the others stop', async () => {
+    const cluster = new Cluster(first);
+    await cluster.round();
+    cluster.start('n3', second);
+    await cluster.round();
+    cluster.start('n2', second);
+    await cluster.round();
+    await cluster.round();
+    expect(cluster.of('n3')).toMatchObject({ mayDecide: true, opened: 1, fatal: null });
+    expect(cluster.of('n2')).toMatchObject({ mayDecide: true, opened: 1, fatal: null });
+    expect(cluster.of('n1').fatal).toMatch(
+      /^n1 has other rules than n2, n3 for kind pool \(rules 1 instead of rules 2\)/,
+    );
+  });
+
+  it('also where one has the built-in kinds alone', async () => {
+    const cluster = new Cluster({ tenant: 'left out', ...first });
+    await cluster.round();
+    cluster.start('n2', {});
+    await cluster.round();
+    expect(cluster.of('n2')).toMatchObject({ mayDecide: false, opened: 0 });
+    expect(cluster.of('n2').errors[0]).toContain(
+      'pool (unknown instead of rules 1), tenant (built in instead of left out)',
+    );
+  });
+});

@@ -1,0 +1,130 @@
+import { Rounds, type Clock, type NodeName } from '@metad/foundation';
+import { sameContent } from '@metad/eventsourcing';
+import {
+  BUILT_IN_RULES,
+  type AgreedRules,
+  type RulesFingerprint,
+  type SystemState,
+} from '@metad/state-machine';
+import type { Logger } from '../../common/logger.js';
+import type { Consensus } from '../consensus.js';
+import { entryStamp } from '../entry-stamp.js';
+import { SYSTEM_PARTITION } from '../partition-machines.js';
+
+const roundMs = 200;
+const catchUpTimeoutMs = 1_000;
+
+/** What a node tells the leader of partition 0. */
+export interface ToldRules {
+  readonly node: string;
+  readonly rules: RulesFingerprint;
+  /** What fails together with it; null where nobody has said. */
+  readonly zone: string | null;
+}
+
+export interface AgreementPorts extends ToldRules {
+  readonly consensus: Pick<Consensus, 'linearize' | 'leaderOf' | 'serves' | 'proposeSystem'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Tells another node, which leads partition 0. */
+  readonly tell: (leader: NodeName, told: ToldRules) => Promise<unknown>;
+  readonly onFatal: (error: Error) => void;
+}
+
+/**
+ * Keeps nodes with different rules from deciding together: their replicas would differ. Every node
+ * tells partition 0 which rules its program has. Until the cluster agrees on these, the node holds
+ * no partition of users; when it agrees on others, the node stops.
+ */
+export class RulesAgreement {
+  readonly rounds: Rounds;
+  /** The cluster decides by the rules that this program has. */
+  mayDecide = false;
+  private state: SystemState | null = null;
+  /** What is known of partition 0 is not from before this node was started. */
+  private isCurrent = false;
+  private told: AgreedRules['others'] = {};
+  private onAgreed: () => void = () => undefined;
+
+  constructor(private readonly ports: AgreementPorts) {
+    const onTrouble = (error: unknown): void =>
+      ports.logger.debug({ err: error }, 'partition 0 has not taken the rules of this node yet');
+    this.rounds = new Rounds(ports.clock, roundMs, () => this.round(), onTrouble);
+  }
+
+  /** `onAgreed` is called when this node may decide, which it could not before. */
+  start(onAgreed: () => void): void {
+    this.onAgreed = onAgreed;
+    this.rounds.start(0);
+  }
+
+  /** Called with what partition 0 says, whenever that has changed. */
+  learn(state: SystemState): void {
+    this.state = state;
+    this.judge(state);
+  }
+
+  /** For the leader of partition 0: a node says which rules it has. */
+  async register({ node, rules, zone }: ToldRules): Promise<void> {
+    const { consensus, clock } = this.ports;
+    const stamp = entryStamp(clock, this.state?.featureLevel ?? 1);
+    const command = { type: 'SetRules', node, rules, ...(zone !== null && { zone }) } as const;
+    await consensus.proposeSystem(stamp, command);
+  }
+
+  private async round(): Promise<void> {
+    const { consensus, node, rules, zone, tell } = this.ports;
+    if (this.state === null) return;
+    if (!this.isCurrent) {
+      await consensus.linearize(SYSTEM_PARTITION, catchUpTimeoutMs);
+      this.isCurrent = true;
+      this.judge(this.state);
+    }
+    const { agreed, others } = this.state.rules ?? BUILT_IN_RULES;
+    const own = this.state.members.find((member) => member.node === node);
+    const isKnown = own?.zone === (zone ?? undefined) && sameContent(others[node] ?? agreed, rules);
+    if (own === undefined || isKnown) return;
+    const leader = consensus.leaderOf(SYSTEM_PARTITION);
+    if (consensus.serves(SYSTEM_PARTITION)) await this.register({ node, rules, zone });
+    else if (leader !== null) await tell(leader, { node, rules, zone });
+  }
+
+  private judge({ rules, members }: SystemState): void {
+    const { node: self, rules: own, logger, onFatal } = this.ports;
+    // Where nobody has ever had rules of their own, a node need not wait for partition 0.
+    const isUsual = rules === undefined && Object.keys(own).length === 0;
+    if (!this.isCurrent && !isUsual) return;
+    const { agreed, others } = rules ?? BUILT_IN_RULES;
+    const agreeing = members.map(({ node }) => node).filter((node) => !Object.hasOwn(others, node));
+    if (!sameContent(agreed, own)) {
+      if (this.mayDecide) onFatal(new Error(refusalOf(self, own, agreed, agreeing)));
+    } else if (!this.mayDecide) {
+      this.mayDecide = true;
+      this.onAgreed();
+    }
+    for (const [node, theirs] of Object.entries(others)) {
+      if (sameContent(this.told[node], theirs)) continue;
+      logger.error({ node }, refusalOf(node, theirs, agreed, agreeing));
+    }
+    this.told = others;
+  }
+}
+
+/** In which kinds a node differs from the nodes that agree, and what to do about it. */
+function refusalOf(
+  node: string,
+  own: RulesFingerprint,
+  agreed: RulesFingerprint,
+  agreeing: readonly string[],
+): string {
+  const told = (kind: string, rules: RulesFingerprint, others: RulesFingerprint): string =>
+    rules[kind] ?? (others[kind] === 'left out' ? 'built in' : 'unknown');
+  const kinds = [...new Set([...Object.keys(own), ...Object.keys(agreed)])].sort();
+  const differing = kinds
+    .filter((kind) => own[kind] !== agreed[kind])
+    .map((kind) => `${kind} (${told(kind, own, agreed)} instead of ${told(kind, agreed, own)})`);
+  return (
+    `${node} has other rules than ${agreeing.join(', ')} for kind ${differing.join(', ')}. It ` +
+    'decides nothing until it runs the program that they run, or most nodes run the one that it has'
+  );
+}

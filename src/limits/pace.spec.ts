@@ -1,0 +1,73 @@
+import { beforeEach, expect, it } from '@jest/globals';
+import { ManualClock } from '../../libs/client/src/testing/index.js';
+import { Pace } from './pace.js';
+
+let clock: ManualClock;
+let perSecond: number;
+let pace: Pace;
+/** What has begun, and what was refused, by namespace. */
+let begun: string[];
+let refused: string[];
+
+beforeEach(() => {
+  clock = new ManualClock();
+  perSecond = 100;
+  pace = new Pace({ name: 'commands', quota: 'commandsPerSecond', of: () => perSecond }, clock);
+  [begun, refused] = [[], []];
+});
+
+function come(namespace: string, times = 1): void {
+  for (let count = 0; count < times; count += 1) {
+    const isNow = pace.pass(namespace, (refusal) => {
+      if (refusal === null) begun.push(namespace);
+      else refused.push(refusal.message);
+    });
+    if (isNow) begun.push(namespace);
+  }
+}
+
+it('lets a burst begin, then so many a second', async () => {
+  come('a', 150);
+  expect(begun).toHaveLength(11);
+  await clock.advance(1_000);
+  expect(begun).toHaveLength(111);
+  await clock.advance(1_000);
+  expect(begun).toHaveLength(150);
+});
+
+it('holds up that namespace alone', () => {
+  come('a', 150);
+  come('b');
+  expect(begun.at(-1)).toBe('b');
+});
+
+it('refuses what would wait too long, and lets it wait before', async () => {
+  come('a', 300);
+  await clock.advance(1_900);
+  expect(refused).toEqual([]);
+  await clock.advance(200);
+  expect(refused).toHaveLength(300 - begun.length);
+  expect(refused[0]).toBe('a may send a node 100 commands a second (quota commandsPerSecond)');
+  expect(begun).toHaveLength(211);
+});
+
+it('goes by the quota of now, from none at all on', async () => {
+  perSecond = 0;
+  come('a');
+  await clock.advance(2_000);
+  expect(refused).toHaveLength(1);
+  perSecond = 1;
+  come('a');
+  expect(begun).toEqual(['a']);
+});
+
+it('forgets namespaces that have rested, and none that has to wait', async () => {
+  perSecond = 1;
+  come('a', 2);
+  for (let count = 0; count < 1_500; count += 1) come(`n${count}`);
+  await clock.advance(500);
+  come('a');
+  expect(begun.filter((name) => name === 'a')).toHaveLength(1);
+  await clock.advance(1_500);
+  expect(begun.filter((name) => name === 'a')).toHaveLength(3);
+});

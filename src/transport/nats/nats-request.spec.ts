@@ -1,0 +1,138 @@
+import { describe, expect, it } from '@jest/globals';
+import { LIMITS, MetadError } from '@metad/contract';
+import type { Msg } from '@nats-io/transport-node';
+import { Door, type Handler } from '../door.js';
+import type { IncomingRequest } from '../incoming-request.js';
+import { EndpointStatistics } from './endpoint-statistics.js';
+import { takeList, type Endpoint } from './nats-request.js';
+
+const quiet = { error: () => undefined, warn: () => undefined } as unknown as Door['logger'];
+
+interface Sent {
+  readonly body: unknown;
+  readonly status: number | null;
+}
+
+/** Sends one message to an endpoint with this handler; `sent` gets what it publishes. */
+function send(text: string, handle: Handler) {
+  const sent: Sent[] = [];
+  const statistics = new EndpointStatistics();
+  const endpoint: Endpoint = {
+    ...{ door: new Door(64, quiet), handle, takesLists: true, isClients: false },
+    addressOf: () => ({ names: ['1', 'cmd'], provedBy: null }),
+    since: performance.now() - 5_000,
+    statistics,
+    unanswered: new Set(),
+    publish: (_reply, payload, failure) =>
+      sent.push({
+        body: JSON.parse(Buffer.from(payload).toString()),
+        status: failure?.status ?? null,
+      }),
+  };
+  takeList(endpoint, { data: Buffer.from(text), reply: '_INBOX.a' } as unknown as Msg);
+  const ask = (): void =>
+    takeList(endpoint, { data: Buffer.from('[]'), reply: '_INBOX.a' } as unknown as Msg);
+  return { sent, statistics, ask };
+}
+
+/** Answers `{"say": …}` with what it says, and the rest with an error. */
+const echo: Handler = (request) => {
+  try {
+    const { value, body } = request.read();
+    request.reply(JSON.stringify(value['say']));
+    expect(JSON.parse(Buffer.from(body).toString())).toEqual(value);
+  } catch (error) {
+    request.refuse(error);
+  }
+};
+
+const codes = (body: unknown): unknown[] =>
+  (body as { error?: { code: string } }[]).map((each) => each.error?.code ?? each);
+
+describe('a message with a list of requests', () => {
+  it('has one answer: the answers in the same order, whenever they come', () => {
+    const taken: IncomingRequest[] = [];
+    const { sent, statistics } = send('[{"say":1},{"say":2},{"say":3}]', (request) =>
+      taken.push(request),
+    );
+    expect(statistics.inFlight).toBe(3);
+    for (const request of [taken[2], taken[0]]) echo(request as IncomingRequest);
+    expect([sent, statistics.inFlight]).toEqual([[], 1]);
+    echo(taken[1] as IncomingRequest);
+    expect(sent).toEqual([{ body: [1, 2, 3], status: null }]);
+    expect(statistics).toMatchObject({ inFlight: 0, requests: 3, errors: 0 });
+  });
+
+  it('has an error for each request that fails, and the others do not notice', () => {
+    const long = JSON.stringify({ say: 'x'.repeat(64) });
+    const { sent, statistics } = send(`[{"say":1},{bad},7,${long},{"say":2}]`, echo);
+    const [{ body } = { body: [] }] = sent;
+    expect(codes(body)).toEqual([1, 'INVALID_ARGUMENT', 'INVALID_ARGUMENT', 'TOO_LARGE', 2]);
+    expect(statistics).toMatchObject({ inFlight: 0, requests: 5, errors: 3 });
+    expect(statistics.lastError).toMatch(/^TOO_LARGE/);
+  });
+
+  it('may be empty: the answer says since when somebody listens', () => {
+    const { sent, statistics } = send('[]', () => {
+      throw new Error('was taken');
+    });
+    expect(sent).toEqual([{ body: { listensForMs: 5_000, oldestMs: 0 }, status: null }]);
+    expect(statistics).toMatchObject({ inFlight: 0, requests: 0, errors: 0 });
+  });
+
+  it('has an age, which the empty list is told until it is answered', async () => {
+    const taken: IncomingRequest[] = [];
+    const { sent, ask } = send('[{"say":1}]', (request) => taken.push(request));
+    await new Promise((resolve) => setTimeout(resolve, 5));
+    ask();
+    echo(taken[0] as IncomingRequest);
+    ask();
+    const ages = sent.map(({ body }) => (body as { oldestMs?: number }).oldestMs);
+    expect(ages).toEqual([expect.any(Number), undefined, 0]);
+    expect(ages[0]).toBeGreaterThan(0);
+  });
+
+  it.each([
+    ['[{"say":1}', 'INVALID_ARGUMENT', 400],
+    ['[{"say":1},]', 'INVALID_ARGUMENT', 400],
+    [`[${'{},'.repeat(LIMITS.listRequestsMax)}{}]`, 'TOO_LARGE', 413],
+  ])('is refused as one, naming the limit, where it is %.12s', (text, code, status) => {
+    const { sent, statistics } = send(text, () => {
+      throw new Error('was taken');
+    });
+    const message = expect.stringMatching(/listRequestsMax/);
+    expect(sent).toEqual([{ body: { error: expect.objectContaining({ code, message }) }, status }]);
+    expect(statistics).toMatchObject({ inFlight: 0, requests: 1, errors: 1 });
+  });
+});
+
+describe('answers that are too large for one message', () => {
+  const record = { id: 'a', data: 'x'.repeat(LIMITS.listReplyBytesMax / 2) };
+  const applied = { outcome: 'applied', version: 3, events: [{ type: 'a' }], record };
+  const refused = new MetadError('VERSION_CONFLICT', 'is 3', { version: 3, record }).toBody();
+  const found = { item: record, position: 'm1.a.1.1', lagMs: 0 };
+
+  const answered = (...answers: object[]): unknown => {
+    let at = 0;
+    const { sent } = send(`[${answers.map(() => '{}').join(',')}]`, (request) =>
+      request.reply(JSON.stringify(answers[(at += 1) - 1])),
+    );
+    return sent[0]?.body;
+  };
+
+  it('are told in brief from the last one on', () => {
+    const brief = { ...applied, brief: true, events: [], record: null };
+    const small = { outcome: 'noop', version: 1, events: [], record: null };
+    expect(answered(applied, small, applied)).toEqual([applied, small, brief]);
+    expect(answered(small, small)).toEqual([small, small]);
+  });
+
+  it('leave out the record of a refusal, and have a look-up made again', () => {
+    const error = { ...refused.error, details: { version: 3, brief: true } };
+    const [first, second, third] = answered(applied, refused, found) as Record<string, unknown>[];
+    expect([first, second]).toEqual([applied, { error }]);
+    expect(third).toMatchObject({
+      error: { code: 'TOO_LARGE', details: { limit: 'listReplyBytesMax' } },
+    });
+  });
+});
