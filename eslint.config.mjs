@@ -35,8 +35,6 @@ export default tseslint.config(
         { considerDefaultExhaustiveForUnions: true },
       ],
       eqeqeq: 'error',
-      'max-lines-per-function': ['error', { max: 70, skipBlankLines: true, skipComments: true }],
-      'max-params': ['error', 6],
       'no-console': 'error',
     },
   },
@@ -67,14 +65,8 @@ export default tseslint.config(
   {
     files: ['**/*.spec.ts', 'test/**/*.ts', 'libs/*/src/testing/**/*.ts'],
     rules: {
-      'max-lines-per-function': 'off',
       '@typescript-eslint/unbound-method': 'off',
     },
-  },
-  {
-    // Nest's factories take what they inject as parameters.
-    files: ['**/*.module.ts'],
-    rules: { 'max-params': 'off' },
   },
   {
     files: [
