@@ -60,7 +60,12 @@ class Stage {
     this.hub = new WatchHub(log, log, messages, console as unknown as Logger);
     const now = (): number => performance.now();
     const sessions = new WatchSessions({
-      ...{ hub: this.hub, source: log, partitions: log, records: log, messages, now },
+      hub: this.hub,
+      source: log,
+      partitions: log,
+      records: log,
+      messages,
+      now,
       shares: watchShares(new NodeShares({ of: () => QUOTA }, systemClock)),
       onUnexpected: (error) => console.error(error),
     });

@@ -24,7 +24,9 @@ function entryAt(index: number, partition: number): Entry {
   const id = (index * PARTITIONS + partition).toString(16).padStart(12, '0');
   const record = index <= RECORDS ? index - 1 : random.below(RECORDS);
   const data = {
-    ...{ tenantId: `t${partition}`, resourceId: `r${record}`, node: 'node-1' },
+    tenantId: `t${partition}`,
+    resourceId: `r${record}`,
+    node: 'node-1',
     labels: { value: `${index} ${fillers[index % fillers.length]}` },
   };
   const body = Buffer.from(JSON.stringify({ commandId: `0199d3a0-0000-7000-8000-${id}`, data }));
@@ -37,7 +39,9 @@ function entryAt(index: number, partition: number): Entry {
 
 const machines = Array.from({ length: PARTITIONS }, (_, at) => {
   return new PartitionMachine({
-    ...{ partition: partitionId(at + 1), registry: KINDS, hashSeed: at },
+    partition: partitionId(at + 1),
+    registry: KINDS,
+    hashSeed: at,
     sink: () => undefined,
   });
 });

@@ -50,7 +50,9 @@ async function alternateRates(options: VersusOptions, brokerUrl: string): Promis
   const of = (setting: Setting): number => median(measured.get(setting) ?? []);
   const ratio = (a: Setting, b: Setting): number => Math.round((of(a) / of(b)) * 100) / 100;
   const rate = (name: string, setting: Setting): Figure => ({
-    ...{ name, unit: 'commits a second', value: of(setting) },
+    name,
+    unit: 'commits a second',
+    value: of(setting),
   });
   const few = `${fewPartitions} partitions`;
   const many = `${activePartitions} active partitions`;

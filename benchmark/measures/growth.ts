@@ -70,14 +70,22 @@ function start(options: VersusOptions, partitions: number, folder: string): Prom
 
 const settle = (side: Side): Promise<unknown> =>
   side.run({
-    ...{ operation: 'put', arrival, records: fewRecords, valueBytes },
-    ...{ warmupSeconds: 0, seconds: settleSeconds },
+    operation: 'put',
+    arrival,
+    records: fewRecords,
+    valueBytes,
+    warmupSeconds: 0,
+    seconds: settleSeconds,
   });
 
 const fill = (side: Side, records: number): Promise<unknown> =>
   side.run({
-    ...{ operation: 'insert', arrival, records, valueBytes },
-    ...{ warmupSeconds: 0, seconds: 0 },
+    operation: 'insert',
+    arrival,
+    records,
+    valueBytes,
+    warmupSeconds: 0,
+    seconds: 0,
   });
 
 async function rateOf(side: Side, records: number, quick: boolean): Promise<number> {

@@ -23,7 +23,10 @@ export async function lookUps(options: VersusOptions): Promise<FigureReport> {
   const directory = ensureFolder(options, 'metad');
   const flags = process.env['METAD_BENCH_NODE_FLAGS']?.split(' ') ?? [];
   const servers = await startMetad({
-    ...{ ...options, projections: false, directory, nodeFlags: flags },
+    ...options,
+    projections: false,
+    directory,
+    nodeFlags: flags,
   });
   try {
     const echoes: Spent[] = [];

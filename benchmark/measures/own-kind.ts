@@ -39,7 +39,9 @@ export async function ownKind(options: VersusOptions): Promise<FigureReport> {
     const [before, after] = [rateOf(builtIn), rateOf(applied)];
     const note = `256 outstanding, ${shape.records} records of each kind; medians of turns`;
     return {
-      ...{ what: 'own-kind', machine: describeMachine(), note },
+      what: 'own-kind',
+      machine: describeMachine(),
+      note,
       rows: [
         { name: 'a built-in kind', unit: 'commands/s', value: Math.round(before) },
         { name: 'an applied kind', unit: 'commands/s', value: Math.round(after) },

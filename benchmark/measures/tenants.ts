@@ -32,8 +32,14 @@ export async function tenants(options: VersusOptions): Promise<FigureReport> {
   const [acme, bolt] = loads as [LoadProcess, LoadProcess];
   const run = (load: LoadProcess, plan: Partial<LoadPlan>, arrival: Arrival): Promise<LoadResult> =>
     load.run({
-      ...{ operation: 'put', arrival, records, valueBytes: 256, seconds: turnSeconds },
-      ...{ warmupSeconds: 1, serverPids: [], ...plan },
+      operation: 'put',
+      arrival,
+      records,
+      valueBytes: 256,
+      seconds: turnSeconds,
+      warmupSeconds: 1,
+      serverPids: [],
+      ...plan,
     });
   const rows: FigureReport['rows'][number][] = [];
   const row = (name: string, unit: string, value: number): void => {

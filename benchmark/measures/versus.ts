@@ -36,12 +36,18 @@ interface Form {
 }
 
 const FULL: Form = {
-  ...{ records: 10_000, settleCommands: 100_000, settleCompiled: 100_000, settledAt: Infinity },
+  records: 10_000,
+  settleCommands: 100_000,
+  settleCompiled: 100_000,
+  settledAt: Infinity,
   rounds: { rounds: 3, seconds: 20, warmupSeconds: 2, repeatsMax: 0 },
 };
 /** As many rounds as fit into 100 s, with the start and the end of all servers. */
 const QUICK: Form = {
-  ...{ records: 2_000, settleCommands: 100_000, settleCompiled: 10_000, settledAt: 50_000 },
+  records: 2_000,
+  settleCommands: 100_000,
+  settleCompiled: 10_000,
+  settledAt: 50_000,
   rounds: { rounds: 20, seconds: 3, warmupSeconds: 0.5, repeatsMax: 0, endsAt: 92_000 },
 };
 
@@ -80,9 +86,14 @@ export async function versus(options: VersusOptions, what: string): Promise<Repo
       rows.push({ load: load.name, sides: Object.fromEntries(measured) });
     }
     return {
-      ...{ what: `versus-${what}`, machine: describeMachine(), rows },
+      what: `versus-${what}`,
+      machine: describeMachine(),
+      rows,
       sides: sides.map(({ label, servers: { name, version, guarantees } }) => ({
-        ...{ label, peer: name, version, guarantees },
+        label,
+        peer: name,
+        version,
+        guarantees,
       })),
     };
   } finally {
@@ -134,7 +145,8 @@ function closed({ records }: Form, operation: 'put' | 'get', outstanding: number
 }
 
 const commandsIn = (form: Form, outstanding: number): Load => ({
-  ...{ name: `commands@${outstanding}`, plan: closed(form, 'put', outstanding) },
+  name: `commands@${outstanding}`,
+  plan: closed(form, 'put', outstanding),
 });
 
 function loadsOf(form: Form): Load[] {
@@ -142,7 +154,9 @@ function loadsOf(form: Form): Load[] {
   const reads: Load = { name: 'reads@256', plan: closed(form, 'get', 256) };
   const client: ClientKind = 'library';
   const byLibrary = [commandsIn(form, 256), reads].map(({ name, plan }) => ({
-    ...{ name: `${name}, the package's client`, plan, client },
+    name: `${name}, the package's client`,
+    plan,
+    client,
   }));
   return [...commands, reads, ...byLibrary];
 }

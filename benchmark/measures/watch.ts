@@ -28,7 +28,10 @@ export async function watch(options: VersusOptions): Promise<FigureReport> {
   const directory = ensureFolder(options, 'metad');
   const flags = process.env['METAD_BENCH_NODE_FLAGS']?.split(' ') ?? [];
   const servers = await startMetad({
-    ...{ ...options, projections: false, directory, nodeFlags: flags },
+    ...options,
+    projections: false,
+    directory,
+    nodeFlags: flags,
   });
   const load = { eventsPerSecond, seconds: options.quick ? quickSeconds : seconds };
   try {

@@ -93,16 +93,32 @@ class PreparedLog implements EntrySource {
     const value = { tenantId, resourceId, node: 'node-1', labels: { value: this.text() } };
     const [kind, namespace, key] = ['resource', 'bench', `${tenantId}/${resourceId}`];
     const after: StoredRecord = {
-      ...{ kind, namespace, key, version: (before?.version ?? 0) + 1, value, index },
-      ...{ createdAt: before?.createdAt ?? time, updatedAt: time, ownership: null, lease: null },
+      kind,
+      namespace,
+      key,
+      version: (before?.version ?? 0) + 1,
+      value,
+      index,
+      createdAt: before?.createdAt ?? time,
+      updatedAt: time,
+      ownership: null,
+      lease: null,
     };
     this.current.set(record, after);
     const data = { ...value };
     const about = { type: 'ResourceAssigned', kind, namespace, key };
     const commandId = `0199d3a0-0000-7000-8000-${this.order.length.toString(16).padStart(12, '0')}`;
     log.push({
-      ...{ partition, index, term: term(1), time, commandId, command: 'AssignResource' },
-      ...{ actor: null, provedBy: null, reason: null, rejected: null },
+      partition,
+      index,
+      term: term(1),
+      time,
+      commandId,
+      command: 'AssignResource',
+      actor: null,
+      provedBy: null,
+      reason: null,
+      rejected: null,
       changes: [{ ...about, version: after.version, data, before, after }],
       prolonged: [],
     });

@@ -78,7 +78,9 @@ async function inTurns(ask: Readonly<Record<string, Call>>, count: number) {
 function figuresOf(rates: ReadonlyMap<string, readonly Rate[]>): FigureReport['rows'] {
   const [[, bare], ...others] = [...rates] as [[string, Rate[]], ...[string, Rate[]][]];
   const rows = [...rates].map(([name, all]) => ({
-    ...{ name, unit: 'lists/s', value: median(all.map(({ perSecond }) => perSecond)) },
+    name,
+    unit: 'lists/s',
+    value: median(all.map(({ perSecond }) => perSecond)),
   }));
   for (const [name, all] of others) {
     const ratios = all.map(({ perSecond }, at) => perSecond / (bare[at]?.perSecond ?? 0));

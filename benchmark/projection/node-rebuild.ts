@@ -45,7 +45,10 @@ export async function bareLoopBeside(
 ): Promise<number> {
   await loadHasher();
   const database = new PgDatabase({
-    ...{ url: databaseUrl ?? '', schema, connectionsMax: 1, statementTimeoutMs: 60_000 },
+    url: databaseUrl ?? '',
+    schema,
+    connectionsMax: 1,
+    statementTimeoutMs: 60_000,
     applicationName: 'metad bare loop',
   });
   try {
@@ -69,9 +72,16 @@ function* recordsLike(count: number, partitions: number): Iterable<PlacedRecord>
       yield {
         partition: partitionId(partition),
         record: {
-          ...{ kind: 'resource', namespace, key: `${tenantId}/${resourceId}`, version: 1 },
-          ...{ value: { tenantId, resourceId, node: placeOf(record), labels }, index: logIndex(1) },
-          ...{ createdAt: time, updatedAt: time, ownership: null, lease: null },
+          kind: 'resource',
+          namespace,
+          key: `${tenantId}/${resourceId}`,
+          version: 1,
+          value: { tenantId, resourceId, node: placeOf(record), labels },
+          index: logIndex(1),
+          createdAt: time,
+          updatedAt: time,
+          ownership: null,
+          lease: null,
         },
       };
     }

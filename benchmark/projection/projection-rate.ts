@@ -48,9 +48,16 @@ function recordAt(partition: PartitionId, index: number): StoredRecord {
   const value = { tenantId, resourceId, node: `node-${index % 40}`, type: 'vm', labels };
   const time = logTime(1_790_000_000_000 + index);
   return {
-    ...{ kind: 'resource', namespace: 'prod', key: `${tenantId}/${resourceId}`, version: 1 },
-    ...{ value, createdAt: time, updatedAt: time, index: logIndex(index) },
-    ...{ ownership: null, lease: null },
+    kind: 'resource',
+    namespace: 'prod',
+    key: `${tenantId}/${resourceId}`,
+    version: 1,
+    value,
+    createdAt: time,
+    updatedAt: time,
+    index: logIndex(index),
+    ownership: null,
+    lease: null,
   };
 }
 
@@ -59,9 +66,16 @@ function entryAt(partition: PartitionId, index: number): AppliedEntry {
   const { kind, namespace, key, version, value } = after;
   const type = 'ResourceAssigned';
   return {
-    ...{ partition, index: logIndex(index), term: term(1), time: after.updatedAt },
-    ...{ commandId: 'c', command: 'AssignResource', actor: null, provedBy: null },
-    ...{ reason: null, rejected: null },
+    partition,
+    index: logIndex(index),
+    term: term(1),
+    time: after.updatedAt,
+    commandId: 'c',
+    command: 'AssignResource',
+    actor: null,
+    provedBy: null,
+    reason: null,
+    rejected: null,
     changes: [{ type, kind, namespace, key, version, data: value, before: null, after }],
     prolonged: [],
   };
@@ -197,7 +211,12 @@ async function rebuild(
   const made = await database.transaction((s) => createVersion(s, definition, 'log'));
   const version = new ProjectionVersion(definition, made);
   const ports = {
-    ...{ source, database, processor, clock, incarnation, partitions: () => partitions },
+    source,
+    database,
+    processor,
+    clock,
+    incarnation,
+    partitions: () => partitions,
     committed: async () => source.head(),
     present: (partition: PartitionId) => source.stateAt(partition, source.head()),
   };

@@ -70,7 +70,9 @@ const highest = (values: readonly number[], part: number): number =>
 
 const assign = (client: MetadClient, record: number, serial: number) =>
   client.command('AssignResource', {
-    ...{ tenantId: tenantOf(record), resourceId: `r${record}`, node: `node-${serial}` },
+    tenantId: tenantOf(record),
+    resourceId: `r${record}`,
+    node: `node-${serial}`,
   });
 
 async function haveTables(servers: MetadServers): Promise<boolean> {

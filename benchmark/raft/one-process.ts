@@ -89,7 +89,10 @@ async function startNode(hub: MemoryHub, root: string, self: NodeName): Promise<
     throw error;
   };
   const node = createRaftNode({
-    ...{ self, clock, turns: immediateTurns, snapshots: noSnapshots },
+    self,
+    clock,
+    turns: immediateTurns,
+    snapshots: noSnapshots,
     log: await makeLog(root, self),
     transport: hub.transport(self),
     stateMachine: () => new MapMachine(partitions),

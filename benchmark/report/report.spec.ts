@@ -10,7 +10,10 @@ function turns(...rates: readonly number[]): Measured {
 }
 
 const side = (label: string, peer: ReportSide['peer']): ReportSide => ({
-  ...{ label, peer, version: '1', guarantees: { put: `as ${label} promises`, get: '' } },
+  label,
+  peer,
+  version: '1',
+  guarantees: { put: `as ${label} promises`, get: '' },
 });
 
 const report = {

@@ -82,12 +82,18 @@ const administration = joined(
     registerBackupVerbs(router, { ...parts, raft, directory, leader, facts, clock });
     registerClusterVerbs(router, directory, node, leader, parts.levels);
     registerNodeVerbs(router, {
-      ...{ facts, levels: parts.levels, hello: () => stage.hello(), now: () => clock.now() },
+      facts,
+      levels: parts.levels,
+      hello: () => stage.hello(),
+      now: () => clock.now(),
       onHello: (asker) => stage.parts.members.heard(asker),
       onRules: (told) => stage.parts.rules.register(told),
     });
     const members = new MemberAdministration({
-      ...{ node, machines: parts.machines, membership: stage.parts.members, leader },
+      node,
+      machines: parts.machines,
+      membership: stage.parts.members,
+      leader,
       greet: async () => [stage.hello(), ...(await stage.greet())],
     });
     registerMemberVerbs(router, members);
@@ -96,7 +102,10 @@ const administration = joined(
     registerQuotaVerbs(router, { ...parts, members: stage.parts.members, leader });
     registerProjectionVerbs(router, parts.projections);
     const about = new KindAdministration({
-      ...{ ...parts, leader, directory, clock },
+      ...parts,
+      leader,
+      directory,
+      clock,
       shows: async (known, ms) => parts.projections?.shows(known, ms) ?? true,
     });
     registerKindVerbs(router, about, parts.check);

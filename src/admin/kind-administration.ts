@@ -59,7 +59,9 @@ export class KindAdministration {
   list(): object {
     const { generation } = this.ports.kinds.now;
     const items = this.ports.kinds.declarations.map(({ kind, about, fields }) => ({
-      ...{ kind, about, fields: Object.keys(fields).length },
+      kind,
+      about,
+      fields: Object.keys(fields).length,
       ...standing(this.ports.kinds.now.find(kind)),
     }));
     return { generation, items };
@@ -77,7 +79,10 @@ export class KindAdministration {
     const { kind } = declaration;
     const applied = this.ports.kinds.now.find(kind);
     return {
-      ...{ kind, declaration, written: applied?.written ?? null, ...standing(applied) },
+      kind,
+      declaration,
+      written: applied?.written ?? null,
+      ...standing(applied),
       ...(applied?.next !== undefined && { next: applied.next }),
     };
   }
@@ -200,7 +205,8 @@ function inRequest(error: unknown): unknown {
   if (faults === undefined) return error;
   return invalidArgument(
     (faults as FieldFault[]).map(({ field, reason }) => ({
-      ...{ field: field === '' ? 'written' : `written.${field}`, reason },
+      field: field === '' ? 'written' : `written.${field}`,
+      reason,
     })),
   );
 }

@@ -14,7 +14,8 @@ const change = z.discriminatedUnion('type', [
 ]);
 const generation = z.int().min(0);
 const question = z.strictObject({
-  ...{ kind, generation },
+  kind,
+  generation,
   partitions: z.array(z.int().min(1)),
 });
 

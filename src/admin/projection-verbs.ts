@@ -38,8 +38,11 @@ export function registerProjectionVerbs(
       const wanted: JobOptions = { ...options, compareWithLive: true };
       return { jobId: (await jobs[allNodes ? 'rebuildAll' : 'rebuild'](name, wanted)).jobId };
     }),
-    ...{ activate: job('activate'), rollback: job('rollback'), verify: job('verify') },
-    ...{ pause: turn('pause'), resume: turn('resume') },
+    activate: job('activate'),
+    rollback: job('rollback'),
+    verify: job('verify'),
+    pause: turn('pause'),
+    resume: turn('resume'),
   });
   router.register('schema', {
     show: reads(NOTHING, () => service().schema()),
@@ -65,7 +68,10 @@ function registerJobVerbs(router: AdminRouter, service: () => ProjectionService)
     });
   };
   router.register('job', {
-    ...{ show: on('show'), pause: on('pause'), resume: on('resume'), cancel: on('cancel') },
+    show: on('show'),
+    pause: on('pause'),
+    resume: on('resume'),
+    cancel: on('cancel'),
     list: reads(NOTHING, async () => ({ items: (await service().jobs.list()).map(describeJob) })),
   });
 }

@@ -5,8 +5,15 @@ import type { AuditEvent, StoredAuditEvent } from './audit-event.js';
 import { ChainCheck } from './chain-check.js';
 
 const event = (action: string): AuditEvent => ({
-  ...{ at: 1_764_000_000_000, kind: 'command', via: 'nats', actor: 'ann', provedBy: 'nats:ann' },
-  ...{ action, namespace: 'prod', commandId: 'c1', outcome: 'VERSION_CONFLICT' },
+  at: 1_764_000_000_000,
+  kind: 'command',
+  via: 'nats',
+  actor: 'ann',
+  provedBy: 'nats:ann',
+  action,
+  namespace: 'prod',
+  commandId: 'c1',
+  outcome: 'VERSION_CONFLICT',
   details: { message: 'it is 8', deep: { b: [1, null], a: 0.5 } },
 });
 
@@ -40,7 +47,11 @@ describe('a chain of audited events', () => {
   it('is sound as it was written, whatever the order of keys', () => {
     const details = { deep: { a: 0.5, b: [1, null] }, message: 'it is 8' };
     expect(verdictOf(changedAt(2, { details }))).toEqual({
-      ...{ kind: 'command', rows: 5, place: 5, hash: ROWS[4]?.hash, fault: null },
+      kind: 'command',
+      rows: 5,
+      place: 5,
+      hash: ROWS[4]?.hash,
+      fault: null,
     });
     expect(verdictOf([])).toMatchObject({ rows: 0, place: 0, fault: null });
   });

@@ -51,8 +51,15 @@ const TRIMMED = 'audit.trim';
 
 /** Written before the oldest rows of a kind go: what is kept begins behind `last`. */
 export const trimmed = (kind: AuditKind, { place, hash }: Link, at: number): AuditEvent => ({
-  ...{ at, kind, via: 'node', actor: null, provedBy: null },
-  ...{ action: TRIMMED, namespace: null, commandId: null, outcome: 'done' },
+  at,
+  kind,
+  via: 'node',
+  actor: null,
+  provedBy: null,
+  action: TRIMMED,
+  namespace: null,
+  commandId: null,
+  outcome: 'done',
   details: { place, hash },
 });
 

@@ -3,9 +3,19 @@ import type { StoredAuditEvent } from './audit-event.js';
 import { AuditFeed, type AuditBroker } from './audit-feed.js';
 
 const row = (place: number): StoredAuditEvent => ({
-  ...{ id: place, at: 0, kind: 'command', via: 'nats', actor: null, provedBy: null },
-  ...{ action: 'a', namespace: null, commandId: null, outcome: 'x', details: {} },
-  ...{ place, hash: 'h' },
+  id: place,
+  at: 0,
+  kind: 'command',
+  via: 'nats',
+  actor: null,
+  provedBy: null,
+  action: 'a',
+  namespace: null,
+  commandId: null,
+  outcome: 'x',
+  details: {},
+  place,
+  hash: 'h',
 });
 
 /** Takes what is published, and has it all when it is told so. */

@@ -3,8 +3,14 @@ import { BackupFault, openManifest, sealManifest, type BackupManifest } from './
 
 const at = '2026-12-22T12:00:00.000Z';
 const manifest: BackupManifest = {
-  ...{ format: 1, cluster: 'metad', clusterId: 'c', incarnation: 'i', featureLevel: 2 },
-  ...{ program: '0.1.0', madeAt: at, files: {} },
+  format: 1,
+  cluster: 'metad',
+  clusterId: 'c',
+  incarnation: 'i',
+  featureLevel: 2,
+  program: '0.1.0',
+  madeAt: at,
+  files: {},
   partitions: [{ partition: 0, last: 7, from: at, until: at }],
 };
 

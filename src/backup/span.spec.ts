@@ -4,7 +4,10 @@ import { keptSnapshots } from './create/kept-snapshots.js';
 import { filesToJoin, spanAfter, type EntriesFile } from './span.js';
 
 const fileOf = (first: number, last: number, bytes = 1): EntriesFile => ({
-  ...{ path: `archive/${first}-${last}`, first, last, bytes },
+  path: `archive/${first}-${last}`,
+  first,
+  last,
+  bytes,
 });
 const anyFile = fc
   .tuple(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 0, max: 12 }))

@@ -12,13 +12,23 @@ describe('metad restore', () => {
     const flags = ['--node', 'n2', '--at', '2026-12-22T12:00:00+01:00', '--data-dir', '/data'];
     const environment = { METAD_MEMBERS: 'n3,n1,n2', METAD_BACKUP_SECRET: 'sesame' };
     expect(restoreFlags([backup, ...flags], environment)).toEqual({
-      ...{ backup, secret: 'sesame', moment: Date.UTC(2026, 11, 22, 11) },
-      ...{ directory: '/data', node: 'n2', expected: ['n1', 'n3'], cluster: null },
+      backup,
+      secret: 'sesame',
+      moment: Date.UTC(2026, 11, 22, 11),
+      directory: '/data',
+      node: 'n2',
+      expected: ['n1', 'n3'],
+      cluster: null,
     });
     const named = { METAD_BACKUP: backup, METAD_NODE: 'n1', METAD_CLUSTER: 'drill' };
     expect(restoreFlags([], named)).toEqual({
-      ...{ backup, secret: '', moment: null },
-      ...{ directory: './data/n1', node: 'n1', expected: [], cluster: 'drill' },
+      backup,
+      secret: '',
+      moment: null,
+      directory: './data/n1',
+      node: 'n1',
+      expected: [],
+      cluster: 'drill',
     });
   });
 

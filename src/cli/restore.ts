@@ -39,8 +39,12 @@ export function restoreFlags(args: readonly string[], process: NodeJS.ProcessEnv
   const { environment } = gather(flags, process);
   const { node, members, dataDir } = readPlace(environment);
   return {
-    ...{ backup, secret: process['METAD_BACKUP_SECRET'] ?? '', moment: moment as LogTime | null },
-    ...{ directory: dataDir, node, expected: members.filter((member) => member !== node) },
+    backup,
+    secret: process['METAD_BACKUP_SECRET'] ?? '',
+    moment: moment as LogTime | null,
+    directory: dataDir,
+    node,
+    expected: members.filter((member) => member !== node),
     cluster: givenIn(environment, 'METAD_CLUSTER') ?? null,
   };
 }
@@ -53,7 +57,9 @@ export async function restoreBackup(
   const [checked, replayed] = [new Progress('checked', 'bytes'), new Progress('restored', 'steps')];
   try {
     const made = await restore({
-      ...{ ...wanted, program, clock: systemClock },
+      ...wanted,
+      program,
+      clock: systemClock,
       onChecked: (done, total) => checked.update(done, total),
       onReplayed: (done, total) => replayed.update(done, total),
     });

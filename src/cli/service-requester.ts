@@ -78,7 +78,9 @@ export class ServiceRequester implements Requester {
   ): Promise<MetadClient> {
     const prefix = this.inboxPrefix === undefined ? {} : { inboxPrefix: this.inboxPrefix };
     const client = await MetadClient.over(this.connection, {
-      ...{ namespace, subjectPrefix, routing: 'any' as const },
+      namespace,
+      subjectPrefix,
+      routing: 'any' as const,
       ...prefix,
       ...options,
     });

@@ -12,7 +12,8 @@ const GONE: RequestOutcome = { kind: 'timeout' };
 const answered = (body: object, code = ''): RequestOutcome => ({
   kind: 'reply',
   message: {
-    ...{ subject: '_INBOX.a', data: Buffer.from(JSON.stringify(body)) },
+    subject: '_INBOX.a',
+    data: Buffer.from(JSON.stringify(body)),
     headers: { get: () => code } as never,
   },
 });

@@ -62,7 +62,10 @@ describe('on a nearly full disk', () => {
     }
     expect((error as MetadError).toBody()).toMatchObject({
       error: {
-        ...{ code: 'STORAGE_FULL', status: 503, definite: true, retryable: true },
+        code: 'STORAGE_FULL',
+        status: 503,
+        definite: true,
+        retryable: true,
         details: { partition: 1, retryAfterMs: 100 },
       },
     });

@@ -10,7 +10,8 @@ const routerAt = (featureLevel: number): CommandRouter => {
   return new CommandRouter(...(parts as unknown as Parts));
 };
 const setting = {
-  ...{ namespace: 'prod', commandId: 'c' },
+  namespace: 'prod',
+  commandId: 'c',
   data: { kind: 'tenant', id: 'acme', data: null },
 };
 

@@ -29,8 +29,10 @@ const forwardTimeoutMs = 12_000;
 const forwarder = made(
   CommandForwarder,
   {
-    ...{ requester: NatsRequester, subjects: SUBJECTS },
-    ...{ directory: PartitionDirectory, clock: CLOCK },
+    requester: NatsRequester,
+    subjects: SUBJECTS,
+    directory: PartitionDirectory,
+    clock: CLOCK,
   },
   ({ requester, subjects, directory, clock }) =>
     new CommandForwarder(
@@ -45,8 +47,12 @@ const forwarder = made(
 const admission = made(
   Admission,
   {
-    ...{ directory: PartitionDirectory, machines: PartitionMachines, clock: CLOCK },
-    ...{ raft: OpenedRaft, memory: MemoryGauge, quotas: Quotas },
+    directory: PartitionDirectory,
+    machines: PartitionMachines,
+    clock: CLOCK,
+    raft: OpenedRaft,
+    memory: MemoryGauge,
+    quotas: Quotas,
   },
   ({ directory, machines, clock, raft, memory, quotas }) =>
     new Admission(directory, machines, clock, raft.log, memory, quotas),
@@ -91,14 +97,23 @@ const served = joined(
     forwarder,
     admission,
     madeFrom(CommandProposer, [
-      ...[Consensus, PartitionDirectory, PartitionMachines, KindsUptake, CLOCK, Admission],
+      Consensus,
+      PartitionDirectory,
+      PartitionMachines,
+      KindsUptake,
+      CLOCK,
+      Admission,
     ]),
     service,
     served,
     madeFrom(LeaderSearches, [CLOCK]),
     madeFrom(CommandRouter, [KindsBarrier, PartitionDirectory]),
     madeFrom(RecordSetting, [
-      ...[CommandRouter, Consensus, CommandProposer, CommandForwarder, LeaderSearches],
+      CommandRouter,
+      Consensus,
+      CommandProposer,
+      CommandForwarder,
+      LeaderSearches,
       SUBJECTS,
     ]),
   ],

@@ -98,13 +98,15 @@ describe('a faulty command', () => {
     ],
   ])('is told in words what is wrong: %j', async (envelope, message) => {
     expect(await refusalOf('prod', 'PlaceTenant', envelope)).toMatchObject({
-      ...{ code: 'INVALID_ARGUMENT', message },
+      code: 'INVALID_ARGUMENT',
+      message,
     });
   });
 
   it('that nobody knows is told the nearest that there is', async () => {
     expect(await refusalOf('prod', 'PlaceTennant', placement)).toMatchObject({
-      ...{ code: 'UNKNOWN_COMMAND', details: { nearest: 'PlaceTenant' } },
+      code: 'UNKNOWN_COMMAND',
+      details: { nearest: 'PlaceTenant' },
     });
   });
 

@@ -65,16 +65,15 @@ export class GuardedCommandsModule implements OnApplicationBootstrap {
     const { commands, contexts, door } = this;
     const parts = { guards: true, interceptors: true, filters: false };
     const pass = contexts.create(
-      ...([
-        commands,
-        commands.pass as Callback,
-        'pass',
-        undefined,
-        undefined,
-        undefined,
-        undefined,
-      ] as const),
-      ...([parts, 'rpc'] as const),
+      commands,
+      commands.pass as Callback,
+      'pass',
+      undefined,
+      undefined,
+      undefined,
+      undefined,
+      parts,
+      'rpc',
     ) as Pass;
     for (const area of ['command', 'leader.command'] as const) {
       door.guard(area, (handler) => this.guarded(handler, pass, area === 'command'));
@@ -90,7 +89,8 @@ export class GuardedCommandsModule implements OnApplicationBootstrap {
         const context = {
           namespace: namespaceOf(namespace, value['namespace']),
           command: nameOf('command', command, value['command']),
-          ...{ via, provedBy },
+          via,
+          provedBy,
         };
         const next = (): Promise<unknown> => {
           const passed = new PassedRequest(this.door, incoming, body);

@@ -106,7 +106,8 @@ describe('many requests without a leader', () => {
     requests.push(follow(searches.through(attempt)));
     await clock.advance(0);
     expect(requests.map(({ answer }) => answer)).toEqual([
-      ...['NO_LEADER 10', 'NO_LEADER 10'],
+      'NO_LEADER 10',
+      'NO_LEADER 10',
       'NO_LEADER 0',
     ]);
   });

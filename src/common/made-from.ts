@@ -21,7 +21,8 @@ export const made = <const T extends Tokens>(
   tokens: T,
   make: (parts: Parts<T>) => unknown,
 ): Provider => ({
-  ...{ provide, inject: Object.values(tokens) as InjectionToken[] },
+  provide,
+  inject: Object.values(tokens) as InjectionToken[],
   useFactory: (...values: unknown[]) =>
     make(Object.fromEntries(Object.keys(tokens).map((name, at) => [name, values[at]])) as Parts<T>),
 });
@@ -37,6 +38,7 @@ export const madeFrom = <C extends new (...parts: never[]) => object>(
   type: C,
   inject: InjectionToken[],
 ): Provider => ({
-  ...{ provide: type, inject },
+  provide: type,
+  inject,
   useFactory: (...parts: ConstructorParameters<C>) => new type(...parts),
 });

@@ -62,12 +62,17 @@ describe('the configuration', () => {
 
   it('takes limits of its own', () => {
     const { limits, nats } = readConfiguration({
-      ...{ ...least, METAD_REQUEST_BYTES_MAX: '2048', METAD_INBOX_PREFIX: 'acme.inbox' },
-      ...{ METAD_PARTITION_IN_FLIGHT_MAX: '8', METAD_NODE_IN_FLIGHT_MAX: '16' },
+      ...least,
+      METAD_REQUEST_BYTES_MAX: '2048',
+      METAD_INBOX_PREFIX: 'acme.inbox',
+      METAD_PARTITION_IN_FLIGHT_MAX: '8',
+      METAD_NODE_IN_FLIGHT_MAX: '16',
     });
     expect(nats.inboxPrefix).toBe('acme.inbox');
     expect(limits).toEqual({
-      ...{ requestBytesMax: 2_048, inFlightPerPartitionMax: 8, inFlightPerNodeMax: 16 },
+      requestBytesMax: 2_048,
+      inFlightPerPartitionMax: 8,
+      inFlightPerNodeMax: 16,
     });
   });
 

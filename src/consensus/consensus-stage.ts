@@ -76,7 +76,11 @@ export class ConsensusStage {
     // Before anything is committed the history has just begun, with the disks remembered here.
     const disks = commit === 0 ? disk.members?.disks : undefined;
     return {
-      ...{ node, cluster, members, partitions, ...(machines.members ?? { disks: null, asOf: 0 }) },
+      node,
+      cluster,
+      members,
+      partitions,
+      ...(machines.members ?? { disks: null, asOf: 0 }),
       identity: disk.own,
       hasLog: found.length > 0 || raft.partitions().length > 0,
       forgotten: [...disk.forgotten],
@@ -224,7 +228,9 @@ export class ConsensusStage {
   private open(partition: PartitionId, began: Pick<Beginning, 'disks'>): Promise<void> {
     const { node, disk } = this.parts.raft;
     const conf: ConfState = {
-      ...{ ...firstReplicas(began, partition), votersOutgoing: [], learnersNext: [] },
+      ...firstReplicas(began, partition),
+      votersOutgoing: [],
+      learnersNext: [],
       autoLeave: false,
     };
     return node.openPartition(partition, conf, began.disks[node.self] !== disk.own);

@@ -70,16 +70,30 @@ const stage = made(ConsensusStage, SURROUNDINGS, async (around) => {
   const consensus = new Consensus(node);
   const birth = new ClusterBirth(configuration, consensus, machines, disk, clock, logger);
   const rules = new RulesAgreement({
-    ...{ node: node.self, rules: program.fingerprint, zone: configuration.zone },
-    ...{ consensus, clock, logger, onFatal },
+    node: node.self,
+    rules: program.fingerprint,
+    zone: configuration.zone,
+    consensus,
+    clock,
+    logger,
+    onFatal,
     tell: (leader, told) => peers.ask(leader, 'node', 'rules', told),
   });
   const levels = new LevelRaises({
-    ...{ self: node.self, version: facts.version, consensus, machines, clock, logger },
+    self: node.self,
+    version: facts.version,
+    consensus,
+    machines,
+    clock,
+    logger,
     ask: (peer, ms) => peers.askOrNull<ToldProgram>(peer, 'node', 'describe', {}, ms),
   });
   const membership = new Membership({
-    ...{ consensus, machines, clock, logger, onFatal },
+    consensus,
+    machines,
+    clock,
+    logger,
+    onFatal,
     hello: () => opened.hello(),
     ask: () => opened.greet(),
   });

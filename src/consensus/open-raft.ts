@@ -58,7 +58,10 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
   const found = FileIdentity.read(directory);
   const archive = openNodeArchive(configuration, clock);
   const log = await openNodeLog({
-    ...{ directory, clock, cluster, node: self },
+    directory,
+    clock,
+    cluster,
+    node: self,
     ...(archive !== null && { archive }),
   });
   const report = log.report();
@@ -71,7 +74,11 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
   for (const finding of snapshots.findings) logger.warn({ finding }, 'snapshot not usable');
   const random = seededRandom(randomInt(0x7fff_ffff));
   const transport = new NatsTransport({
-    ...{ connection, clock, random, self, cluster },
+    connection,
+    clock,
+    random,
+    self,
+    cluster,
     subjects: subjectsUnder(configuration.subjectPrefix),
     incarnation: () => machines.system.state()?.incarnation ?? '',
     disk: disk.own,
@@ -136,7 +143,9 @@ function replayerOf(
   const isOwn = Object.keys(machines.program.fingerprint).length === 0;
   const bytesMax = configuration.memoryMax ?? memoryMax();
   return new ReplayThread({
-    ...{ directory: configuration.dataDir, log, snapshots },
+    directory: configuration.dataDir,
+    log,
+    snapshots,
     entriesMin: configuration.replayEntries,
     program: new URL('./log/replay-program.js', import.meta.url),
     takes: (partition) => isOwn && partition !== SYSTEM_PARTITION,

@@ -43,7 +43,9 @@ beforeAll(async () => {
   const options = { logger: false, bodyParser: false } as const;
   app = await NestFactory.create<NestExpressApplication>(WhoModule, adapter, options);
   const door = new FrontDoor({
-    ...{ tokens: null, loopbackNames: null, isTls: true },
+    tokens: null,
+    loopbackNames: null,
+    isTls: true,
     onlyReads: () => false,
     onRefused: () => undefined,
   });

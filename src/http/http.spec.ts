@@ -148,7 +148,11 @@ describe('a path that nothing serves', () => {
     expect([response.status, await errorOf(response)]).toEqual([
       404,
       {
-        ...{ code: 'NOT_FOUND', status: 404, definite: true, retryable: false, details: {} },
+        code: 'NOT_FOUND',
+        status: 404,
+        definite: true,
+        retryable: false,
+        details: {},
         message: `no ${method} on ${path.split('?')[0]}; see /docs`,
       },
     ]);

@@ -33,8 +33,11 @@ describe('the line that says a node is ready', () => {
     const [ready = ''] = (await linesOfOneLife('info')).filter((line) => line.includes('"ready"'));
     const fields = JSON.parse(ready) as object;
     expect(fields).toMatchObject({
-      ...{ msg: 'ready', node: 'n1', http: 'http://127.0.0.1:8080' },
-      ...{ members: ['n1', 'n2'], partitions: 8 },
+      msg: 'ready',
+      node: 'n1',
+      http: 'http://127.0.0.1:8080',
+      members: ['n1', 'n2'],
+      partitions: 8,
     });
     for (const name of Object.keys(fields)) expect(ready.split(`"${name}":`)).toHaveLength(2);
   });

@@ -197,8 +197,10 @@ describe('where a setting is from', () => {
 
   it('is one place for a secret: a variable or its file, and one that can be read', () => {
     const environment = {
-      ...{ METAD_NODE_SECRET: 'sixteen characters', METAD_NODE_SECRET_FILE: '/nowhere' },
-      ...{ DATABASE_URL_FILE: fileOf('empty', '\n'), NATS_URL_FILE: '/nowhere/nats' },
+      METAD_NODE_SECRET: 'sixteen characters',
+      METAD_NODE_SECRET_FILE: '/nowhere',
+      DATABASE_URL_FILE: fileOf('empty', '\n'),
+      NATS_URL_FILE: '/nowhere/nats',
     };
     const message = [
       /^NATS_URL_FILE: cannot be read: ENOENT.*; /,
@@ -213,7 +215,9 @@ describe('where a setting is from', () => {
     const environment = { METAD_NODE: 'n1', NATS_URL: 'nats://e', METAD_HTTP_PORT: '' };
     const { out, faults } = configPrint(['--output', 'json'], environment);
     expect(JSON.parse(out)).toContainEqual({
-      ...{ variable: 'METAD_HTTP_PORT', value: '8080', source: 'default' },
+      variable: 'METAD_HTTP_PORT',
+      value: '8080',
+      source: 'default',
     });
     expect(faults).toEqual([]);
   });

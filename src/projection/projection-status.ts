@@ -84,8 +84,11 @@ export function statusOf(
     version: version.version,
     state,
     checkpoints: processor.durable(name).map(({ partition, checkpoint }) => ({
-      ...{ partition, index: checkpoint.index, term: checkpoint.term },
-      ...{ digest: checkpoint.digest.toString(), rows: checkpoint.digest.rows },
+      partition,
+      index: checkpoint.index,
+      term: checkpoint.term,
+      digest: checkpoint.digest.toString(),
+      rows: checkpoint.digest.rows,
       position: formatPosition(incarnation, partition, checkpoint.index),
     })),
     lagEntries: lag?.lagEntries(partitions) ?? 0,

@@ -220,7 +220,9 @@ export class ProjectionService {
     running.kinds.follow();
     this.reason = 'running';
     this.tables.open({
-      ...{ queries: open.queries, processor: running.processor, incarnation: history.incarnation },
+      queries: open.queries,
+      processor: running.processor,
+      incarnation: history.incarnation,
       isSettled: () => running.kinds.isSettled,
       whyAbsent: (projection) => running.whyWaiting(projection) ?? FIRST_TABLE,
       onSwitch: () => running.switched(),

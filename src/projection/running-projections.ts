@@ -79,14 +79,22 @@ export class RunningProjections {
     const definitions = () => projected().definitions;
     const opened = definitions().filter(isOfProgram);
     const register = await SchemaRegister.join(database, schema, history, {
-      ...{ node: ports.node, clock, leaderOf, onLost: loss.declare },
+      node: ports.node,
+      clock,
+      leaderOf,
+      onLost: loss.declare,
       onTrouble: (reason, error) => ports.onTrouble(reason, error),
       brings: opened.map(({ name }) => name),
     });
     const { incarnation } = history;
     const supervisor = new Supervisor(ports, incarnation, database, register);
     const shared = {
-      ...{ source, clock, database, incarnation, node: ports.node, leaderOf },
+      source,
+      clock,
+      database,
+      incarnation,
+      node: ports.node,
+      leaderOf,
       ...(ports.hints && { hints: ports.hints }),
       writes: (partition: PartitionId) => register.writes(partition),
       partitions: () => ports.partitions(),

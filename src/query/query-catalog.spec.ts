@@ -19,7 +19,8 @@ describe('the queries that there are', () => {
     expect(before.find('GetGpuPool')).toBeNull();
     const names = catalogOf(known.now).names();
     expect(names.filter((name) => !before.names().includes(name))).toEqual([
-      ...['GetGpuPool', 'ListGpuPools'],
+      'GetGpuPool',
+      'ListGpuPools',
     ]);
   });
 

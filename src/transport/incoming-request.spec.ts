@@ -19,7 +19,9 @@ describe("a packet of Nest's ClientProxy", () => {
     asked.read();
     asked.pass(Buffer.from('{"outcome":"applied"}'));
     expect(asked.answers[0]?.body).toEqual({
-      ...{ id: 'a1', response: { outcome: 'applied' }, isDisposed: true },
+      id: 'a1',
+      response: { outcome: 'applied' },
+      isDisposed: true,
     });
   });
 

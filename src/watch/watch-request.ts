@@ -52,7 +52,8 @@ export function parseOpen(
     throw invalidField('inbox', `must be an inbox (${inboxes.placesOf(namespace)})`);
   }
   return {
-    ...{ watchId, inbox },
+    watchId,
+    inbox,
     filter: parseFilter(namespace, filter, kinds),
     from: parseStart(from, incarnation),
   };

@@ -58,7 +58,11 @@ const service = made(
     });
     const shares = watchShares(parts.shares);
     const sessions = new WatchSessions({
-      ...{ hub, source, messages, records, shares },
+      hub,
+      source,
+      messages,
+      records,
+      shares,
       partitions: records,
       now: () => clock.monotonic(),
       onUnexpected: (error) => logger.error({ err: error }, 'a watch failed unexpectedly'),

@@ -28,7 +28,10 @@ interface Golden {
 
 const entriesOf = (data: readonly string[]): Entry[] =>
   data.map((text, at) => ({
-    ...{ index: logIndex(at + 1), term: term(at + 1), kind: 'command', change: null },
+    index: logIndex(at + 1),
+    term: term(at + 1),
+    kind: 'command',
+    change: null,
     data: Buffer.from(text, 'base64'),
   }));
 
@@ -49,8 +52,14 @@ function written(): Golden {
   const commands: readonly SystemCommand[] = [
     { type: 'InitCluster', ...about, featureLevel: 2 },
     {
-      ...{ type: 'BeginIncarnation', from: 'i1', incarnation: 'i2', clusterId: 'c' },
-      ...{ disks: { n1: 'b1' }, expected: ['n2'], featureLevel: 2, rules: {} },
+      type: 'BeginIncarnation',
+      from: 'i1',
+      incarnation: 'i2',
+      clusterId: 'c',
+      disks: { n1: 'b1' },
+      expected: ['n2'],
+      featureLevel: 2,
+      rules: {},
     },
   ];
   log.send('PlaceTenant', { tenantId: 'acme', cell: 'eu' }, { level: 2 });

@@ -33,8 +33,13 @@ let made = 0;
 function transportOf(self: NodeName, own: Partial<NatsTransportOptions> = {}): NatsTransport {
   made += 1;
   return new NatsTransport({
-    ...{ connection: broker.connect(), clock: time.clock, random: seededRandom(made), self },
-    ...{ cluster: clusterName, subjects, secrets },
+    connection: broker.connect(),
+    clock: time.clock,
+    random: seededRandom(made),
+    self,
+    cluster: clusterName,
+    subjects,
+    secrets,
     isMember: (node) => MEMBERS.includes(node),
     ...own,
   });

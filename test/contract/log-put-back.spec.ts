@@ -13,8 +13,12 @@ import { stillClock } from './still-clock.js';
 const [p1, p2] = [partitionId(1), partitionId(2)] as const;
 const open = (disk: SimulatedDisk): Promise<NodeLog> =>
   openNodeLog({
-    ...{ directory: '/data', cluster: 'c', node: nodeName('n1'), clock: stillClock },
-    ...{ fileSystem: disk, segmentBytes: 16 * 1024 },
+    directory: '/data',
+    cluster: 'c',
+    node: nodeName('n1'),
+    clock: stillClock,
+    fileSystem: disk,
+    segmentBytes: 16 * 1024,
   });
 
 /** A disk, a copy from when it was off, and the last mark of what was written since. */

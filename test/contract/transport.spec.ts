@@ -41,7 +41,13 @@ function nats(secrets: readonly string[]): Fixture {
       const subjects = subjectsUnder(broker.prefix);
       const cluster = 'c1';
       return new NatsTransport({
-        ...{ connection, clock, random, self, cluster, subjects, secrets },
+        connection,
+        clock,
+        random,
+        self,
+        cluster,
+        subjects,
+        secrets,
         ...membership,
       });
     },

@@ -21,9 +21,14 @@ function template(...values: string[]): string {
 }
 
 const everything = [
-  ...['image.repository=host:5000/metad', 'image.pullSecrets={pull}', 'storage.class=fast'],
-  ...['monitors.enabled=true', 'monitors.labels.release=prometheus', 'backup.enabled=true'],
-  ...['backup.settings.AWS_REGION=eu-1', 'settings.METAD_LOG_LEVEL=debug'],
+  'image.repository=host:5000/metad',
+  'image.pullSecrets={pull}',
+  'storage.class=fast',
+  'monitors.enabled=true',
+  'monitors.labels.release=prometheus',
+  'backup.enabled=true',
+  'backup.settings.AWS_REGION=eu-1',
+  'settings.METAD_LOG_LEVEL=debug',
 ];
 
 /** Of the first node, as it would read them. */

@@ -12,8 +12,14 @@ describe('npm run packages:publish', () => {
     const steps = run.stdout.split('\n').filter((line) => /^\d\. /.test(line));
     expect(run.status).toBe(0);
     expect(steps.map((step) => step.split(' ').slice(1, 3).join(' '))).toEqual([
-      ...['npm publish', 'npm publish', 'npm publish'],
-      ...['docker build', 'docker push', 'helm push', 'git tag', 'git push'],
+      'npm publish',
+      'npm publish',
+      'npm publish',
+      'docker build',
+      'docker push',
+      'helm push',
+      'git tag',
+      'git push',
     ]);
     expect(run.stderr).toContain('--images does not say where');
   });

@@ -53,8 +53,18 @@ describe('a sixth kind', () => {
   it('has a table with its columns, a look-up, and a list with its filters', () => {
     const { name, columns } = tableOf(maintenance);
     expect([name, ...columns.map((column) => column.name)]).toEqual([
-      ...['maintenance', 'namespace', 'node', 'reason', 'ticket', 'labels', 'ttl_ms'],
-      ...['expires_at', 'version', 'created_at', 'updated_at', 'index'],
+      'maintenance',
+      'namespace',
+      'node',
+      'reason',
+      'ticket',
+      'labels',
+      'ttl_ms',
+      'expires_at',
+      'version',
+      'created_at',
+      'updated_at',
+      'index',
     ]);
     const [look, list] = queriesOf(maintenance).queries;
     expect([look?.name, list?.name]).toEqual(['GetMaintenance', 'ListMaintenances']);

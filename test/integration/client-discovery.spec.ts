@@ -125,7 +125,12 @@ describe("NATS' own services client", () => {
     await expect(all(services().ping('somebody-else'))).rejects.toThrow('503');
     const [info] = await all(services().info('metad'));
     expect(info?.endpoints?.map(({ name }) => name)).toEqual([
-      ...['command', 'query', 'watch', 'admin', 'leader-command', 'leader-query'],
+      'command',
+      'query',
+      'watch',
+      'admin',
+      'leader-command',
+      'leader-query',
     ]);
     const [stats] = await all(services().stats('metad'));
     expect(stats?.endpoints?.[0]).toMatchObject({ num_requests: 2, num_errors: 1 });
@@ -134,7 +139,10 @@ describe("NATS' own services client", () => {
   it('gets answers of the same shape as from a service of that library', async () => {
     const name = 'exemplar';
     const service = await official.services.add({
-      ...{ name, version: '0.1.0', description: 'to compare with', queue: 'metad' },
+      name,
+      version: '0.1.0',
+      description: 'to compare with',
+      queue: 'metad',
       metadata: { node: 'n1' },
     });
     // The library refuses endpoints whose names or subjects break the specification.
@@ -142,7 +150,8 @@ describe("NATS' own services client", () => {
     for (const endpoint of ours?.endpoints ?? []) {
       const { name: called, subject } = endpoint;
       service.addEndpoint(called, {
-        ...{ subject: `exemplar.${subject}`, metadata: {} },
+        subject: `exemplar.${subject}`,
+        metadata: {},
         handler: () => {
           throw new Error('as one of ours has done');
         },

@@ -22,7 +22,10 @@ const p1 = partitionId(1);
 const logger = { info: () => undefined } as unknown as Logger;
 const nobody = (): void => undefined;
 const listener = {
-  ...{ applied: nobody, restored: nobody, clusterChanged: nobody, kindsTakenUp: nobody },
+  applied: nobody,
+  restored: nobody,
+  clusterChanged: nobody,
+  kindsTakenUp: nobody,
 };
 
 interface Started {
@@ -73,7 +76,11 @@ describe('an upgrade of three nodes', () => {
     const own = machines.get(name) as PartitionMachines;
     const consensus = new Consensus(node);
     const levels = new LevelRaises({
-      ...{ self: name, version: `0.${own.levels.length}.0`, consensus, machines: own, logger },
+      self: name,
+      version: `0.${own.levels.length}.0`,
+      consensus,
+      machines: own,
+      logger,
       ask: async (peer) => nodes.get(peer as NodeName)?.levels.own() ?? null,
       clock: time.clock,
     });

@@ -189,8 +189,11 @@ describe('a node', () => {
       (random) => {
         const [command, data] = pick(COMMANDS, random);
         const envelope = {
-          ...{ commandId: uuid(random), data, expect: pick(EXPECTATIONS, random) },
-          ...{ meta: { actor: 'a', reason: 'b' }, deadline: inAnHour },
+          commandId: uuid(random),
+          data,
+          expect: pick(EXPECTATIONS, random),
+          meta: { actor: 'a', reason: 'b' },
+          deadline: inAnHour,
         };
         const namespace = pick(['prod', 'prod', 'acme'], random);
         return { subject: `cmd.${namespace}.${command}`, body: spoiled(envelope, random) };

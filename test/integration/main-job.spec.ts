@@ -126,7 +126,8 @@ describeWith(await missingPostgres(), 'three nodes, a broker and PostgreSQL', ()
     const ask = (fields: object) =>
       cluster.request('cmd.prod.AssignResource', { commandId: randomUUID(), data, ...fields });
     expect(await ask({ dryRun: true })).toMatchObject({
-      ...{ outcome: 'applied', dryRun: true },
+      outcome: 'applied',
+      dryRun: true,
       changes: [{ before: { data: { node: 'node-a' } }, after: { data: { node: 'node-dry' } } }],
     });
     const refused = await ask({ dryRun: true, expect: { node: 'elsewhere' } });

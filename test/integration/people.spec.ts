@@ -191,7 +191,11 @@ describe('at the front door', () => {
   it('a person is let in, refused or unknown, and only the log says why', async () => {
     const told: string[] = [];
     const door = new FrontDoor({
-      ...{ tokens: book, provider: known, loopbackNames: null, isTls: false, now: () => now },
+      tokens: book,
+      provider: known,
+      loopbackNames: null,
+      isTls: false,
+      now: () => now,
       onlyReads: () => false,
       onRefused: ({ name, code, reason }) => told.push(`${name} ${code}: ${reason}`),
     });

@@ -78,7 +78,8 @@ describe('a node whose log is replayed by another thread when it starts', () => 
   it('votes and keeps its log meanwhile, then goes on from what it is handed', async () => {
     const { victim, replayer } = await restarted();
     expect(cluster.member(victim).node.status(p1)).toMatchObject({
-      ...{ state: 'installing', applied: 0 },
+      state: 'installing',
+      applied: 0,
     });
     const leader = await cluster.leader(p1);
     await cluster.kill(leader);

@@ -14,7 +14,8 @@ const kind = fc.constantFrom('a', 'b', 'c');
 const optional = <T>(...values: T[]) => fc.constantFrom(undefined, ...values);
 
 const written = fc.record({
-  ...{ kind, about: fc.constant('Whatever it is') },
+  kind,
+  about: fc.constant('Whatever it is'),
   key: fc.constantFrom(['x'], ['x', 'y']),
   parent: fc.option(fc.record({ kind, by: fc.constant(['x']) }), { nil: undefined }),
   ttl: optional('optional'),

@@ -41,7 +41,12 @@ export interface ModelRecord {
 
 /** A record that nobody owns and that does not end. */
 export const plainRecord = (value: Record<string, unknown>, version: number): ModelRecord => ({
-  ...{ value, version, owner: null, fence: null, since: 0, ttlMs: null },
+  value,
+  version,
+  owner: null,
+  fence: null,
+  since: 0,
+  ttlMs: null,
 });
 
 export const isOver = ({ since, ttlMs }: ModelRecord, time: number): boolean =>

@@ -21,7 +21,11 @@ const scope = { incarnation: 'aa', partition: partitionId(1) };
 
 /** Has what the built-in kinds lack: a parent that must be there, and values that none share. */
 const pool = {
-  ...{ kind: 'pool', about: 'Pools', key: ['tenantId', 'pool'], owner: true, unique: [['slot']] },
+  kind: 'pool',
+  about: 'Pools',
+  key: ['tenantId', 'pool'],
+  owner: true,
+  unique: [['slot']],
   fields: { slot: { type: 'integer' }, note: { type: 'text', optional: true } },
   parent: { kind: 'tenant', by: ['tenantId'], required: true },
 };

@@ -163,7 +163,10 @@ function sendOne(
 /** What people do to a declaration: another field, another bound, another name for a value. */
 const changeOf = (form: WrittenForm) =>
   written.map((other) => ({
-    ...{ ...form, unique: other.unique, owner: other.owner, ttl: other.ttl },
+    ...form,
+    unique: other.unique,
+    owner: other.owner,
+    ttl: other.ttl,
     fields: { ...form.fields, ...other.fields },
     indexes: [],
   }));

@@ -46,10 +46,15 @@ async function jest(
   const program = join(root, 'node_modules/jest/bin/jest.js');
   const output = ['--json', `--outputFile=${file}`];
   const [command = '', ...rest] = withDeathSignal('TERM', [
-    ...[process.execPath, ...flags, program, ...args, ...output],
+    process.execPath,
+    ...flags,
+    program,
+    ...args,
+    ...output,
   ]);
   const child = spawn(command, rest, {
-    ...{ cwd: root, env: { ...process.env, ...env } },
+    cwd: root,
+    env: { ...process.env, ...env },
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const startTime = Date.now();

@@ -27,7 +27,8 @@ export async function startServers(directory: string): Promise<SharedServers> {
   if (!process.env['DATABASE_URL'] && (await findPostgres().catch(() => null))) {
     const port = await freePort();
     const database = await PostgresServer.start({
-      ...{ directory: join(directory, 'postgres'), port },
+      directory: join(directory, 'postgres'),
+      port,
       settings: { fsync: 'off', max_connections: '400' },
     });
     env['DATABASE_URL'] = database.url;

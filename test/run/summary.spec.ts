@@ -3,12 +3,19 @@ import { readOptions } from './options.js';
 import { summarize, type RunSummary, type SuiteResult } from './summary.js';
 
 const suite = (name: string, ...statuses: string[]): SuiteResult => ({
-  ...{ name: `${process.cwd()}/test/${name}.spec.ts`, startTime: 0, endTime: 1_500 },
+  name: `${process.cwd()}/test/${name}.spec.ts`,
+  startTime: 0,
+  endTime: 1_500,
   status: statuses.includes('failed') ? 'failed' : 'passed',
   assertionResults: statuses.map((status, at) => ({ status, fullName: `test ${at}` })),
 });
 const run = (more: Partial<RunSummary>): RunSummary => ({
-  ...{ set: 'system', seed: 7, seconds: 9, suites: [], again: [], allowsSkips: true },
+  set: 'system',
+  seed: 7,
+  seconds: 9,
+  suites: [],
+  again: [],
+  allowsSkips: true,
   ...more,
 });
 
@@ -51,7 +58,11 @@ describe('the options of a test run', () => {
   it('are taken out of what Jest gets', () => {
     const args = ['system', '--stall', '--no-skips', 'test/a', '--keep', 'f', '-t', 'one'];
     expect(readOptions(args, 42)).toEqual({
-      ...{ set: 'system', stallSeed: 42, hasSecondChance: false, allowsSkips: false, keep: 'f' },
+      set: 'system',
+      stallSeed: 42,
+      hasSecondChance: false,
+      allowsSkips: false,
+      keep: 'f',
       jest: ['test/a', '-t', 'one'],
     });
     expect(readOptions(['quick', '--stall', '5'], 42)).toMatchObject({ stallSeed: 5, jest: [] });

@@ -26,7 +26,9 @@ describeWith(missingNatsServer(), 'a caller of an account that imports the servi
   it('is answered, where the broker names no inbox of its own', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'metad-accounts-'));
     const broker = await NatsServer.start({
-      ...{ name: 'accounts', directory: folder, clientPort: await testPort() },
+      name: 'accounts',
+      directory: folder,
+      clientPort: await testPort(),
       settings: ACCOUNTS,
     });
     const node = await OneNode.start(folder, {

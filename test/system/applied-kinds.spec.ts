@@ -87,7 +87,8 @@ describe('kinds that are applied to a running cluster', () => {
     expect(await command('PutGpuPool', data)).toMatchObject({ outcome: 'applied' });
     const claimed = { app: 'shop', flag: 'new-cart' };
     const states = await http('commands/prod/PutFeatureFlag', {
-      ...{ commandId: randomUUID(), data: { ...claimed, isOn: true, ttlMs: 600_000 } },
+      commandId: randomUUID(),
+      data: { ...claimed, isOn: true, ttlMs: 600_000 },
     });
     expect(states).toMatchObject({ record: { data: { isOn: true } } });
     expect(await command('ClaimFeatureFlag', { ...claimed, owner: 'team-cart' })).toMatchObject({
@@ -216,12 +217,16 @@ describe('kinds that are applied to a running cluster', () => {
   it('change only as their records allow, and go with them when that is said', async () => {
     const narrow = { ...pool, fields: { ...pool.fields, size: { type: 'integer', max: 4 } } };
     expect((await kinds('apply', { written: narrow })).error?.details).toMatchObject({
-      ...{ rule: 'records-fit', count: 1, records: [{ namespace: 'prod', id: 'eu-1/a100' }] },
+      rule: 'records-fit',
+      count: 1,
+      records: [{ namespace: 'prod', id: 'eu-1/a100' }],
     });
     const wide = { ...pool, fields: { ...pool.fields, zone: { type: 'id', optional: true } } };
     const changed = await kinds('apply', { written: wide });
     expect(changed).toMatchObject({
-      ...{ outcome: 'changed', changes: [{ field: 'fields.zone' }], silent: [] },
+      outcome: 'changed',
+      changes: [{ field: 'fields.zone' }],
+      silent: [],
     });
     const patched = await command('PatchGpuPool', { ...a100, zone: 'b' });
     expect(patched).toMatchObject({ outcome: 'applied' });

@@ -29,7 +29,9 @@ afterEach(() => service.close());
 describe('metactl history', () => {
   it('shows every version, however many pages they come in', async () => {
     service.history = Array.from({ length: 1_100 }, (_, at) => ({
-      ...{ type: 'ResourceAssigned', validFrom: `t${at}`, record: { version: at + 1 } },
+      type: 'ResourceAssigned',
+      validFrom: `t${at}`,
+      record: { version: at + 1 },
     }));
     service.pageItemsMax = 970;
     const run = await metactl('history', 'resource', 'db-1', '-n', 'prod', '-o', 'json');

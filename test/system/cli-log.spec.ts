@@ -66,7 +66,11 @@ describe('metactl log', () => {
     const run = await runMetactl(nowhere, ['log', 'verify', directory, '--output', 'json']);
     expect(run.code).toBe(0);
     expect(JSON.parse(run.out)).toMatchObject({
-      ...{ sound: true, node: 'n1', unattributed: false, snapshots: [], archive: [] },
+      sound: true,
+      node: 'n1',
+      unattributed: false,
+      snapshots: [],
+      archive: [],
       partitions: [{ partition: 3, state: 'sound', lastIndex }],
       findings: ['a copy of the stamp is missing or damaged'],
       advice: ['start the node: nothing that was acknowledged is missing'],
@@ -92,12 +96,10 @@ describe('metactl log', () => {
     const run = await runMetactl(nowhere, ['log', 'verify', directory, '-o', 'json']);
     expect(run).toMatchObject({ code: 1, err: expect.stringMatching(/must hold 24 hex digits/) });
     expect(JSON.parse(run.out)).toMatchObject({
-      ...{
-        sound: false,
-        identity: 'damaged',
-        refused: 'IDENTITY_DAMAGED',
-        partitions: [{ lastIndex }],
-      },
+      sound: false,
+      identity: 'damaged',
+      refused: 'IDENTITY_DAMAGED',
+      partitions: [{ lastIndex }],
     });
     await rm(join(directory, 'identity'));
     const missing = await runMetactl(nowhere, ['log', 'verify', directory]);
@@ -130,8 +132,14 @@ describe('metactl log', () => {
       Array.from({ length: lastIndex }, (_, at) => at + 1),
     );
     expect(entries[6]).toEqual({
-      ...{ index: 7, term: 2, kind: 'command', type: 'command', level: 1 },
-      ...{ time: '1970-01-01T00:00:07.000Z', namespace: 'prod', command: 'AssignResource' },
+      index: 7,
+      term: 2,
+      kind: 'command',
+      type: 'command',
+      level: 1,
+      time: '1970-01-01T00:00:07.000Z',
+      namespace: 'prod',
+      command: 'AssignResource',
       body: { data: { resourceId: 'db-7' } },
     });
   });

@@ -70,9 +70,18 @@ describe('the package @metad/client', () => {
     expect(files).toContain('package/dist/client/src/index.d.ts');
     const parts = new Set(files.map((file) => file.split('/').slice(1, 3).join('/')));
     expect([...parts].sort()).toEqual([
-      ...['README.md', 'dist/client', 'dist/contract', 'dist/decide', 'dist/eventsourcing'],
-      ...['dist/foundation', 'dist/kinds', 'dist/memory', 'dist/package.json', 'dist/partition'],
-      ...['dist/requests', 'package.json'],
+      'README.md',
+      'dist/client',
+      'dist/contract',
+      'dist/decide',
+      'dist/eventsourcing',
+      'dist/foundation',
+      'dist/kinds',
+      'dist/memory',
+      'dist/package.json',
+      'dist/partition',
+      'dist/requests',
+      'package.json',
     ]);
   });
 
@@ -83,8 +92,11 @@ describe('the package @metad/client', () => {
     writeFileSync(join(folder, file), text);
     const args = [file, cluster.nats, String(patienceMs), file.replace('.', '-')];
     expect(JSON.parse(run(process.execPath, args, folder))).toEqual({
-      ...{ first: 'snapshot-end', outcome: 'applied', node: 'node-a' },
-      ...{ seen: 'ResourceAssigned', refused: 'NOT_FOUND' },
+      first: 'snapshot-end',
+      outcome: 'applied',
+      node: 'node-a',
+      seen: 'ResourceAssigned',
+      refused: 'NOT_FOUND',
     });
   });
 
@@ -113,7 +125,10 @@ describe('the package @metad/client', () => {
     const region = readKind({ kind: 'region-2', about: 'A */ place', key: ['region'] }, []);
     const pool = readKind(
       {
-        ...{ kind: 'gpu-pool', about: 'Pools', key: ['region', 'pool'], owner: true },
+        kind: 'gpu-pool',
+        about: 'Pools',
+        key: ['region', 'pool'],
+        owner: true,
         fields: {
           size: { type: 'integer', min: 0 },
           state: { type: 'enum', values: ['building', 'ready'] },

@@ -44,7 +44,9 @@ beforeAll(async () => {
   cpSync(join(repository, 'examples/kinds'), join(folder, 'examples/kinds'), { recursive: true });
   const ports = ['--http-port', String(await testPort()), '--nats-port', String(await testPort())];
   launcher = new LauncherUnderTest(['--data', join(folder, 'data'), ...ports], {
-    ...{ METAD_NODE_PROGRAM: undefined, NATS_URL: undefined, DATABASE_URL: undefined },
+    METAD_NODE_PROGRAM: undefined,
+    NATS_URL: undefined,
+    DATABASE_URL: undefined,
   });
   const [, address = '', nats = ''] = await launcher.says(
     /metad ready {2}http=([^,\s]+)\S* +nats=(\S+)/,

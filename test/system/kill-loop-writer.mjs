@@ -66,7 +66,10 @@ const node = createRaftNode({
     throw error;
   },
   limits: {
-    ...{ electionMs: 100, heartbeatMs: 20, snapshotEntries: 100, trailingEntries: 10 },
+    electionMs: 100,
+    heartbeatMs: 20,
+    snapshotEntries: 100,
+    trailingEntries: 10,
     proposalTimeoutMs: 600_000, // This process may be stopped for a while.
   },
 });

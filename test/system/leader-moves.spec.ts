@@ -140,7 +140,8 @@ describe('while leaders move all the time, a bare request', () => {
 describe('a bare request that its leader has taken along', () => {
   it('is answered by the next leader, with what became of it', async () => {
     const written = await cluster.request('cmd.prod.AssignResource', {
-      ...{ commandId: randomUUID(), data: { ...resource(1), node: 'one' } },
+      commandId: randomUUID(),
+      data: { ...resource(1), node: 'one' },
     });
     const [, , partition] = String(written['position']).split('.');
     const led = (await cluster.partitions('n1')).find((one) => one.partition === Number(partition));
@@ -149,7 +150,8 @@ describe('a bare request that its leader has taken along', () => {
     const door = cluster.httpOf(cluster.nodes.find((name) => name !== leader) ?? '');
     const reply = (path: string, body: object): Promise<Reply> =>
       fetch(`${door}/api/v1/${path}`, {
-        ...{ method: 'POST', headers: { 'Content-Type': 'application/json' } },
+        method: 'POST',
+        headers: { 'Content-Type': 'application/json' },
         body: JSON.stringify(body),
       }).then((response) => response.json() as Promise<Reply>);
     // It stands still, so that it receives requests, and answers none.

@@ -50,7 +50,8 @@ describe('a node that starts', () => {
     await node.says(/broker not reached(.|\n)*broker not reached/);
     const [warning] = linesOf(node).filter(({ msg }) => String(msg).startsWith('broker not'));
     expect(warning).toMatchObject({
-      ...{ level: 'warn', servers: [`localhost:${port}`, `127.0.0.1:${away}`] },
+      level: 'warn',
+      servers: [`localhost:${port}`, `127.0.0.1:${away}`],
       reason: expect.stringMatching(/refused/),
     });
     expect(linesOf(node)).toContainEqual(
@@ -80,7 +81,9 @@ describe('a node that starts', () => {
     const tokens = { METAD_HTTP_TOKENS_FILE: join(folder, 'tokens.yaml') };
     await writeFile(tokens.METAD_HTTP_TOKENS_FILE, 'tokens: []');
     node = OneNode.launch(folder, {
-      ...{ NATS_URL: broker.url, METAD_HTTP_HOST: '192.0.2.1', ...tokens },
+      NATS_URL: broker.url,
+      METAD_HTTP_HOST: '192.0.2.1',
+      ...tokens,
     });
     expect(await node.exited()).toBe(1);
     expect(linesOf(node).filter(({ level }) => level === 'fatal')).toEqual([

@@ -25,7 +25,9 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'metad-openapi-'));
   broker = await openTestBroker();
   node = await OneNode.start(folder, {
-    ...{ NATS_URL: broker.url, METAD_SUBJECT_PREFIX: broker.prefix, METAD_CLUSTER: broker.cluster },
+    NATS_URL: broker.url,
+    METAD_SUBJECT_PREFIX: broker.prefix,
+    METAD_CLUSTER: broker.cluster,
   });
   await eventually('a kind of an application', async () => {
     const response = await fetch(`${node.http}/api/v1/admin/_any/kind/apply`, {
@@ -75,7 +77,8 @@ describe('a client for TypeScript', () => {
     const flags = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext'];
     const compiler = join(cwd, 'node_modules/typescript/bin/tsc');
     const compiled = run(process.execPath, [compiler, ...flags, 'kinds.ts'], {
-      ...{ cwd, timeout: patienceMs },
+      cwd,
+      timeout: patienceMs,
     });
     expect(await compiled.catch(({ stdout }: { stdout: string }) => ({ stdout }))).toMatchObject({
       stdout: '',

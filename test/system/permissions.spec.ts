@@ -180,9 +180,17 @@ describeWith(missingNatsServer(), 'each user', () => {
     await all.flush();
     const answers = await answerSubject(connection);
     const places = [
-      ...[answers.replace(/\d+$/, '7'), answers.replace(/\.\w+\.\w+$/, '.1'), '_INBOX.$node.x'],
-      ...['_INBOX.bolt.x', '_INBOX._all.x', '_INBOX.x', '_INBOX.acme', '_INBOX_acme.x'],
-      ...['metad.v1.raft.metad.n1', 'metad.v1.p._watch.close', '$SRV.PING'],
+      answers.replace(/\d+$/, '7'),
+      answers.replace(/\.\w+\.\w+$/, '.1'),
+      '_INBOX.$node.x',
+      '_INBOX.bolt.x',
+      '_INBOX._all.x',
+      '_INBOX.x',
+      '_INBOX.acme',
+      '_INBOX_acme.x',
+      'metad.v1.raft.metad.n1',
+      'metad.v1.p._watch.close',
+      '$SRV.PING',
     ];
     const before = await ignoredRequests();
     for (const reply of places) {

@@ -15,7 +15,8 @@ const by = (actor: string, ...edits: Edit[]): AppliedEntry =>
   Object.assign(node.log.append(one, ...edits), { actor });
 const owned = (id: string, node: string, owner: string): Edit => ({
   ...assigned('acme', id, node),
-  ...{ type: 'OwnershipClaimed', ownership: { owner, fence: 1, lease: null } },
+  type: 'OwnershipClaimed',
+  ownership: { owner, fence: 1, lease: null },
 });
 
 /** What changed since, by id: the node before and now, and who else changed it. */
@@ -62,7 +63,8 @@ describe('ChangedSince', () => {
     node.catchUp();
     await node.settled();
     expect(await changed(noon)).toEqual({
-      ...{ 'acme/gone': ['n1', null, null], 'acme/moved': ['n1', 'n3', null] },
+      'acme/gone': ['n1', null, null],
+      'acme/moved': ['n1', 'n3', null],
       'acme/new': [null, 'n4', null],
     });
     const about = { kind: 'resource', id: 'acme/moved' };

@@ -73,8 +73,12 @@ it('a prepared statement whose columns have changed is prepared anew', async () 
 it('a connection that falls silent is given up, and the next query gets another', async () => {
   const proxy = await FailingProxy.before(postgres.url);
   const own = new PgDatabase({
-    ...{ url: proxy.url, schema: 'public', connectionsMax: 1, applicationName: 'metad test' },
-    ...{ statementTimeoutMs: 1_000, connectTimeoutMs: patienceMs },
+    url: proxy.url,
+    schema: 'public',
+    connectionsMax: 1,
+    applicationName: 'metad test',
+    statementTimeoutMs: 1_000,
+    connectTimeoutMs: patienceMs,
   });
   const question = { text: 'SELECT 1 AS one' };
   await own.run(question);

@@ -339,7 +339,8 @@ describe('a record that is parked', () => {
     isBroken = false;
     const { jobs } = node.projections;
     expect(await node.finished(await jobs.rebuild('resource', fromLog))).toMatchObject({
-      ...{ state: 'done', version: 2 },
+      state: 'done',
+      version: 2,
     });
     await assign('node-2');
     expect(await node.finished(await jobs.rollback('resource'))).toMatchObject({ state: 'done' });

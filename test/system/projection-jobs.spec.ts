@@ -54,7 +54,8 @@ describe('jobs of a node', () => {
   it('begin one at a time, however close they are asked for', async () => {
     const { jobs } = node.projections;
     const asked = await Promise.allSettled([
-      ...[jobs.rebuild('resource', fromLog), jobs.rebuild('resource', fromLog)],
+      jobs.rebuild('resource', fromLog),
+      jobs.rebuild('resource', fromLog),
       jobs.verify('resource'),
     ]);
     expect(asked.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'rejected']);
@@ -176,7 +177,8 @@ describe('a verification', () => {
     const { jobs } = node.projections;
     const options = { ...fromLog, source: 'snapshot', compareWithLive: false } as const;
     expect(await node.finished(await jobs.rebuild('history', options))).toMatchObject({
-      ...{ state: 'done', version: 2 },
+      state: 'done',
+      version: 2,
     });
     await node.sql(`UPDATE history_v2 SET actor = 'nobody' WHERE (partition, valid_from_index) =
       (SELECT partition, max(valid_from_index) FROM history_v2 WHERE partition = 1 GROUP BY 1)`);

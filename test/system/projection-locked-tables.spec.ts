@@ -41,7 +41,8 @@ describe('a table that somebody else', () => {
       const { reason } = await node.becomes('resource', { state: 'waiting' });
       expect(reason).toContain('55P03');
       await expect(node.query('ListResources')).rejects.toMatchObject({
-        ...{ code: 'RESTORING', message: expect.stringContaining('55P03') },
+        code: 'RESTORING',
+        message: expect.stringContaining('55P03'),
       });
       node.work(3, 300);
       await expectOthersServe();

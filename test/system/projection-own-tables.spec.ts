@@ -193,8 +193,12 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
     await first.settled();
     await first.stop();
     const counted = defineProjection({
-      ...{ name: 'node_load', about: 'What there is of each type', version: 2, of: ['resource'] },
-      ...{ key: { type: { type: 'text' } }, sums: {} },
+      name: 'node_load',
+      about: 'What there is of each type',
+      version: 2,
+      of: ['resource'],
+      key: { type: { type: 'text' } },
+      sums: {},
       from: ({ data: { type = 'none' } }) => [{ type }],
     });
     const second = start([counted]);
@@ -256,8 +260,12 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
 
   it('halt alone where the function fails, and say why', async () => {
     const strict = defineProjection({
-      ...{ name: 'node_load', about: 'Disks of each node', version: 1, of: ['resource'] },
-      ...{ key: { node: { type: 'text' } }, sums: { disks: 'As its labels say' } },
+      name: 'node_load',
+      about: 'Disks of each node',
+      version: 1,
+      of: ['resource'],
+      key: { node: { type: 'text' } },
+      sums: { disks: 'As its labels say' },
       from: ({ data: { node, labels } }) => [{ node, disks: Number(labels['disks'] ?? 0) }],
     });
     const first = start([zones, strict]);

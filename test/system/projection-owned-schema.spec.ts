@@ -119,7 +119,8 @@ describe('a schema that its owner made from what `metad schema print` says', () 
     expect(status).toMatchObject({ state: 'detached' });
     expect(status.reason).toContain('needs CREATE in the schema');
     await expect(node.query('ListRacks')).rejects.toMatchObject({
-      ...{ code: 'RESTORING', message: expect.stringContaining('needs CREATE in the schema') },
+      code: 'RESTORING',
+      message: expect.stringContaining('needs CREATE in the schema'),
     });
     node.work(2, 100);
     await node.query('ListResources', { consistency: 'linearizable' });

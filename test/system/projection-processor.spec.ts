@@ -122,8 +122,12 @@ describe('the ordered processor on PostgreSQL', () => {
         await rowsOf('SELECT node, owner, fence, owned_until, version, index FROM resource'),
       ).toEqual([
         {
-          ...{ node: 'node-c', owner: 'w1', fence: '7', owned_until: new Date(ends) },
-          ...{ version: '1', index: '4' },
+          node: 'node-c',
+          owner: 'w1',
+          fence: '7',
+          owned_until: new Date(ends),
+          version: '1',
+          index: '4',
         },
       ]);
       expect(await rowsOf('SELECT cell, labels FROM tenant')).toEqual([

@@ -167,33 +167,49 @@ async function explained(view: string, condition: string): Promise<string> {
 describe('shards, routes and instances', () => {
   const one = partitionId(1);
   const instance = (instanceId: string, zone: string, tags: string[]) => ({
-    ...{
-      type: 'InstanceRegistered',
-      kind: 'instance',
-      namespace: 'prod',
-      key: `api/${instanceId}`,
-    },
+    type: 'InstanceRegistered',
+    kind: 'instance',
+    namespace: 'prod',
+    key: `api/${instanceId}`,
     value: {
-      ...{ service: 'api', instanceId, address: '10.0.0.1', port: 80, zone, tags },
-      ...{ metadata: { v: '2' }, ttlMs: 5_000 },
+      service: 'api',
+      instanceId,
+      address: '10.0.0.1',
+      port: 80,
+      zone,
+      tags,
+      metadata: { v: '2' },
+      ttlMs: 5_000,
     },
   });
   const shards = (type: string, ...nodes: string[]) => ({
-    ...{ type, kind: 'shard-map', namespace: 'prod', key: 'orders' },
+    type,
+    kind: 'shard-map',
+    namespace: 'prod',
+    key: 'orders',
     value: {
-      ...{ map: 'orders', keyspace: 'range' },
+      map: 'orders',
+      keyspace: 'range',
       shards: nodes.map((name, at) => ({
-        ...{ shardId: `s${at}`, start: at === 0 ? '' : `${at}`, node: name, replicas: ['r1'] },
+        shardId: `s${at}`,
+        start: at === 0 ? '' : `${at}`,
+        node: name,
+        replicas: ['r1'],
         end: at === nodes.length - 1 ? '' : `${at + 1}`,
       })),
     },
   });
   const routes = (...backends: string[]) => ({
-    ...{ type: 'RoutePut', kind: 'routing-table', namespace: 'prod', key: 'edge' },
+    type: 'RoutePut',
+    kind: 'routing-table',
+    namespace: 'prod',
+    key: 'edge',
     value: {
       table: 'edge',
       routes: backends.map((backend, at) => ({
-        ...{ routeId: `r${at}`, match: { host: `h${at}.test`, pathPrefix: '/a' }, priority: at },
+        routeId: `r${at}`,
+        match: { host: `h${at}.test`, pathPrefix: '/a' },
+        priority: at,
         targets: [{ backend, weight: 10 }],
       })),
     },
@@ -381,7 +397,9 @@ describe('bad requests', () => {
     const text = 'SELECT FROM resource WHERE index = $1';
     const error = await refusal(node.projections.tables.select('resource', text, ['many']));
     expect(error.toBody().error).toMatchObject({
-      ...{ code: 'INVALID_ARGUMENT', definite: true, retryable: false },
+      code: 'INVALID_ARGUMENT',
+      definite: true,
+      retryable: false,
     });
     expect(error.details['faults']).toMatchObject([{ field: 'params' }]);
   });

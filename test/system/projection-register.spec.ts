@@ -49,7 +49,8 @@ const later = (): readonly ProjectionDefinition[] =>
     const tables = definition.tables.map((table) => ({ ...table, filters: [] }));
     const laterOf = (table: TableShape) => tables.find(({ name }) => name === table.name) ?? table;
     return {
-      ...{ ...definition, tables },
+      ...definition,
+      tables,
       handler: {
         handle: (change, entry, sink) =>
           handler.handle(change, entry, {
@@ -58,7 +59,8 @@ const later = (): readonly ProjectionDefinition[] =>
           }),
         rowsOf: (record) =>
           (handler.rowsOf?.(record) ?? []).map(({ table, rows }) => ({
-            ...{ table: laterOf(table), rows },
+            table: laterOf(table),
+            rows,
           })),
       },
     };

@@ -27,7 +27,16 @@ const written = {
     order: { type: 'integer', optional: true },
   },
   indexes: [
-    ...['size', 'load', 'state', 'isOpen', 'since', 'labels', 'slots', 'zones', 'user', 'order'],
+    'size',
+    'load',
+    'state',
+    'isOpen',
+    'since',
+    'labels',
+    'slots',
+    'zones',
+    'user',
+    'order',
     ['node', 'size'],
   ],
 };
@@ -36,11 +45,21 @@ apply(known, written);
 const kind = known.registry.kind(written.kind)?.declaration as KindDeclaration;
 
 const full = {
-  ...{ region: 'eu', pool: 'a', size: 2 ** 40, load: -1.5e-7, state: 'ready', isOpen: true },
+  region: 'eu',
+  pool: 'a',
+  size: 2 ** 40,
+  load: -1.5e-7,
+  state: 'ready',
+  isOpen: true,
   // The last moment that there is: many say "for ever" so.
-  ...{ since: '9999-12-31T23:59:59.999Z', node: 'n1', notes: { a: [1, { b: 'x\n"é' }], c: false } },
-  ...{ labels: { tier: 'hot' }, slots: [3, 1], zones: ['z2', 'z1'] },
-  ...{ user: 'ann', order: 3 },
+  since: '9999-12-31T23:59:59.999Z',
+  node: 'n1',
+  notes: { a: [1, { b: 'x\n"é' }], c: false },
+  labels: { tier: 'hot' },
+  slots: [3, 1],
+  zones: ['z2', 'z1'],
+  user: 'ann',
+  order: 3,
 };
 const bare = {
   region: 'eu',
@@ -78,9 +97,16 @@ describe('the table of a kind that an application has written', () => {
   it.each([
     { region: 'eu', size: 2 ** 40 },
     { size: String(2 ** 40) },
-    ...[{ load: '-1.5e-7' }, { node: 'n1' }, { isOpen: 'true' }, { since: full.since }],
-    ...[{ label: 'tier=hot' }, { slot: 3 }, { slot: '1' }, { zone: 'z1' }],
-    ...[{ user: 'ann' }, { order: 3 }],
+    { load: '-1.5e-7' },
+    { node: 'n1' },
+    { isOpen: 'true' },
+    { since: full.since },
+    { label: 'tier=hot' },
+    { slot: 3 },
+    { slot: '1' },
+    { zone: 'z1' },
+    { user: 'ann' },
+    { order: 3 },
   ])('finds the record by %j, as it was written', async (params) => {
     const { items = [] } = await node.query('ListGpuPools', { params });
     expect(items.map(({ data }) => data)).toEqual([full]);

@@ -20,7 +20,8 @@ beforeAll(async () => {
   const tokens = join(folder, 'tokens.yaml');
   writeFileSync(tokens, ci.entry);
   cluster = await WholeCluster.start(4, undefined, {
-    ...{ METAD_HTTP_TOKENS_FILE: tokens, METAD_AUDIT_FEED: 'on' },
+    METAD_HTTP_TOKENS_FILE: tokens,
+    METAD_AUDIT_FEED: 'on',
   });
 });
 afterAll(async () => {
@@ -93,10 +94,8 @@ describe('the audit of nodes that share a table', () => {
     const [first, second] = sent.filter(({ node }) => node === 'n1') as [Row, Row];
     await cluster.rows('n1', `UPDATE audit SET proved_by = 'token:bob' WHERE id = ${second.id}`);
     expect(await verify()).toMatchObject({
-      ...{
-        code: 7,
-        out: expect.stringMatching(`row ${second.id} .place 2. was changed or put in`),
-      },
+      code: 7,
+      out: expect.stringMatching(`row ${second.id} .place 2. was changed or put in`),
     });
     await cluster.rows('n1', `DELETE FROM audit WHERE id IN (${first.id}, ${second.id})`);
     expect((await verify('--node', 'n1')).out).toMatch(/ 2 removed before row \d+ \(place 3\)/);
@@ -106,7 +105,8 @@ describe('the audit of nodes that share a table', () => {
     await cluster.rows('n2', `DELETE FROM audit WHERE node = 'n2' AND kind = 'command'`);
     expect(await verify('--node', 'n2')).toMatchObject({ code: 0 });
     expect(await verify('--node', 'n2', '--against', kept)).toMatchObject({
-      ...{ code: 7, out: expect.stringMatching(/2 removed behind place 0/) },
+      code: 7,
+      out: expect.stringMatching(/2 removed behind place 0/),
     });
     await refuse('n2');
     expect((await verify('--node', 'n2')).out).toMatch(/ 2 removed before row \d+ \(place 3\)/);

@@ -34,14 +34,23 @@ describe('three nodes, over a real broker, with real disks', () => {
     const random = seededRandom(testSeed + opened.length);
     const subjects = subjectsUnder(broker.prefix);
     return new NatsTransport({
-      ...{ connection, clock, random, self, cluster: 'c1', subjects, secrets },
+      connection,
+      clock,
+      random,
+      self,
+      cluster: 'c1',
+      subjects,
+      secrets,
     });
   }
 
   const directoryOf = (self: NodeName): string => join(root, self);
   const log = (self: NodeName) =>
     openNodeLog({
-      ...{ directory: directoryOf(self), clock: realTime.clock, cluster: 'c1', node: self },
+      directory: directoryOf(self),
+      clock: realTime.clock,
+      cluster: 'c1',
+      node: self,
       segmentBytes: 1024 * 1024,
     });
   const snapshots = (self: NodeName) => openSnapshotStore({ directory: directoryOf(self) });

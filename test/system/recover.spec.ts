@@ -42,7 +42,8 @@ describe('a cluster that has lost its majority', () => {
     const rescue = join(nodes.folder, 'rescue');
     const file = join(nodes.folder, 'plan.json');
     expect(await metactl('recover', 'plan', '--dead', 'n2,n3')).toMatchObject({
-      ...{ code: 1, err: expect.stringMatching(/n2 answers: it is not dead/) },
+      code: 1,
+      err: expect.stringMatching(/n2 answers: it is not dead/),
     });
     for (const name of ['n2', 'n3']) {
       await nodes.kill(name);
@@ -60,7 +61,8 @@ describe('a cluster that has lost its majority', () => {
     expect(planned).toMatchObject({ code: 0 });
     await writeFile(file, planned.out);
     expect(await metactl('recover', 'apply', file, rescue, ...alone)).toMatchObject({
-      ...{ code: 1, err: expect.stringMatching(/--i-accept-loss/) },
+      code: 1,
+      err: expect.stringMatching(/--i-accept-loss/),
     });
     const saved = await metactl('recover', 'apply', file, rescue, ...alone, '--i-accept-loss');
     expect(saved).toMatchObject({ code: 0 });

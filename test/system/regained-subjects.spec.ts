@@ -23,7 +23,9 @@ describeWith(missingNatsServer(), 'a node whose subjects were refused', () => {
     const clientPort = await testPort();
     const start = (denied: string): Promise<NatsServer> =>
       NatsServer.start({
-        ...{ name: 'strict', directory, clientPort },
+        name: 'strict',
+        directory,
+        clientPort,
         settings: configuration(denied),
       });
     let broker = await start('"metad.v1.cmd.>"');

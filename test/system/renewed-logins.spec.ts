@@ -22,7 +22,9 @@ const role = `renewed_${process.pid}`;
 const file = (name: string) => join(folder, name);
 const openBroker = (password: string): Promise<NatsServer> =>
   NatsServer.start({
-    ...{ name: 'nats', directory: folder, clientPort: port },
+    name: 'nats',
+    directory: folder,
+    clientPort: port,
     settings: `authorization { user: metad, password: ${password} }`,
   });
 

@@ -33,7 +33,8 @@ let backup: string;
 
 const launch = (name: string, disks = '') =>
   nodes.launch(name, members, {
-    ...{ METAD_SNAPSHOT_ENTRIES: '100', DATABASE_URL: database.url },
+    METAD_SNAPSHOT_ENTRIES: '100',
+    DATABASE_URL: database.url,
     METAD_DATA_DIR: join(nodes.folder, disks, name),
   });
 
@@ -135,9 +136,17 @@ describe('a backup made under load', () => {
 async function tenantsIn(folder: string, moment: number): Promise<ReadonlyMap<string, string>> {
   const directory = join(nodes.folder, 'restored');
   await restore({
-    ...{ backup: folder, secret: '', moment: logTime(moment), directory, node: 'n1', clock },
-    ...{ expected: [], cluster: null, program: { registry: KINDS, fingerprint: {} } },
-    ...{ onChecked: () => undefined, onReplayed: () => undefined },
+    backup: folder,
+    secret: '',
+    moment: logTime(moment),
+    directory,
+    node: 'n1',
+    clock,
+    expected: [],
+    cluster: null,
+    program: { registry: KINDS, fingerprint: {} },
+    onChecked: () => undefined,
+    onReplayed: () => undefined,
   });
   const { users } = await beginNode(directory, clock, nodes.broker.cluster);
   await rm(directory, { recursive: true });
@@ -151,7 +160,9 @@ async function tenantsIn(folder: string, moment: number): Promise<ReadonlyMap<st
 async function restoreTo(disks: string, moment: number): Promise<void> {
   const at = new Date(moment).toISOString();
   const settings = {
-    ...{ METAD_NODE: 'n1', METAD_MEMBERS: members.join(','), METAD_CLUSTER: nodes.broker.cluster },
+    METAD_NODE: 'n1',
+    METAD_MEMBERS: members.join(','),
+    METAD_CLUSTER: nodes.broker.cluster,
     METAD_DATA_DIR: join(nodes.folder, disks, 'n1'),
   };
   const restoring = new ProcessUnderTest(main, ['restore', backup, '--at', at], settings);

@@ -179,18 +179,27 @@ describeWith(missingNatsServer(), 'a secured node', () => {
     const rows = JSON.parse(out) as Record<string, unknown>[];
     const found = (wanted: object) => expect(rows).toContainEqual(expect.objectContaining(wanted));
     found({
-      ...{ kind: 'command', via: 'http', outcome: 'VERSION_CONFLICT' },
-      ...{ actor: 'scheduler', provedBy: 'token:ops' },
+      kind: 'command',
+      via: 'http',
+      outcome: 'VERSION_CONFLICT',
+      actor: 'scheduler',
+      provedBy: 'token:ops',
     });
     found({ kind: 'access', provedBy: 'token:ci', outcome: 'FORBIDDEN' });
     found({ kind: 'access', provedBy: null, outcome: 'UNAUTHENTICATED' });
     found({
-      ...{ kind: 'administration', action: 'log-level.set', outcome: 'done' },
-      ...{ actor: null, provedBy: 'token:ops' },
+      kind: 'administration',
+      action: 'log-level.set',
+      outcome: 'done',
+      actor: null,
+      provedBy: 'token:ops',
     });
     found({
-      ...{ kind: 'administration', action: 'log-level.set', via: 'nats' },
-      ...{ actor: expect.stringMatching(/^\S+@\S+$/), outcome: 'INVALID_ARGUMENT' },
+      kind: 'administration',
+      action: 'log-level.set',
+      via: 'nats',
+      actor: expect.stringMatching(/^\S+@\S+$/),
+      outcome: 'INVALID_ARGUMENT',
     });
     const forOperators = await https('/api/v1/admin/n1/audit/list', operator.token, { limit: 1 });
     expect(forOperators.status).toBe(200);

@@ -43,7 +43,8 @@ class Service {
   static async start(connection: NatsConnection): Promise<Service> {
     const retries: string[] = [];
     const client = await MetadClient.over(connection, {
-      ...{ namespace: 'acme', timeoutMs: patienceMs },
+      namespace: 'acme',
+      timeoutMs: patienceMs,
       onRetry: ({ error }) => retries.push(error.code),
     });
     return new Service(client, retries);
@@ -94,8 +95,11 @@ async function start(): Promise<void> {
   database = await openTestDatabase();
   nodes = MEMBERS.map((name) =>
     OneNode.launch(folder, {
-      ...{ METAD_NODE: name, METAD_MEMBERS: MEMBERS.join(','), DATABASE_URL: database.url },
-      ...{ METAD_DATA_DIR: join(folder, name), METAD_NODE_SECRET: 'a secret of this test' },
+      METAD_NODE: name,
+      METAD_MEMBERS: MEMBERS.join(','),
+      DATABASE_URL: database.url,
+      METAD_DATA_DIR: join(folder, name),
+      METAD_NODE_SECRET: 'a secret of this test',
       ...broker.env,
     }),
   );
@@ -176,7 +180,9 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
     await allow({ watches: 8 });
     const watches = times(60, (at) =>
       answer('metad.v1.watch.bolt', {
-        ...{ watchId: `w${at}`, inbox: `_INBOX.bolt.w${at}`, from: 'snapshot' },
+        watchId: `w${at}`,
+        inbox: `_INBOX.bolt.w${at}`,
+        from: 'snapshot',
       }),
     );
     expect(codesOf(await Promise.all(watches))).toContain('OVERLOADED');
@@ -186,7 +192,8 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
     );
     const [listed] = await Promise.all([
       acme.client.query('ListTenants', {}),
-      ...[...lists, ...catchups],
+      ...lists,
+      ...catchups,
     ]);
     expect(listed.items.length).toBeGreaterThan(0);
     await acme.client.watch({}, { from: 'snapshot' })[Symbol.asyncIterator]().next();

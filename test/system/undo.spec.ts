@@ -55,17 +55,21 @@ describe('metactl undo', () => {
     });
     expect(shown.out).toMatch(/^KIND .*\nresource +one +acme\/db-1 +node=n2 +node=n1$/m);
     expect(await undo(...which, '--apply')).toMatchObject({
-      ...{ code: 1, err: expect.stringMatching(/Change 1 records back\? Say so with --yes/) },
+      code: 1,
+      err: expect.stringMatching(/Change 1 records back\? Say so with --yes/),
     });
     expect(await undo(...which, '--apply', '--yes')).toMatchObject({
-      ...{ code: 0, err: expect.stringMatching(/1 changed back, 0 in conflict/) },
+      code: 0,
+      err: expect.stringMatching(/1 changed back, 0 in conflict/),
     });
     expect(await contents('one')).toMatchObject({
-      ...{ 'resources acme/db-1': { node: 'n1' }, 'resources acme/db-2': { node: 'n2' } },
+      'resources acme/db-1': { node: 'n1' },
+      'resources acme/db-2': { node: 'n2' },
     });
     const story = await operator.json('history', 'resource', 'acme/db-1', '-n', 'one');
     expect((story as Row[]).at(-1)).toMatchObject({
-      ...{ type: 'ResourceAssigned', command: 'SetRecord' },
+      type: 'ResourceAssigned',
+      command: 'SetRecord',
       reason: `undo of changes since ${since}`,
     });
     const audited = (await operator.json('audit', 'list')) as Row[];

@@ -70,7 +70,8 @@ describe('an upgrade', () => {
     const backup = join(nodes.folder, 'backup');
     const raised = await metactl('cluster', 'level', '--raise', '--backup', backup);
     expect(raised).toMatchObject({
-      ...{ code: 0, out: expect.stringMatching(/was raised from 1 to \d/) },
+      code: 0,
+      out: expect.stringMatching(/was raised from 1 to \d/),
     });
 
     await nodes.stop('n3');

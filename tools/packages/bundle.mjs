@@ -58,11 +58,24 @@ const parts = {
 rmSync(target, { recursive: true, force: true });
 const { metafile } = await build({
   stdin: { contents: MAIN, resolveDir: built },
-  ...{ outdir: target, entryNames: 'main', bundle: true, splitting: true, format: 'esm' },
-  ...{ platform: 'node', target: 'node20.15', absWorkingDir: repository, metafile: true },
+  outdir: target,
+  entryNames: 'main',
+  bundle: true,
+  splitting: true,
+  format: 'esm',
+  platform: 'node',
+  target: 'node20.15',
+  absWorkingDir: repository,
+  metafile: true,
   external: APART,
-  ...{ minifyWhitespace: true, keepNames: true, legalComments: 'none', logLevel: 'error' },
-  ...{ sourcemap: 'external', sourcesContent: false, banner: { js: BANNER }, plugins: [parts] },
+  minifyWhitespace: true,
+  keepNames: true,
+  legalComments: 'none',
+  logLevel: 'error',
+  sourcemap: 'external',
+  sourcesContent: false,
+  banner: { js: BANNER },
+  plugins: [parts],
 });
 writeFileSync(join(target, 'THIRD-PARTY.txt'), licencesOf(metafile));
 writeFileSync(join(built, 'main.js'), `import 'reflect-metadata';\nimport './bundled/main.js';\n`);

@@ -20,12 +20,22 @@ const require = createRequire(import.meta.url);`;
 export async function metactlPackage(target) {
   const { metafile } = await build({
     entryPoints: { metactl: join(repository, 'src/cli/metactl/main.ts') },
-    ...{ outdir: target, outExtension: { '.js': '.mjs' }, chunkNames: 'parts/[name]-[hash]' },
-    ...{ bundle: true, splitting: true, format: 'esm', platform: 'node', target: 'node20.15' },
-    ...{ tsconfig: join(repository, 'tsconfig.json'), absWorkingDir: repository },
+    outdir: target,
+    outExtension: { '.js': '.mjs' },
+    chunkNames: 'parts/[name]-[hash]',
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node20.15',
+    tsconfig: join(repository, 'tsconfig.json'),
+    absWorkingDir: repository,
     alias: { '@node-rs/crc32': join(repository, 'tools/packages/crc32c.mjs') },
-    ...{ external: OF_NODES, banner: { js: BANNER }, legalComments: 'none' },
-    ...{ metafile: true, logLevel: 'error' },
+    external: OF_NODES,
+    banner: { js: BANNER },
+    legalComments: 'none',
+    metafile: true,
+    logLevel: 'error',
   });
   const outputs = Object.values(metafile.outputs).flatMap(({ imports }) => imports);
   const missing = outputs.filter(({ external, path }) => external && !isBuiltin(path));

@@ -24,7 +24,11 @@ const made = (name) => `dist/packages/${name}-${version}.tgz`;
 
 const STEPS = [
   ...['metad-server', 'metad-client', 'metactl'].map((name) => [
-    ...['npm', 'publish', made(name), '--access', 'public'],
+    'npm',
+    'publish',
+    made(name),
+    '--access',
+    'public',
   ]),
   ['docker', 'build', '--tag', image, '.'],
   ['docker', 'push', image],

@@ -12,8 +12,20 @@ const leftOut = ['*.map', '*.d.ts', '*.spec.js', 'testing', 'dist/src/cli'];
 
 mkdirSync(folder, { recursive: true });
 execFileSync('tar', [
-  ...['--create', '--gzip', '--file', join(folder, 'latest.tgz'), '--directory', repository],
-  ...['--sort=name', '--mtime=2020-01-01', '--owner=0', '--group=0', '--numeric-owner'],
+  '--create',
+  '--gzip',
+  '--file',
+  join(folder, 'latest.tgz'),
+  '--directory',
+  repository,
+  '--sort=name',
+  '--mtime=2020-01-01',
+  '--owner=0',
+  '--group=0',
+  '--numeric-owner',
   ...leftOut.map((pattern) => `--exclude=${pattern}`),
-  ...['package.json', 'dist/src', 'dist/libs', 'dist/migrations'],
+  'package.json',
+  'dist/src',
+  'dist/libs',
+  'dist/migrations',
 ]);

@@ -41,8 +41,11 @@ describe('hand-packed calls', () => {
     await connected(seen);
     expect((await ask('/a.B/C', Buffer.from('hello'))).toString()).toBe('hello');
     expect(seen[0]).toMatchObject({
-      ...{ ':method': 'POST', ':path': '/a.B/C', ':scheme': 'http' },
-      ...{ 'content-type': 'application/grpc', te: 'trailers' },
+      ':method': 'POST',
+      ':path': '/a.B/C',
+      ':scheme': 'http',
+      'content-type': 'application/grpc',
+      te: 'trailers',
     });
   });
 

@@ -8,7 +8,9 @@ import { benchRecords, declarations, namespace } from './records.js';
 export async function connectMetadLibrary(address: PeerAddress): Promise<PeerClient> {
   const kinds = [readKind(declarations.item, [])];
   const client = await MetadClient.connect({
-    ...{ namespace: namespace, servers: address.endpoints, kinds },
+    namespace: namespace,
+    servers: address.endpoints,
+    kinds,
   });
   const { item } = benchRecords;
   const put = (record: number, value: string, done: Done): void => {

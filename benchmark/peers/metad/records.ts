@@ -19,12 +19,16 @@ const key = ['tenantId', 'resourceId'];
 /** As an application would declare them: `metactl kind apply`. */
 export const declarations = {
   item: {
-    ...{ kind: 'item', about: 'A value at a place', key },
+    kind: 'item',
+    about: 'A value at a place',
+    key,
     fields: { node: { type: 'text' }, value: { type: 'text' } },
     indexes: ['node'],
   },
   rental: {
-    ...{ kind: 'rental', about: 'A resource, declared by an application', key },
+    kind: 'rental',
+    about: 'A resource, declared by an application',
+    key,
     fields: {
       node: { type: 'text' },
       type: { type: 'text', optional: true },
@@ -36,25 +40,33 @@ export const declarations = {
 };
 
 const labelled: BenchRecord['data'] = (tenantId, resourceId, node, value) => ({
-  ...{ tenantId, resourceId, node },
+  tenantId,
+  resourceId,
+  node,
   labels: { value },
 });
 
 export const benchRecords = {
   item: {
-    ...{ put: 'PutItem', get: 'GetItem' },
+    put: 'PutItem',
+    get: 'GetItem',
     place: (tenant: string, namespace: string) => `kinds/item/${namespace}/${tenant}`,
     data: (tenantId: string, resourceId: string, node: string, value: string) => ({
-      ...{ tenantId, resourceId, node, value },
+      tenantId,
+      resourceId,
+      node,
+      value,
     }),
   },
   resource: {
-    ...{ put: 'AssignResource', get: 'GetResource' },
+    put: 'AssignResource',
+    get: 'GetResource',
     place: (tenant: string) => `tenants/${tenant}/resources`,
     data: labelled,
   },
   rental: {
-    ...{ put: 'PutRental', get: 'GetRental' },
+    put: 'PutRental',
+    get: 'GetRental',
     place: (tenant: string, namespace: string) => `kinds/rental/${namespace}/${tenant}`,
     data: labelled,
   },

@@ -61,7 +61,12 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   const nodes: MetadNode[] = [];
   const another = (name: string): MetadNode => {
     const node = new MetadNode({
-      ...{ name, members: names, directory, partitions, environment, binary },
+      name,
+      members: names,
+      directory,
+      partitions,
+      environment,
+      binary,
       natsUrl: broker.url,
       databaseUrl: database?.url ?? null,
       httpPort: httpPort + nodes.length + shift,

@@ -17,7 +17,8 @@ let connection: MemoryConnection;
 async function clientWith(options: Partial<ClientOptions> = {}): Promise<MetadClient> {
   connection = broker.connect();
   return MetadClient.over(connection, {
-    ...{ namespace: 'prod', clock },
+    namespace: 'prod',
+    clock,
     random: { fraction: () => 0.5, below: () => 0 },
     routing: 'any',
     ...options,
@@ -55,8 +56,11 @@ describe('a command', () => {
     expect(reply).toEqual(applied());
     expect(heard[0]).toEqual({
       commandId: expect.stringMatching(/^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab]/),
-      ...{ namespace: 'prod', command: 'AssignResource', data: assign },
-      ...{ expect: { absent: true }, meta: { actor: 'scheduler' } },
+      namespace: 'prod',
+      command: 'AssignResource',
+      data: assign,
+      expect: { absent: true },
+      meta: { actor: 'scheduler' },
     });
   });
 

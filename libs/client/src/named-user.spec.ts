@@ -16,7 +16,9 @@ it('commands of a named user go where that one alone may publish, never to a lea
   });
   const connection = broker.connect();
   const client = await MetadClient.over(connection, {
-    ...{ namespace: 'prod', user: 'ann', routing: 'leader' },
+    namespace: 'prod',
+    user: 'ann',
+    routing: 'leader',
     clock: new ManualClock(),
   });
   for (const _ of [1, 2]) await client.command('AssignResource', assign);

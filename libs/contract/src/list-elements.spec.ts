@@ -17,8 +17,24 @@ describe('the elements of a JSON list', () => {
   });
 
   it.each([
-    ...['', ' ', '{}', '[', '[{"a":1}', '[1,2}', '[1,]', '[,]', '[,1]', '[1,,2]', '[1]]', '[1][2]'],
-    ...['["a]', '["a\\"]', '["a\\', '[{"a":[1},{"b":2}]', '[1] x', '['],
+    '',
+    ' ',
+    '{}',
+    '[',
+    '[{"a":1}',
+    '[1,2}',
+    '[1,]',
+    '[,]',
+    '[,1]',
+    '[1,,2]',
+    '[1]]',
+    '[1][2]',
+    '["a]',
+    '["a\\"]',
+    '["a\\',
+    '[{"a":[1},{"b":2}]',
+    '[1] x',
+    '[',
   ])('are not told where there is no list: %s', (text) => {
     expect(textsOf(text)).toBeNull();
   });
@@ -41,7 +57,7 @@ describe('the elements of a JSON list', () => {
   });
 
   it('are JSON only if the list is, however it was spoiled', () => {
-    const pieces = fc.constantFrom(...['[', ']', '{', '}', ',', '"', '\\', ':', ' ', '1', '"a"']);
+    const pieces = fc.constantFrom('[', ']', '{', '}', ',', '"', '\\', ':', ' ', '1', '"a"');
     const spoiled = fc.array(pieces, { maxLength: 12 }).map((some) => `[${some.join('')}]`);
     fc.assert(
       fc.property(spoiled, (text) => {

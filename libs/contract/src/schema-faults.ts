@@ -68,11 +68,17 @@ const toFaults = (issues: readonly Issue[], root: readonly string[]): FieldFault
   });
 
 const TYPES: Readonly<Record<string, string>> = {
-  ...{ string: 'a text', number: 'a number', int: 'a whole number', boolean: 'true or false' },
-  ...{ array: 'a list', object: 'an object', record: 'an object' },
+  string: 'a text',
+  number: 'a number',
+  int: 'a whole number',
+  boolean: 'true or false',
+  array: 'a list',
+  object: 'an object',
+  record: 'an object',
 };
 const FORMATS: Readonly<Record<string, string>> = {
-  ...{ uuid: 'a UUID', datetime: 'a time such as 2026-11-22T12:00:00Z' },
+  uuid: 'a UUID',
+  datetime: 'a time such as 2026-11-22T12:00:00Z',
 };
 const UNITS: Readonly<Record<string, string>> = { string: ' characters', array: ' entries' };
 

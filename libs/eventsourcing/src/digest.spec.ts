@@ -39,7 +39,10 @@ describe('a digest', () => {
 
   it('does not change with a renewal', () => {
     const leaseTo = (end: number) => ({
-      ...{ ttlMs: 9, end: logAge(end), endsAt: logTime(end), shownEnd: logTime(end) },
+      ttlMs: 9,
+      end: logAge(end),
+      endsAt: logTime(end),
+      shownEnd: logTime(end),
     });
     const owned = (end: number) => ({ owner: 'a', fence: 9, lease: leaseTo(end) });
     const renewed = { ...record('a'), lease: leaseTo(9), ownership: owned(9) };

@@ -40,10 +40,16 @@ describe('a command that merges', () => {
     done('PlaceTenant', { ...acme, cell: 'eu-1', node: 'n1', tier: 'gold', labels });
     const change = { ...acme, cell: 'us-1', tier: null, labels: { a: null } };
     expect(done('PlaceTenant', change).record?.data).toEqual({
-      ...{ ...acme, cell: 'us-1', node: 'n1', labels: { b: '2' } },
+      ...acme,
+      cell: 'us-1',
+      node: 'n1',
+      labels: { b: '2' },
     });
     expect(done('PlaceTenant', { ...acme, cell: 'us-1', labels: null }).record?.data).toEqual({
-      ...{ ...acme, cell: 'us-1', node: 'n1', labels: {} },
+      ...acme,
+      cell: 'us-1',
+      node: 'n1',
+      labels: {},
     });
   });
 
@@ -52,7 +58,9 @@ describe('a command that merges', () => {
     const { done } = service();
     done('PlaceTenant', { ...acme, cell: 'eu-1' });
     expect(done('PlaceTenant', { ...acme, cell: 'eu-1', labels }).record?.data).toEqual({
-      ...{ ...acme, cell: 'eu-1', labels },
+      ...acme,
+      cell: 'eu-1',
+      labels,
     });
   });
 
@@ -77,8 +85,13 @@ describe('a command that merges', () => {
     done('AssignResource', { ...db1, node: 'n1', type: 'gpu', labels: { a: '1' } });
     const { fence } = done('ClaimOwnership', { ...db1, owner: 'a', ttlMs: 5_000 });
     expect(done('AssignResource', { ...db1, node: 'n2' })).toMatchObject({
-      ...{ fence, record: { owner: 'a', fence, ownedUntil: expect.any(String) } },
-      record: { data: { ...db1, node: 'n2', type: 'gpu', labels: { a: '1' } } },
+      fence,
+      record: {
+        owner: 'a',
+        fence,
+        ownedUntil: expect.any(String),
+        data: { ...db1, node: 'n2', type: 'gpu', labels: { a: '1' } },
+      },
     });
   });
 });
@@ -108,7 +121,8 @@ describe('a removal', () => {
     const { done, refused } = service();
     done('PlaceTenant', { ...acme, cell: 'eu-1' });
     expect(done('EvictTenant', acme)).toMatchObject({
-      ...{ events: [{ type: 'TenantEvicted', data: acme }], record: null },
+      events: [{ type: 'TenantEvicted', data: acme }],
+      record: null,
     });
     expect(refused('EvictTenant', acme)).toBe('NOT_FOUND record-exists');
     expect(refused('ReleaseResource', db1)).toBe('NOT_FOUND record-exists');
@@ -167,7 +181,8 @@ describe('an ownership', () => {
   ])('is renewed by its owner who names %s', (_what, named, outcome, events) => {
     const { done } = owned({ ttlMs: 5_000 });
     expect(done('ClaimOwnership', { ...db1, owner: 'a', ...named })).toMatchObject({
-      ...{ outcome, events },
+      outcome,
+      events,
     });
     expect(done('ClaimOwnership', { ...db1, owner: 'a' })).toMatchObject({ outcome, events });
   });

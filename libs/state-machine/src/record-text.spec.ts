@@ -25,7 +25,9 @@ describe('text put together from texts', () => {
         const { version, fence, events, record, index, changed, brief } = drawn;
         const expected = {
           outcome: duplicate ? 'duplicate' : changed ? 'applied' : 'noop',
-          ...{ version, position: `m1.c7f3.3.${index}`, events },
+          version,
+          position: `m1.c7f3.3.${index}`,
+          events,
           ...(fence !== null && { fence }),
           ...(brief === true && { brief }),
           record: record && toRecordBody(record),

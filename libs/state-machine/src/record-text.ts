@@ -69,7 +69,10 @@ export function dryRunReply(result: DryRunResult, scope: PositionScope): Command
   const body = (record: (typeof result.changes)[number]['after']) =>
     record === null ? null : toRecordBody(record);
   const changes = result.changes.map(({ type, kind, namespace, key, before, after }) => ({
-    ...{ type, kind, namespace, key },
+    type,
+    kind,
+    namespace,
+    key,
     before: body(before),
     after: body(after),
   }));

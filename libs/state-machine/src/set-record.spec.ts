@@ -43,9 +43,11 @@ describe('SetRecord', () => {
       ...(['ShardMapCreated', 'ShardMapDropped'] as const),
     ],
     [
-      ...['routing-table', 'web'],
+      'routing-table',
+      'web',
       { table: 'web', routes: [{ routeId: 'r', match: {}, targets: blue, priority: 0 }] },
-      ...['RoutePut', 'RouteRemoved'],
+      'RoutePut',
+      'RouteRemoved',
     ],
   ] as [string, string, Data, string, string][])(
     'makes a %s what it says, with the events that everybody knows',
@@ -116,7 +118,10 @@ describe('SetRecord', () => {
 
 describe('SetRecord of a routing table', () => {
   const route = (routeId: string, priority: number, weight = 1) => ({
-    ...{ routeId, match: {}, targets: [{ backend: 'blue', weight }], priority },
+    routeId,
+    match: {},
+    targets: [{ backend: 'blue', weight }],
+    priority,
   });
   const table = (...routes: object[]) => ({ table: 'web', routes });
 
@@ -125,7 +130,10 @@ describe('SetRecord of a routing table', () => {
     const { createdAt } = log.machine.lookup('routing-table', 'prod', 'web') ?? {};
     log.now += 10;
     expect(verdictOf(set('routing-table', 'web', table(route('c', 3), route('d', 4))))).toEqual([
-      ...['RoutePut', 'RouteRemoved', 'RouteRemoved', 'RoutePut'],
+      'RoutePut',
+      'RouteRemoved',
+      'RouteRemoved',
+      'RoutePut',
     ]);
     expect(log.machine.lookup('routing-table', 'prod', 'web')).toMatchObject({ createdAt });
     const next = table(route('c', 3), route('d', 5));
@@ -152,7 +160,10 @@ describe('SetRecord of a shard map', () => {
 
 describe('SetRecord of an applied kind', () => {
   const written = {
-    ...{ kind: 'pool', about: 'Pools', key: ['region', 'pool'], unique: [['slot']] },
+    kind: 'pool',
+    about: 'Pools',
+    key: ['region', 'pool'],
+    unique: [['slot']],
     fields: {
       slot: { type: 'integer' },
       state: {
@@ -182,7 +193,10 @@ describe('SetRecord of an applied kind', () => {
 describe('SetRecord of a kind with rules', () => {
   it('asks them about the record alone', () => {
     const even: RuledKind = {
-      ...{ kind: 'pair', about: 'Pairs', key: ['name'], fields: { size: { type: 'integer' } } },
+      kind: 'pair',
+      about: 'Pairs',
+      key: ['name'],
+      fields: { size: { type: 'integer' } },
       rules: {
         version: 1,
         decide: () => {
@@ -216,10 +230,13 @@ describe('SetRecord at the door of administration', () => {
     const steps = [{ registered: { definition: { name: 'SetRecord' } } }];
     const key = 'tenants/acme/resources'.length;
     expect(faultsIn({ kind: 'resource', id: 'acme/db-1', data: db1 })).toMatchObject({
-      ...{ partition: key, grows: true, steps },
+      partition: key,
+      grows: true,
+      steps,
     });
     expect(faultsIn({ kind: 'resource', id: 'acme/db-1', data: null })).toMatchObject({
-      ...{ partition: key, grows: false },
+      partition: key,
+      grows: false,
     });
   });
 

@@ -64,9 +64,13 @@ export async function leave(facts: SignInFacts, page: PagePlace, tab: TabStore):
   );
   const url = new URL(facts.authorize);
   const asked = {
-    ...{ response_type: 'code', client_id: facts.clientId, scope: facts.scope },
-    ...{ redirect_uri: returnTo(page), state: departure.state },
-    ...{ code_challenge: encoded(new Uint8Array(digest)), code_challenge_method: 'S256' },
+    response_type: 'code',
+    client_id: facts.clientId,
+    scope: facts.scope,
+    redirect_uri: returnTo(page),
+    state: departure.state,
+    code_challenge: encoded(new Uint8Array(digest)),
+    code_challenge_method: 'S256',
   };
   for (const [name, value] of Object.entries(asked)) url.searchParams.set(name, value);
   return url.href;
@@ -90,8 +94,11 @@ export async function arrive(
   const code = answer.get('code');
   if (code === null) throw new Error(`the provider refuses: ${answer.get('error') ?? 'no reason'}`);
   const body = new URLSearchParams({
-    ...{ grant_type: 'authorization_code', client_id: facts.clientId, code },
-    ...{ redirect_uri: returnTo(page), code_verifier: verifier },
+    grant_type: 'authorization_code',
+    client_id: facts.clientId,
+    code,
+    redirect_uri: returnTo(page),
+    code_verifier: verifier,
   });
   const signal = AbortSignal.timeout(timeoutMs);
   const response = await fetch(facts.token, { method: 'POST', body, signal });

@@ -4,8 +4,17 @@ import type { OpenIdProvider } from './open-id-provider.js';
 
 /** Keys that are public cannot sign with these: `none` and the HMACs are not among them. */
 const ALGORITHMS = [
-  ...['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
-  ...['ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519'],
+  'RS256',
+  'RS384',
+  'RS512',
+  'PS256',
+  'PS384',
+  'PS512',
+  'ES256',
+  'ES384',
+  'ES512',
+  'EdDSA',
+  'Ed25519',
 ];
 const clockToleranceSeconds = 30;
 const tokenCharsMax = 12 * 1024;
@@ -28,8 +37,11 @@ export async function provePerson(
   if (token.length > tokenCharsMax) throw new Error(`it is longer than ${tokenCharsMax}`);
   const { issuer, clientId, groupsClaim } = provider.settings;
   const { payload } = await jwtVerify(token, provider.keyOf, {
-    ...{ issuer, audience: clientId, algorithms: ALGORITHMS },
-    ...{ clockTolerance: clockToleranceSeconds, currentDate: new Date(now) },
+    issuer,
+    audience: clientId,
+    algorithms: ALGORITHMS,
+    clockTolerance: clockToleranceSeconds,
+    currentDate: new Date(now),
     requiredClaims: ['sub', 'exp'],
   });
   const groups = [payload[groupsClaim]].flat().filter((group) => typeof group === 'string');

@@ -95,7 +95,9 @@ export function parseTokensFile(text: string): TokensFile {
   if (twice.length > 0) return faulty(twice.map(({ name }) => `tokens: ${name} is there twice`));
   return {
     entries: tokens.map(({ name, sha256, expires, ...raw }) => ({
-      ...{ name, ...toRight(raw), hash: Buffer.from(sha256, 'hex') },
+      name,
+      ...toRight(raw),
+      hash: Buffer.from(sha256, 'hex'),
       expiresAt: expires === undefined ? null : Date.parse(expires),
     })),
     groups: groups.map(({ group, ...raw }) => ({ group, ...toRight(raw) })),

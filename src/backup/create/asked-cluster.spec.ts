@@ -6,8 +6,13 @@ import { AskedCluster, type AskNode } from './asked-cluster.js';
 const one = partitionId(1);
 const entry = { index: 5, term: 1, kind: 'command', data: 'AAE=', change: null };
 const about = {
-  ...{ cluster: 'metad', clusterId: 'c', incarnation: 'i', featureLevel: 2, program: '0.1.0' },
-  ...{ members: ['n1', 'n2', 'n3'], partitions: [] },
+  cluster: 'metad',
+  clusterId: 'c',
+  incarnation: 'i',
+  featureLevel: 2,
+  program: '0.1.0',
+  members: ['n1', 'n2', 'n3'],
+  partitions: [],
 };
 
 /** What each node does when it is asked. */
@@ -17,7 +22,8 @@ let now: number;
 let cluster: AskedCluster;
 
 const clock: Clock = {
-  ...{ now: () => now, monotonic: () => now },
+  now: () => now,
+  monotonic: () => now,
   after: (delayMs, callback) => {
     now += delayMs;
     queueMicrotask(callback);
@@ -64,10 +70,8 @@ describe('a cluster that is asked for a backup', () => {
   it('never takes entries for gone while a node does not answer that may have them', async () => {
     nodes['n2'] = () => null;
     await expect(cluster.entries(one, logIndex(5))).rejects.toMatchObject({
-      ...{
-        code: 'BACKUP_INCOMPLETE',
-        message: 'n2 does not answer, and no other node has partition 1 from entry 5 on',
-      },
+      code: 'BACKUP_INCOMPLETE',
+      message: 'n2 does not answer, and no other node has partition 1 from entry 5 on',
     });
     expect(now).toBeGreaterThan(60_000);
   });

@@ -29,23 +29,34 @@ const count = z.int().min(0);
 const index = count.transform(logIndex);
 const names = z.array(z.string().transform(nodeName));
 const conf = z.object({
-  ...{ voters: names, votersOutgoing: names, learners: names, learnersNext: names },
+  voters: names,
+  votersOutgoing: names,
+  learners: names,
+  learnersNext: names,
   autoLeave: z.boolean(),
 });
 const snapshot = z.object({
   meta: z.object({ index, term: count.transform(term), conf }),
-  ...{ bytes: count, chunks: count, checksum: count },
+  bytes: count,
+  chunks: count,
+  checksum: count,
 });
 const markReply = z.object({ index, time: count, snapshot: snapshot.nullable() });
 const chunksReply = z.object({ chunks: z.array(z.string()) });
 const entry = z.object({
-  ...{ index: count, term: count, kind: z.enum(['noop', 'command', 'conf']), data: z.string() },
+  index: count,
+  term: count,
+  kind: z.enum(['noop', 'command', 'conf']),
+  data: z.string(),
   change: z.custom<Entry['change']>((given) => typeof given === 'object'),
 });
 const entriesReply = z.object({ entries: z.array(entry) });
 const clusterReply = z.object({
-  ...{ cluster: z.string(), clusterId: z.string(), incarnation: z.string() },
-  ...{ featureLevel: count, program: z.string() },
+  cluster: z.string(),
+  clusterId: z.string(),
+  incarnation: z.string(),
+  featureLevel: count,
+  program: z.string(),
   node: z.string(),
   /** All nodes that may have entries. */
   members: z.array(z.string()),

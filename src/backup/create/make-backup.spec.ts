@@ -28,7 +28,10 @@ describe('a backup', () => {
     cluster.write(30);
     const { partitions, files } = await make();
     expect(partitions[1]).toEqual({
-      ...{ partition: 1, last: 150, from: iso(began), until: iso(cluster.log.now) },
+      partition: 1,
+      last: 150,
+      from: iso(began),
+      until: iso(cluster.log.now),
     });
     expect(Object.keys(files)).toContain('snapshots/p1.000000000000120.snap');
     await expect(verify()).resolves.toMatchObject({ partitions });

@@ -25,7 +25,10 @@ beforeAll(async () => {
 
 const verify = (given = secret) =>
   verifyBackup(directory, {
-    ...{ fileSystem: disk, clock: cluster.clock, secret: given, withReplay: true },
+    fileSystem: disk,
+    clock: cluster.clock,
+    secret: given,
+    withReplay: true,
   });
 
 /** The manifest as somebody else would write it, who knows the secret or does not. */

@@ -3,8 +3,13 @@ import { NoRecovery, planRecovery, stranded, unheard, type ReplicaReport } from 
 
 const voters = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const report = (node: string, partition: number, last: [term: number, index: number]) => ({
-  ...{ node, partition, voters, state: 'quiet', commitIndex: 5 },
-  ...{ lastTerm: last[0], lastIndex: last[1] },
+  node,
+  partition,
+  voters,
+  state: 'quiet',
+  commitIndex: 5,
+  lastTerm: last[0],
+  lastIndex: last[1],
 });
 const about = { cluster: 'metad', incarnation: 'i' };
 const dead = ['n3', 'n4', 'n5'];
@@ -12,11 +17,15 @@ const dead = ['n3', 'n4', 'n5'];
 describe('a plan for recovery', () => {
   it('takes the log of the highest term, then the longest, partition by partition', () => {
     const reports: ReplicaReport[] = [
-      ...[report('n1', 0, [3, 9]), report('n2', 0, [4, 7])],
-      ...[report('n1', 1, [4, 9]), report('n2', 1, [4, 7])],
+      report('n1', 0, [3, 9]),
+      report('n2', 0, [4, 7]),
+      report('n1', 1, [4, 9]),
+      report('n2', 1, [4, 7]),
     ];
     expect(planRecovery(about, reports, dead)).toEqual({
-      ...{ ...about, dead, members: voters },
+      ...about,
+      dead,
+      members: voters,
       partitions: [
         { partition: 0, node: 'n2', lastTerm: 4, lastIndex: 7, commitIndex: 5 },
         { partition: 1, node: 'n1', lastTerm: 4, lastIndex: 9, commitIndex: 5 },
@@ -27,10 +36,8 @@ describe('a plan for recovery', () => {
 
   it('is needed where too many voters do not speak for the partition, whoever else does', () => {
     const of = (node: string, partition: number) => ({
-      ...{
-        ...report(node, partition, [3, 9]),
-        voters: partition === 0 ? ['n1', 'n3'] : ['n1', 'n2'],
-      },
+      ...report(node, partition, [3, 9]),
+      voters: partition === 0 ? ['n1', 'n3'] : ['n1', 'n2'],
     });
     const reports = [of('n1', 0), of('n3', 0), of('n1', 1), of('n3', 1)];
     expect(unheard(reports)).toEqual({ lost: [1], silent: ['n2'] });

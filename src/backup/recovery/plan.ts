@@ -107,5 +107,9 @@ const newestOf = (reports: readonly ReplicaReport[]): ReplicaReport =>
   });
 
 const rescued = ({ partition, node, lastTerm, lastIndex, commitIndex }: ReplicaReport) => ({
-  ...{ partition, node, lastTerm, lastIndex, commitIndex },
+  partition,
+  node,
+  lastTerm,
+  lastIndex,
+  commitIndex,
 });

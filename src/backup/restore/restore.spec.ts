@@ -38,9 +38,17 @@ async function backedUp(cluster: MemoryCluster, withHistory = true): Promise<Res
   const [backup, { clock }] = [newFolder(), cluster];
   await makeBackup({ directory: backup, source: cluster, clock, withHistory });
   return {
-    ...{ backup, secret: '', moment: null, directory: newFolder(), node: 'n1', clock },
-    ...{ expected: ['n2', 'n3'], cluster: null, program: { registry: KINDS, fingerprint: {} } },
-    ...{ onChecked: () => undefined, onReplayed: () => undefined },
+    backup,
+    secret: '',
+    moment: null,
+    directory: newFolder(),
+    node: 'n1',
+    clock,
+    expected: ['n2', 'n3'],
+    cluster: null,
+    program: { registry: KINDS, fingerprint: {} },
+    onChecked: () => undefined,
+    onReplayed: () => undefined,
   };
 }
 
@@ -137,8 +145,12 @@ describe('a restored cluster', () => {
     const { system, user, recovered, disk, result } = await restored(await backedUp(cluster));
     const own = disk?.own;
     expect(system.state()).toMatchObject({
-      ...{ clusterId: 'c1', incarnation: result.incarnation, former: ['i1'], featureLevel: 2 },
-      ...{ began: { disks: { n1: own }, partitions: 1 }, forgotten: { n1: 'd1' } },
+      clusterId: 'c1',
+      incarnation: result.incarnation,
+      former: ['i1'],
+      featureLevel: 2,
+      began: { disks: { n1: own }, partitions: 1 },
+      forgotten: { n1: 'd1' },
       members: ['n1', 'n2', 'n3'].map((node) => ({ node, disk: node === 'n1' ? own : null })),
     });
     expect(disk?.members?.disks).toEqual({ n1: own });

@@ -38,7 +38,9 @@ export class S3Objects {
       accessKeyId: given(env, 'AWS_ACCESS_KEY_ID'),
       secretAccessKey: given(env, 'AWS_SECRET_ACCESS_KEY'),
       ...(env['AWS_SESSION_TOKEN'] && { sessionToken: env['AWS_SESSION_TOKEN'] }),
-      ...{ service: 's3', region, retries: 5 },
+      service: 's3',
+      region,
+      retries: 5,
     });
   }
 

@@ -14,7 +14,10 @@ import type { Entry, StateMachine } from '@metad/raft';
 import type { BackupSource, ClusterFacts, PartitionMark } from '../create/backup-source.js';
 
 const CONF = {
-  ...{ voters: [nodeName('n1')], votersOutgoing: [], learners: [], learnersNext: [] },
+  voters: [nodeName('n1')],
+  votersOutgoing: [],
+  learners: [],
+  learnersNext: [],
   autoLeave: false,
 };
 const runEntriesMax = 7;
@@ -22,7 +25,11 @@ const runEntriesMax = 7;
 /** A cluster of partition 0 and one user partition, as far as a backup sees it. */
 export class MemoryCluster implements BackupSource {
   facts: ClusterFacts = {
-    ...{ cluster: 'metad', clusterId: 'c1', incarnation: 'i1', featureLevel: 1, program: '0.1.0' },
+    cluster: 'metad',
+    clusterId: 'c1',
+    incarnation: 'i1',
+    featureLevel: 1,
+    program: '0.1.0',
   };
   readonly log = new MachineLog(KINDS);
   readonly snapshots = new MemorySnapshotStore();
@@ -49,7 +56,10 @@ export class MemoryCluster implements BackupSource {
   constructor() {
     const began = { partitions: 1, disks: { n1: 'd1' } };
     const data = encodeEntry('system', this.log.stamp(), {
-      ...{ type: 'InitCluster', clusterId: 'c1', incarnation: 'i1', began },
+      type: 'InitCluster',
+      clusterId: 'c1',
+      incarnation: 'i1',
+      began,
     });
     const entry = {
       index: logIndex(1),

@@ -89,8 +89,13 @@ async function isSigned(request: IncomingMessage, url: URL): Promise<boolean> {
     .filter((name) => name !== 'host')
     .map((name): [string, string] => [name, String(request.headers[name])]);
   const signer = new AwsV4Signer({
-    ...{ ...credentials, url: url.toString(), method: request.method ?? '', headers },
-    ...{ service: 's3', region: 'eu-1', datetime: String(request.headers['x-amz-date']) },
+    ...credentials,
+    url: url.toString(),
+    method: request.method ?? '',
+    headers,
+    service: 's3',
+    region: 'eu-1',
+    datetime: String(request.headers['x-amz-date']),
   });
   return (await signer.authHeader()) === given;
 }

@@ -21,7 +21,9 @@ export type ValuesOf<F extends Flags> = {
 };
 
 export const text = (value: string, about: string, short?: string): Flag<string> => ({
-  ...{ value, about, read: (given) => given },
+  value,
+  about,
+  read: (given) => given,
   ...(short !== undefined && { short }),
 });
 
@@ -29,19 +31,22 @@ export const toggle = (about: string): Flag<true> => ({ about, read: () => true 
 
 /** May be repeated, and takes several values at once. */
 export const texts = (value: string, about: string): Flag<readonly string[]> => ({
-  ...{ value, about },
+  value,
+  about,
   read: (given, _flag, before = []) => [...before, given],
 });
 
 export const pairs = (about: string): Flag<readonly string[]> => texts('<pairs...>', about);
 
 export const whole = (value: string, about: string, min: number, max: number): Flag<number> => ({
-  ...{ value, about },
+  value,
+  about,
   read: (given, flag) => wholeNumber(flag, given, min, max),
 });
 
 export const size = (about: string): Flag<number> => ({
-  ...{ value: '<size>', about },
+  value: '<size>',
+  about,
   read(given, flag) {
     const bytes = readByteSize(given);
     if (bytes !== null) return bytes;

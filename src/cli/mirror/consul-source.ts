@@ -42,7 +42,8 @@ export class ConsulSource implements KeySource {
       const entries = pairs
         .filter(({ Key: key }) => !key.endsWith('/')) // Consul's folders.
         .map(({ Key: key, Value: value, ModifyIndex: at }) => ({
-          ...{ key, revision: String(at) },
+          key,
+          revision: String(at),
           value: Buffer.from(value ?? '', 'base64').toString('utf8'),
         }));
       yield { standing: `index ${next}`, isWhole: true, entries };

@@ -51,7 +51,10 @@ export class EtcdSource implements KeySource {
     const headers = await this.headers(signal);
     const post = (path: string, body: object): Promise<Response> =>
       ask(`${this.options.url}/v3/${path}`, {
-        ...{ method: 'POST', headers, signal, body: JSON.stringify(body) },
+        method: 'POST',
+        headers,
+        signal,
+        body: JSON.stringify(body),
       });
     const { entries, revision } = await this.all(post);
     yield { standing: `revision ${revision}`, isWhole: true, entries };

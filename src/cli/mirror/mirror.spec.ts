@@ -12,7 +12,9 @@ const MAPPINGS = new KeyMappings([
   { keys: '/t/{tenantId}', put: 'PlaceTenant', remove: 'EvictTenant', fields: { cell: '.' } },
   {
     keys: '/t/{tenantId}/r/{resourceId}',
-    ...{ put: 'AssignResource', remove: 'ReleaseResource', fields: { node: 'at.host' } },
+    put: 'AssignResource',
+    remove: 'ReleaseResource',
+    fields: { node: 'at.host' },
     set: { type: 'db' },
   },
 ]);
@@ -34,7 +36,9 @@ class Store implements KeySource {
   /** All keys, then, if asked for, what was put since. */
   async *follow(): AsyncGenerator<Batch> {
     const entries = Array.from(this.keys, ([key, { value, revision }]) => ({
-      ...{ key, value, revision: String(revision) },
+      key,
+      value,
+      revision: String(revision),
     }));
     this.changes = [];
     yield { standing: String(this.revision), isWhole: true, entries };
@@ -85,7 +89,9 @@ describe('what keys mean', () => {
   it('is told by their form, and by what their value holds', () => {
     const entry = { key: '/t/acme/r/db-1', value: '{"at":{"host":"n1"}}' };
     expect(MAPPINGS.meant(entry)).toEqual({
-      ...{ place: 1, isRemoval: false, command: 'AssignResource' },
+      place: 1,
+      isRemoval: false,
+      command: 'AssignResource',
       data: { tenantId: 'acme', resourceId: 'db-1', node: 'n1', type: 'db' },
     });
     expect(MAPPINGS.meant({ key: '/t/acme/other', value: '' })).toBeNull();
@@ -104,8 +110,10 @@ describe('a mirror', () => {
     store.put('/t/acme/r/db-1', null);
     await run(store, records);
     expect(records.log).toEqual([
-      ...['PlaceTenant acme', 'AssignResource acme/db-1'],
-      ...['ReleaseResource acme/db-1', 'EvictTenant acme'],
+      'PlaceTenant acme',
+      'AssignResource acme/db-1',
+      'ReleaseResource acme/db-1',
+      'EvictTenant acme',
     ]);
   });
 

@@ -16,7 +16,13 @@ type Data = Readonly<Record<string, unknown>>;
 const at = '2026-12-22T14:00:00.000Z';
 const bodyOf = (kind: string, id: string, data: Data | null, owner?: string): RecordBody | null =>
   data && {
-    ...{ kind, id, data, namespace: 'prod', version: 7, createdAt: at, updatedAt: at },
+    kind,
+    id,
+    data,
+    namespace: 'prod',
+    version: 7,
+    createdAt: at,
+    updatedAt: at,
     ...(owner !== undefined && { owner }),
   };
 
@@ -39,8 +45,12 @@ describe('the plan of an undo', () => {
     const left = ['pool', 'resource', 'tenant'].map((kind) => changed([kind, 'old'], {}, null));
     const { rounds } = planUndo([...came, ...left], kinds);
     expect(rounds.map((round) => round.map(({ kind, id }) => `${kind} ${id}`))).toEqual([
-      ...[['pool new'], ['resource new'], ['tenant new']],
-      ...[['tenant old'], ['resource old'], ['pool old']],
+      ['pool new'],
+      ['resource new'],
+      ['tenant new'],
+      ['tenant old'],
+      ['resource old'],
+      ['pool old'],
     ]);
   });
 

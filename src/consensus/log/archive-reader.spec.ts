@@ -5,7 +5,10 @@ import { ArchiveReader } from './archive-reader.js';
 
 const one = partitionId(1);
 const entry = (index: number): Entry => ({
-  ...{ index: logIndex(index), term: term(1), kind: 'command', data: new Uint8Array() },
+  index: logIndex(index),
+  term: term(1),
+  kind: 'command',
+  data: new Uint8Array(),
   change: null,
 });
 

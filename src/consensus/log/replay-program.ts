@@ -7,7 +7,9 @@ import { serveReplays } from '@metad/raft';
 serveReplays(
   (partition) =>
     new PartitionMachine({
-      ...{ partition, registry: KINDS, sink: () => undefined },
+      partition,
+      registry: KINDS,
+      sink: () => undefined,
       hashSeed: randomInt(0x7fff_ffff),
     }),
 );

@@ -45,7 +45,8 @@ export class ClusterBirth {
       const incarnation = randomBytes(6).toString('hex');
       const about = { clusterId, incarnation, began: { disks, partitions } };
       const command: SystemCommand = {
-        ...{ type: 'InitCluster', ...about },
+        type: 'InitCluster',
+        ...about,
         featureLevel: FEATURE_LEVELS.length,
         rules: this.machines.program.fingerprint,
       };

@@ -24,7 +24,8 @@ beforeEach(() => {
   const members = Object.keys(known).map((node) => ({ node }));
   const levels = ['what there always was', 'colours'];
   raises = new LevelRaises({
-    ...{ self: nodeName('n1'), version: '0.2.0' },
+    self: nodeName('n1'),
+    version: '0.2.0',
     machines: {
       system: { levels, state: () => ({ featureLevel, members }) },
     } as unknown as PartitionMachines,

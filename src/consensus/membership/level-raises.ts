@@ -165,6 +165,9 @@ function mustAllKnow(level: number, members: readonly AskedMember[]): void {
   const message = `feature level ${level} waits until all members know it: ${reasons.join(', ')}`;
   const unaware = older.map(({ node }) => node);
   throw new MetadError('RULE_VIOLATED', message, {
-    ...{ rule: 'members-know-level', featureLevel: level, unaware, silent },
+    rule: 'members-know-level',
+    featureLevel: level,
+    unaware,
+    silent,
   });
 }

@@ -30,8 +30,15 @@ describe('the members, as a leader sees to them', () => {
   let asked: number;
 
   const hello = (node: string, forgotten: readonly string[] = []): Hello => ({
-    ...{ node, cluster: 'c', members: ['n1', 'n2', 'n3'], partitions: 1, asOf: 5 },
-    ...{ identity: disks[node as 'n1'], hasLog: true, disks: disksOf(state), forgotten },
+    node,
+    cluster: 'c',
+    members: ['n1', 'n2', 'n3'],
+    partitions: 1,
+    asOf: 5,
+    identity: disks[node as 'n1'],
+    hasLog: true,
+    disks: disksOf(state),
+    forgotten,
     began: state.began,
     incarnation: state.incarnation,
   });

@@ -39,7 +39,9 @@ class Cluster {
     const heard: Started['heard'] = { opened: 0, errors: [], fatal: null };
     const waiting: (() => void)[] = [];
     const agreement = new RulesAgreement({
-      ...{ node, rules, zone: null },
+      node,
+      rules,
+      zone: null,
       consensus: {
         linearize: async () => logIndex(1),
         leaderOf: () => nodeName('n1'),

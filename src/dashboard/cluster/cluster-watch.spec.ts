@@ -77,8 +77,14 @@ describe('a delta', () => {
     const { watch } = watched({ n2: absent });
     const snapshot = await watch.look();
     const view = (partition: number, commit: number) => ({
-      ...{ partition, commit, leader: 'n1', term: 1, voters: [], learners: [] },
-      ...{ replicas: [], problems: [] },
+      partition,
+      commit,
+      leader: 'n1',
+      term: 1,
+      voters: [],
+      learners: [],
+      replicas: [],
+      problems: [],
     });
     const first = [command('1/1', { outcome: 'refused', code: 'X' }), command('1/2')];
     const before = { ...snapshot, partitions: [view(1, 5), view(2, 5)], commands: first };

@@ -50,7 +50,9 @@ export class ClusterWatch {
     // Nodes that share their tables know the same jobs.
     const jobs = new Map(reports.flatMap((report) => report.jobs.map((job) => [job.jobId, job])));
     return {
-      ...{ at: this.clock.now(), by: this.own.node, cluster: this.own.cluster },
+      at: this.clock.now(),
+      by: this.own.node,
+      cluster: this.own.cluster,
       nodes: heard.map(({ view }) => view),
       comers: this.comers(members ?? []),
       partitions,

@@ -35,8 +35,20 @@ describe('the tables of several nodes', () => {
 
   it('carry the newest proof about them, and what any node found to differ', () => {
     const job = (at: string, node: string, equal: boolean | null, version = 1): JobFigures => ({
-      ...{ jobId: at, node, kind: 'verify', projection: 'r', version, state: 'done', done: 1 },
-      ...{ total: 1, rate: 0, remainingMs: 0, reason: null, createdAt: at, finishedAt: at, equal },
+      jobId: at,
+      node,
+      kind: 'verify',
+      projection: 'r',
+      version,
+      state: 'done',
+      done: 1,
+      total: 1,
+      rate: 0,
+      remainingMs: 0,
+      reason: null,
+      createdAt: at,
+      finishedAt: at,
+      equal,
     });
     const verified = (...jobs: JobFigures[]) =>
       projectionViews(
@@ -45,7 +57,8 @@ describe('the tables of several nodes', () => {
       )[0]?.tables[0];
     const good = [job('4', 'n1', null), job('3', 'n1', true)];
     expect(verified(...good, job('2', 'n1', false))).toMatchObject({
-      ...{ verified: { equal: true, at: '3' }, rate: 5 },
+      verified: { equal: true, at: '3' },
+      rate: 5,
     });
     expect(verified(...good, job('2', 'n2', false))?.verified).toEqual({ equal: false, at: '2' });
     expect(verified(...good, job('2', 'n2', false, 0))?.verified?.equal).toBe(true);

@@ -15,14 +15,25 @@ export const replicasMax = 8_192;
 
 /** The figures of one node, named as where they are read; durations in milliseconds. */
 const figures = z.object({
-  ...{ version: name, http: id, startedAt: name, broker: z.boolean() },
+  version: name,
+  http: id,
+  startedAt: name,
+  broker: z.boolean(),
   state: z.enum(['starting', 'serving', 'draining', 'drained', 'stopping']),
-  ...{ leaders: count, partitions: count, quietPartitions: count },
+  leaders: count,
+  partitions: count,
+  quietPartitions: count,
   /** Entries applied since the start. */
   applied: count,
-  ...{ loopDelayMs: z.number(), loopDelayMsMax: z.number() },
-  ...{ syncMsLast: z.number(), writeMs: z.number(), writeMsMax: z.number() },
-  ...{ bytesOnDisk: count, storageFull: z.boolean(), cleaningFault: why, memoryBytes: count },
+  loopDelayMs: z.number(),
+  loopDelayMsMax: z.number(),
+  syncMsLast: z.number(),
+  writeMs: z.number(),
+  writeMsMax: z.number(),
+  bytesOnDisk: count,
+  storageFull: z.boolean(),
+  cleaningFault: why,
+  memoryBytes: count,
   disk: z.object({ freeBytes: count, totalBytes: count }).nullable(),
   /** When the newest backup ends; 0: there is none; null: nobody can know. */
   backedUpUntil: count.nullable().default(null),
@@ -47,7 +58,11 @@ const replica = z.tuple([
 ]);
 
 const projection = z.object({
-  ...{ name, version: count, lagEntries: z.number(), lagMs: z.number(), rows: count },
+  name,
+  version: count,
+  lagEntries: z.number(),
+  lagMs: z.number(),
+  rows: count,
   state: z.enum([
     'connecting',
     'live',
@@ -68,13 +83,20 @@ const projection = z.object({
 });
 
 const job = z.object({
-  ...{ jobId: name, node: name.default('') },
+  jobId: name,
+  node: name.default(''),
   kind: z.enum(['rebuild', 'rollback', 'verify', 'roll-out']),
-  ...{ projection: name, version: count.nullable() },
+  projection: name,
+  version: count.nullable(),
   state: z.enum(['running', 'paused', 'ready', 'done', 'failed', 'cancelled']),
   /** The rate is in entries per second. */
-  ...{ done: count, total: count, rate: z.number(), remainingMs: z.number().nullable() },
-  ...{ reason: why, createdAt: name, finishedAt: name.nullable() },
+  done: count,
+  total: count,
+  rate: z.number(),
+  remainingMs: z.number().nullable(),
+  reason: why,
+  createdAt: name,
+  finishedAt: name.nullable(),
   /** What its verification found; null when there was none. */
   equal: z.boolean().nullable(),
 });
@@ -85,13 +107,18 @@ const command = z.object({
   key: id,
   /** Milliseconds since 1970: log time when applied, this node's clock when refused. */
   at: count,
-  ...{ command: name, namespace: name },
+  command: name,
+  namespace: name,
   /** Null when the command was refused before it had an entry. */
-  ...{ partition: count.nullable(), index: count.nullable() },
+  partition: count.nullable(),
+  index: count.nullable(),
   outcome: z.enum(['applied', 'unchanged', 'refused']),
   /** The first of the records that it changed. */
   record: z.object({ kind: name, id }).nullable(),
-  ...{ changes: count, actor: why, code: name.nullable(), message: why },
+  changes: count,
+  actor: why,
+  code: name.nullable(),
+  message: why,
 });
 
 /**
@@ -100,7 +127,8 @@ const command = z.object({
  * picks from what the node knows.
  */
 export const nodeReportSchema = z.object({
-  ...{ node: name, facts: figures },
+  node: name,
+  facts: figures,
   /** Distinct ones; replicas refer to them by their place. */
   memberships: z.array(z.object({ voters: names, learners: names })).max(replicasMax),
   replicas: z.array(replica).max(replicasMax),

@@ -10,14 +10,24 @@ import { isOfInterest, recentCommands } from './recent-commands.js';
 const change = { type: 'ResourceAssigned', kind: 'resource', namespace: 'prod', key: 'acme/db-1' };
 const made = { data: {}, version: 1, before: null, after: null };
 const entry = (partition: number, index: number, rest: Partial<AppliedEntry> = {}) => ({
-  ...{ partition: partitionId(partition), index: logIndex(index), term: term(1) },
-  ...{ time: logTime(index), commandId: 'c', command: 'AssignResource', actor: 'me' },
-  ...{ provedBy: null, reason: null, changes: [{ ...change, ...made }], prolonged: [] },
+  partition: partitionId(partition),
+  index: logIndex(index),
+  term: term(1),
+  time: logTime(index),
+  commandId: 'c',
+  command: 'AssignResource',
+  actor: 'me',
+  provedBy: null,
+  reason: null,
+  changes: [{ ...change, ...made }],
+  prolonged: [],
   rejected: null,
   ...rest,
 });
 const refusal = (details: object, at = 50): RefusedCommand => ({
-  ...{ at, namespace: 'prod', command: 'AssignResource' },
+  at,
+  namespace: 'prod',
+  command: 'AssignResource',
   error: new MetadError('VERSION_CONFLICT', 'it is 8', { ...details }),
 });
 
@@ -42,7 +52,9 @@ describe('recent commands', () => {
     );
     expect(facts).toHaveLength(1);
     expect(facts[0]).toMatchObject({
-      ...{ key: '1/9', message: 'it is 8', actor: 'me' },
+      key: '1/9',
+      message: 'it is 8',
+      actor: 'me',
       record: { kind: 'resource', id: 'db-1' },
     });
   });

@@ -6,7 +6,8 @@ const { resolve } = createRequire(import.meta.url);
 const served = /\.(html|css|js|svg|woff2)$/;
 /** What is served at addresses of their own. */
 export const PAGES: Readonly<Record<string, string>> = {
-  ...{ '/': '/dashboard/index.html', '/docs': '/dashboard/docs.html' },
+  '/': '/dashboard/index.html',
+  '/docs': '/dashboard/docs.html',
 };
 
 /** The page's own files and the shared modules that it imports, by URL path. */

@@ -6,8 +6,16 @@ import type { ClusterSnapshot } from '../cluster/snapshot.js';
 import { Viewers, viewersMax } from './viewers.js';
 
 const snapshot: ClusterSnapshot = {
-  ...{ at: 1, by: 'n1', cluster: 'c', nodes: [], comers: [], projections: [], jobs: [] },
-  ...{ committedRate: null, partitions: [], commands: [] },
+  at: 1,
+  by: 'n1',
+  cluster: 'c',
+  nodes: [],
+  comers: [],
+  projections: [],
+  jobs: [],
+  committedRate: null,
+  partitions: [],
+  commands: [],
 };
 
 class FakeResponse extends EventEmitter {

@@ -6,11 +6,26 @@ import type {
 } from '../node/node-report.js';
 
 const figures: NodeReport['facts'] = {
-  ...{ version: '0.1.0', http: 'http://127.0.0.1:8080', state: 'serving', broker: true },
-  ...{ startedAt: '2026-01-01T00:00:00.000Z', leaders: 1, partitions: 1, quietPartitions: 0 },
-  ...{ applied: 0, loopDelayMs: 0, loopDelayMsMax: 0, syncMsLast: 0, writeMs: 0 },
-  ...{ writeMsMax: 0, bytesOnDisk: 0, storageFull: false, cleaningFault: null, memoryBytes: 0 },
-  ...{ disk: null, backedUpUntil: null },
+  version: '0.1.0',
+  http: 'http://127.0.0.1:8080',
+  state: 'serving',
+  broker: true,
+  startedAt: '2026-01-01T00:00:00.000Z',
+  leaders: 1,
+  partitions: 1,
+  quietPartitions: 0,
+  applied: 0,
+  loopDelayMs: 0,
+  loopDelayMsMax: 0,
+  syncMsLast: 0,
+  writeMs: 0,
+  writeMsMax: 0,
+  bytesOnDisk: 0,
+  storageFull: false,
+  cleaningFault: null,
+  memoryBytes: 0,
+  disk: null,
+  backedUpUntil: null,
 };
 
 /** A replica of partition 1 with voters n1, n2 and n3, level at index 10 unless told otherwise. */
@@ -23,16 +38,34 @@ export function replica(
 
 export function projection(name: string, rest: Partial<ProjectionFigures> = {}): ProjectionFigures {
   return {
-    ...{ name, version: 1, state: 'live', lagEntries: 0, lagMs: 0, rows: 0, absorbed: 0 },
-    ...{ pointHash: 'p', digestHash: 'd', reason: null },
+    name,
+    version: 1,
+    state: 'live',
+    lagEntries: 0,
+    lagMs: 0,
+    rows: 0,
+    absorbed: 0,
+    pointHash: 'p',
+    digestHash: 'd',
+    reason: null,
     ...rest,
   };
 }
 
 export function command(key: string, rest: Partial<CommandFact> = {}): CommandFact {
   return {
-    ...{ key, at: 1, command: 'AssignResource', namespace: 'prod', partition: 1, index: 1 },
-    ...{ outcome: 'applied', record: null, changes: 1, actor: null, code: null, message: null },
+    key,
+    at: 1,
+    command: 'AssignResource',
+    namespace: 'prod',
+    partition: 1,
+    index: 1,
+    outcome: 'applied',
+    record: null,
+    changes: 1,
+    actor: null,
+    code: null,
+    message: null,
     ...rest,
   };
 }

@@ -23,7 +23,9 @@ const tokens = {
   expired: newToken(),
 };
 const entry = (name: keyof typeof tokens, role: Role, more: object = {}) => ({
-  ...{ name, role, sha256: hashOf(tokens[name]).toString('hex') },
+  name,
+  role,
+  sha256: hashOf(tokens[name]).toString('hex'),
   ...more,
 });
 const writeTokens = (entries: readonly object[]): void =>

@@ -34,7 +34,10 @@ beforeEach(async () => {
   const events = { onReload: () => undefined, onTrouble: () => undefined };
   book = new TokenBook(join(folder, 'tokens.json'), events, () => now);
   door = new FrontDoor({
-    ...{ tokens: book, loopbackNames: null, isTls: false, onlyReads: () => false },
+    tokens: book,
+    loopbackNames: null,
+    isTls: false,
+    onlyReads: () => false,
     onRefused: ({ name, code }) => reported.push(`${name} ${code}`),
   });
   const app = express();

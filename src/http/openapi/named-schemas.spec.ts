@@ -9,21 +9,27 @@ describe('what rules in code may take', () => {
     const one = z.strictObject({ by: z.literal('id'), id: z.int().max(9), note: z.string() });
     const other = z.strictObject({ by: z.literal('name'), id: z.string(), size: z.number() });
     expect(written(z.discriminatedUnion('by', [one, other]))).toEqual({
-      ...{ type: 'object', additionalProperties: false, required: ['by', 'id'] },
+      type: 'object',
+      additionalProperties: false,
+      required: ['by', 'id'],
       properties: {
         by: { type: 'string', enum: ['id', 'name'] },
         id: { description: 'integer or string' },
-        ...{ note: { type: 'string' }, size: { type: 'number' } },
+        note: { type: 'string' },
+        size: { type: 'number' },
       },
     });
   });
 
   it('can be null, or of several types', () => {
     expect(written(z.union([z.string(), z.boolean()]).nullable())).toEqual({
-      ...{ description: 'string or boolean', nullable: true },
+      description: 'string or boolean',
+      nullable: true,
     });
     expect(written(z.uuid().nullable())).toEqual({
-      ...{ type: 'string', format: 'uuid', nullable: true },
+      type: 'string',
+      format: 'uuid',
+      nullable: true,
     });
   });
 

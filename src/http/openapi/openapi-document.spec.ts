@@ -44,7 +44,8 @@ describe('the OpenAPI document', () => {
 
   it('names the parts of a command, and the record that it answers with', () => {
     expect(fieldsOf('PutGpuPoolCommand')).toMatchObject({
-      ...{ data: reference('PutGpuPoolData'), expect: reference('GpuPoolExpectation') },
+      data: reference('PutGpuPoolData'),
+      expect: reference('GpuPoolExpectation'),
       meta: reference('CommandMeta'),
     });
     const record = { allOf: [reference('GpuPoolRecord')], nullable: true };
@@ -71,7 +72,8 @@ describe('the OpenAPI document', () => {
       shards: { items: reference('Shard') },
     });
     expect(fieldsOf('ListGpuPoolsParams')).toMatchObject({
-      ...{ size: { type: 'integer' }, label: { type: 'string' } },
+      size: { type: 'integer' },
+      label: { type: 'string' },
     });
   });
 });
@@ -102,8 +104,11 @@ describe('the page that is made of it', () => {
     const { body } = read.calls.find(({ name }) => name === 'PutGpuPool') ?? {};
     const fields = read.fieldsOf(body ?? {});
     expect(fields.find(({ name }) => name === 'data.size')).toEqual({
-      ...{ name: 'data.size', type: 'integer', isRequired: true },
-      ...{ limits: '0 to 4,096', about: 'Accelerators' },
+      name: 'data.size',
+      type: 'integer',
+      isRequired: true,
+      limits: '0 to 4,096',
+      about: 'Accelerators',
     });
     const types = Object.fromEntries(fields.map(({ name, type }) => [name, type]));
     expect(types).toMatchObject({

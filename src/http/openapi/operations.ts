@@ -4,7 +4,10 @@ import { refTo } from './named-schemas.js';
 
 const TEXT = { type: 'string' };
 const inPath = (name: string, schema: JsonSchema = TEXT) => ({
-  ...{ name, in: 'path', required: true, schema },
+  name,
+  in: 'path',
+  required: true,
+  schema,
 });
 const NAMESPACE = inPath('namespace', { ...TEXT, pattern: '^[A-Za-z0-9_-]{1,64}$' });
 
@@ -45,7 +48,10 @@ export const operation = (name: string, tag: string, body: JsonSchema, reply: Js
 });
 
 const inQuery = (name: string, description: string) => ({
-  ...{ name, in: 'query', description, schema: TEXT },
+  name,
+  in: 'query',
+  description,
+  schema: TEXT,
 });
 
 export const OTHER_PATHS = {

@@ -3,19 +3,22 @@ import { canonicalJson } from '@metad/foundation';
 import { isEqualData } from './equal-data.js';
 
 const values: readonly unknown[] = [
-  ...[
-    null,
-    0,
-    '',
-    'a',
-    [],
-    {},
-    { a: 1 },
-    { a: null },
-    { a: undefined },
-    { a: 1, b: [1, { c: 2 }] },
-  ],
-  ...[{ b: [1, { c: 2 }], a: 1 }, { a: 1, b: [1] }, [1], [1, 2], { constructor: 'x' }, { 0: 1 }],
+  null,
+  0,
+  '',
+  'a',
+  [],
+  {},
+  { a: 1 },
+  { a: null },
+  { a: undefined },
+  { a: 1, b: [1, { c: 2 }] },
+  { b: [1, { c: 2 }], a: 1 },
+  { a: 1, b: [1] },
+  [1],
+  [1, 2],
+  { constructor: 'x' },
+  { 0: 1 },
 ];
 
 describe('equal data', () => {

@@ -143,7 +143,11 @@ export class HistoryProjection implements ProjectionHandler {
 type Cause = Pick<AppliedEntry, 'command' | 'commandId' | 'actor' | 'provedBy' | 'reason'>;
 
 const NO_CAUSE: Cause = {
-  ...{ command: null, commandId: null, actor: null, provedBy: null, reason: null },
+  command: null,
+  commandId: null,
+  actor: null,
+  provedBy: null,
+  reason: null,
 };
 
 function rowOf(

@@ -51,9 +51,21 @@ export function newJob(
   options: JobOptions,
 ): Job {
   return {
-    ...{ jobId: randomUUID(), node, kind, projection, version, options, state: 'running' },
-    ...{ done: 0, total: 0, rate: 0, remainingMs: null, reason: null, report: null },
-    ...{ createdAt: new Date().toISOString(), finishedAt: null },
+    jobId: randomUUID(),
+    node,
+    kind,
+    projection,
+    version,
+    options,
+    state: 'running',
+    done: 0,
+    total: 0,
+    rate: 0,
+    remainingMs: null,
+    reason: null,
+    report: null,
+    createdAt: new Date().toISOString(),
+    finishedAt: null,
   };
 }
 
@@ -63,8 +75,14 @@ export async function insertJob(session: SqlSession, job: Job): Promise<Job> {
         (job_id, kind, projection, version, state, options, node, report)
       VALUES ($1, $2, $3, $4, $5, $6, $7, $8)`,
     values: [
-      ...[job.jobId, job.kind, job.projection, job.version, job.state],
-      ...[JSON.stringify(job.options), job.node, job.report && JSON.stringify(job.report)],
+      job.jobId,
+      job.kind,
+      job.projection,
+      job.version,
+      job.state,
+      JSON.stringify(job.options),
+      job.node,
+      job.report && JSON.stringify(job.report),
     ],
   });
   return job;
@@ -79,9 +97,15 @@ export async function saveJob(session: SqlSession, job: Job): Promise<Job> {
           coalesce(finished_at, clock_timestamp()) END
       WHERE job_id = $1 AND state NOT IN ('done', 'failed', 'cancelled')`,
     values: [
-      ...[job.jobId, job.state, job.done, job.total, job.rate],
-      ...[job.remainingMs === null ? null : Math.round(job.remainingMs), job.reason],
-      ...[job.report === null ? null : JSON.stringify(job.report), job.node],
+      job.jobId,
+      job.state,
+      job.done,
+      job.total,
+      job.rate,
+      job.remainingMs === null ? null : Math.round(job.remainingMs),
+      job.reason,
+      job.report === null ? null : JSON.stringify(job.report),
+      job.node,
     ],
   });
   return job;

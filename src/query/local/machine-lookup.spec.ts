@@ -38,7 +38,8 @@ describe('what became of a command', () => {
     expect(told('prod', assigned)).toMatchObject({ record: { data: { node: 'n1' } } });
     expect(told('prod', early)).toMatchObject({ error: { code: 'RULE_VIOLATED' } });
     expect(told('prod', released)).toMatchObject({
-      ...{ record: null, events: [{ type: 'ResourceReleased' }] },
+      record: null,
+      events: [{ type: 'ResourceReleased' }],
     });
     expect(told('prod', again)).toMatchObject({ error: { code: 'NOT_FOUND' } });
     for (const commandId of [placed, assigned, early, released, again]) {

@@ -12,8 +12,20 @@ describe('where an answer may go', () => {
   );
 
   it.each([
-    ...['_R_', '_R_.', '_R_x.y', '_R_.a b', '_R_.*', '_R_.>', 'x._R_.y', '_INBOX', '_INBOX.>'],
-    ...['metad.v1.cmd.prod.PlaceTenant', 'acme.inbox', 'acme.inboxes.7', '$SYS.REQ', ''],
+    '_R_',
+    '_R_.',
+    '_R_x.y',
+    '_R_.a b',
+    '_R_.*',
+    '_R_.>',
+    'x._R_.y',
+    '_INBOX',
+    '_INBOX.>',
+    'metad.v1.cmd.prod.PlaceTenant',
+    'acme.inbox',
+    'acme.inboxes.7',
+    '$SYS.REQ',
+    '',
   ])('is nothing else: %p', (subject) => {
     for (const inboxes of [anywhere, elsewhere, apart]) {
       expect(inboxes.isAnswerable(subject, 'prod')).toBe(false);

@@ -18,7 +18,10 @@ function send(text: string, handle: Handler) {
   const sent: Sent[] = [];
   const statistics = new EndpointStatistics();
   const endpoint: Endpoint = {
-    ...{ door: new Door(64, quiet), handle, takesLists: true, isClients: false },
+    door: new Door(64, quiet),
+    handle,
+    takesLists: true,
+    isClients: false,
     addressOf: () => ({ names: ['1', 'cmd'], provedBy: null }),
     since: performance.now() - 5_000,
     statistics,

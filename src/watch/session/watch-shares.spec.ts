@@ -35,7 +35,9 @@ describe('a namespace', () => {
     node.sessions.close(slow.watcher as Watcher);
     await node.settle();
     expect(next.received.map(({ event }) => event)).toEqual([
-      ...['snapshot', 'snapshot', 'snapshot-end'],
+      'snapshot',
+      'snapshot',
+      'snapshot-end',
     ]);
     expect(gone.received).toEqual([]);
   });

@@ -96,8 +96,13 @@ function launch(options: NatsServerOptions): Child {
   return Child.start({
     command: findNatsServer() ?? 'nats-server',
     args: [
-      ...['-c', join(options.directory, `${options.name}.conf`)],
-      ...['-a', '127.0.0.1', '-p', String(options.clientPort), ...(options.flags ?? [])],
+      '-c',
+      join(options.directory, `${options.name}.conf`),
+      '-a',
+      '127.0.0.1',
+      '-p',
+      String(options.clientPort),
+      ...(options.flags ?? []),
     ],
     logFile: join(options.directory, `${options.name}.log`),
   });

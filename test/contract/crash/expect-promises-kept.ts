@@ -50,7 +50,11 @@ export async function startReplica(storage: Storage, id: PartitionId): Promise<R
   const found = log.recovered().find(({ partition }) => partition === id) ?? null;
   const self = nodeName('n1');
   const options = {
-    ...{ self, log, snapshots, clock: impatientClock, random: seededRandom(1) },
+    self,
+    log,
+    snapshots,
+    clock: impatientClock,
+    random: seededRandom(1),
     transport: new MemoryHub(impatientClock).transport(self),
     stateMachine: () => machine,
     turns: immediateTurns,

@@ -11,8 +11,14 @@ export const missingChromium = (): string | null =>
   existsSync(executablePath) ? null : `no ${executablePath}; install it, or name one in CHROMIUM`;
 
 const flags = [
-  ...['--headless', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run'],
-  ...['--disable-background-networking', '--disable-component-update', '--disable-sync'],
+  '--headless',
+  '--no-sandbox',
+  '--disable-gpu',
+  '--disable-quic',
+  '--no-first-run',
+  '--disable-background-networking',
+  '--disable-component-update',
+  '--disable-sync',
 ];
 const desktop = { width: 1360, height: 900 };
 

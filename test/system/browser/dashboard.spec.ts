@@ -19,8 +19,12 @@ import { asOperator, tokens, writeTokensFile } from './tokens.js';
 
 /** Every view, and what is there once it is drawn. */
 const VIEWS = {
-  ...{ overview: 'tbody tr', partitions: 'tbody tr', projections: 'tbody tr' },
-  ...{ commands: 'tbody tr', records: 'tbody tr', 'records/resource': '.facets h2' },
+  overview: 'tbody tr',
+  partitions: 'tbody tr',
+  projections: 'tbody tr',
+  commands: 'tbody tr',
+  records: 'tbody tr',
+  'records/resource': '.facets h2',
   'records/resource/prod/acme%2Fdb-1': '.timeline',
 };
 const resources = 400;

@@ -17,7 +17,9 @@ beforeAll(async () => {
   access = writeTokensFile();
   broker = await openTestBroker();
   node = await OneNode.start(access.folder, {
-    ...{ NATS_URL: broker.url, METAD_SUBJECT_PREFIX: broker.prefix, METAD_CLUSTER: broker.cluster },
+    NATS_URL: broker.url,
+    METAD_SUBJECT_PREFIX: broker.prefix,
+    METAD_CLUSTER: broker.cluster,
     METAD_HTTP_TOKENS_FILE: access.file,
   });
   desk = await WatchedPage.open(node.http, { token: '' });

@@ -33,8 +33,11 @@ beforeAll(async () => {
   });
   broker = await openTestBroker();
   node = await OneNode.start(folder, {
-    ...{ NATS_URL: broker.url, METAD_SUBJECT_PREFIX: broker.prefix, METAD_CLUSTER: broker.cluster },
-    ...{ METAD_HTTP_TOKENS_FILE: file, METAD_OIDC_ISSUER: provider.issuer },
+    NATS_URL: broker.url,
+    METAD_SUBJECT_PREFIX: broker.prefix,
+    METAD_CLUSTER: broker.cluster,
+    METAD_HTTP_TOKENS_FILE: file,
+    METAD_OIDC_ISSUER: provider.issuer,
     METAD_OIDC_CLIENT_ID: provider.clientId,
   });
   desk = await WatchedPage.open(node.http, { token: '' });

@@ -34,7 +34,8 @@ export function kindsChapter(operator: () => Operator): void {
       const faulty = fileOf('faulty.yaml', `${REGIONS}---${POOLS.replace('min: 0', 'min: 65')}`);
       const run = await metactl('kind', 'apply', '-f', faulty);
       expect(run).toMatchObject({
-        ...{ code: 4, err: expect.stringContaining(`${faulty}:9:26  fields.size.min  is more`) },
+        code: 4,
+        err: expect.stringContaining(`${faulty}:9:26  fields.size.min  is more`),
       });
       const torn = await metactl('kind', 'apply', '-f', fileOf('torn.yaml', 'kind: [a\n'));
       expect(torn).toMatchObject({ code: 1, err: expect.stringMatching(/torn\.yaml:\d+:\d+ {2}/) });
@@ -46,17 +47,20 @@ export function kindsChapter(operator: () => Operator): void {
       const would = { code: 7, out: 'gpu-region would be created\ngpu-pool would be created\n' };
       expect(await metactl('kind', 'diff', '-f', file)).toMatchObject(would);
       expect(await metactl('kind', 'apply', '-f', file)).toMatchObject({
-        ...{ code: 0, out: 'gpu-region created\ngpu-pool created\n' },
+        code: 0,
+        out: 'gpu-region created\ngpu-pool created\n',
       });
       expect(await metactl('kind', 'diff', '-f', file)).toMatchObject({ code: 0 });
       const { out } = await metactl('kind', 'show', 'gpu-pool');
       const shown = fileOf('shown.yaml', out);
       expect(await metactl('kind', 'diff', '-f', shown)).toMatchObject({
-        ...{ code: 0, out: 'gpu-pool unchanged\n' },
+        code: 0,
+        out: 'gpu-pool unchanged\n',
       });
       const wider = fileOf('wider.yaml', out.replace('max: 64', 'max: 128'));
       expect(await metactl('kind', 'diff', '-f', wider)).toMatchObject({
-        ...{ code: 7, out: 'gpu-pool would be changed\n  ~ fields.size.max  64 → 128\n' },
+        code: 7,
+        out: 'gpu-pool would be changed\n  ~ fields.size.max  64 → 128\n',
       });
     });
 
@@ -68,7 +72,8 @@ export function kindsChapter(operator: () => Operator): void {
       expect(record).toMatchObject({ data: { ...data, labels: { a: 'b' } } });
       const expected = ['--expect', 'size=9', '--set', 'region=eu-1', 'pool=a100', 'size=10'];
       expect(await metactl('cmd', 'PatchGpuPool', ...inProd, ...expected)).toMatchObject({
-        ...{ code: 4, err: expect.stringMatching(/PRECONDITION_FAILED/) },
+        code: 4,
+        err: expect.stringMatching(/PRECONDITION_FAILED/),
       });
       const one = ['gpu-pool', 'eu-1/a100', ...inProd];
       expect(await json('get', ...one)).toMatchObject({ item: { data } });

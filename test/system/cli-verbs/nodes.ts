@@ -58,7 +58,8 @@ export function nodesChapter(operator: () => Operator): void {
       const assign = async (resourceId: string): Promise<string> => {
         const data = { tenantId: 'acme', resourceId, node: 'n' };
         const response = await fetch(`${http}/api/v1/commands/small/AssignResource`, {
-          ...{ method: 'POST', headers: { 'Content-Type': 'application/json' } },
+          method: 'POST',
+          headers: { 'Content-Type': 'application/json' },
           body: JSON.stringify({ commandId: randomUUID(), data }),
         });
         const reply = (await response.json()) as { outcome?: string; error?: { code: string } };
@@ -79,10 +80,8 @@ export function nodesChapter(operator: () => Operator): void {
       const more = ['tenantId=acme', 'resourceId=more', 'node=n'];
       const refused = operator().start('cmd', 'AssignResource', '-n', 'small', '--set', ...more);
       expect(await refused.ended).toMatchObject({
-        ...{
-          code: 4,
-          err: expect.stringMatching(/^metactl: QUOTA_EXCEEDED: .*\n[^]*metactl quota/),
-        },
+        code: 4,
+        err: expect.stringMatching(/^metactl: QUOTA_EXCEEDED: .*\n[^]*metactl quota/),
       });
       expect((await metactl('quota', 'list')).out).toMatch(/small +\d+ +1 +\d+B +64MiB/);
       expect((await metactl(...quota, '--reset')).code).toBe(0);
@@ -130,7 +129,8 @@ export function nodesChapter(operator: () => Operator): void {
       expect((await metactl('node', 'list')).out).toMatch(/n1 .*drained/);
       await succeeds('cluster', 'status');
       expect(await probe(http, 'readyz')).toMatchObject({
-        ...{ status: 503, text: expect.stringContaining('[-] serving: drained') },
+        status: 503,
+        text: expect.stringContaining('[-] serving: drained'),
       });
       expect(await probe(http, 'livez')).toMatchObject({ status: 200 });
       expect(await probe(http, 'startupz')).toMatchObject({ status: 200 });

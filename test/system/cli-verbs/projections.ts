@@ -19,7 +19,10 @@ export function projectionsChapter(operator: () => Operator): void {
       const jobId = await begin('rebuild', 'resource', '--no-activate', '--detach');
       await stateOf(jobId, 'ready');
       expect(await json('job', 'show', jobId, '--node', 'n2')).toMatchObject({
-        ...{ jobId, kind: 'rebuild', projection: 'resource', state: 'ready' },
+        jobId,
+        kind: 'rebuild',
+        projection: 'resource',
+        state: 'ready',
       });
       const listed = (await json('job', 'list')) as Row[];
       expect(listed).toEqual([expect.objectContaining({ node: 'n2', jobId, state: 'ready' })]);
@@ -37,7 +40,8 @@ export function projectionsChapter(operator: () => Operator): void {
       const verified = await stateOf(await begin('verify', 'resource'), 'done');
       expect(verified['report']).toMatchObject({ verification: { equal: true } });
       expect(await metactl('projection', 'activate', 'resource', '--node', 'n2')).toMatchObject({
-        ...{ code: 4, err: expect.stringMatching(/NOT_FOUND: no version of resource is ready/) },
+        code: 4,
+        err: expect.stringMatching(/NOT_FOUND: no version of resource is ready/),
       });
     });
 
@@ -96,7 +100,8 @@ export function projectionsChapter(operator: () => Operator): void {
       await stateOf(jobId, 'cancelled');
       const nobodys = '0199d3a0-0000-7000-8000-000000000000';
       expect(await metactl('job', 'show', nobodys)).toMatchObject({
-        ...{ code: 4, err: expect.stringMatching(/NOT_FOUND: no job/) },
+        code: 4,
+        err: expect.stringMatching(/NOT_FOUND: no job/),
       });
     });
 
@@ -123,7 +128,8 @@ export function projectionsChapter(operator: () => Operator): void {
       expect(printed.out).toMatch(/^CREATE TABLE "?resource_v1.*^GRANT .*metad_node/ms);
       const adopt = ['schema', 'adopt', '--node', 'n1'];
       expect(await metactl(...adopt)).toMatchObject({
-        ...{ code: 1, err: expect.stringMatching(/Take the tables .* Say so with --yes/) },
+        code: 1,
+        err: expect.stringMatching(/Take the tables .* Say so with --yes/),
       });
       expect(await metactl(...adopt, '--yes')).toMatchObject({ code: 0 });
       expect(await json('projection', 'list')).toHaveLength(18);
@@ -133,28 +139,37 @@ export function projectionsChapter(operator: () => Operator): void {
   describe('metactl dead-letter', () => {
     it('show what waits, hand it to the projection again, or give it up in order', async () => {
       expect(await metactl('dead-letter', 'list')).toMatchObject({
-        ...{ code: 0, err: 'nothing found\n' },
+        code: 0,
+        err: 'nothing found\n',
       });
       await park(operator(), 'a', [1, 2]);
       await park(operator(), 'b', [1, 2]);
       const letters = (await json('dead-letter', 'list')) as Row[];
       expect(letters).toHaveLength(4);
       const act = (verb: string, at: number): string[] => [
-        ...['dead-letter', verb, String(letters[at]?.['id']), '--node', 'n1'],
+        'dead-letter',
+        verb,
+        String(letters[at]?.['id']),
+        '--node',
+        'n1',
       ];
       expect(await json(...act('show', 0))).toMatchObject({
-        ...{ recordKey: 'lost/a', reason: 'refused by the suite', state: 'waiting' },
+        recordKey: 'lost/a',
+        reason: 'refused by the suite',
+        state: 'waiting',
       });
       expect(await json(...act('retry', 0))).toEqual({ retried: 2 });
       const sql = "SELECT node FROM resource WHERE tenant_id = 'lost'";
       expect(await operator().cluster.rows('n1', sql)).toEqual([{ node: 'node-2' }]);
       // The later change of a record cannot be given up before the earlier one.
       expect(await metactl(...act('skip', 3))).toMatchObject({
-        ...{ code: 4, err: expect.stringMatching(/RULE_VIOLATED.*earlier changes/) },
+        code: 4,
+        err: expect.stringMatching(/RULE_VIOLATED.*earlier changes/),
       });
       expect(await json(...act('skip', 2))).toEqual({ skipped: 1 });
       expect(await metactl(...act('retry', 2))).toMatchObject({
-        ...{ code: 4, err: expect.stringMatching(/was skipped already/) },
+        code: 4,
+        err: expect.stringMatching(/was skipped already/),
       });
       // The one behind it is handed on by itself.
       await eventually('the later change is in the table', async () => {
@@ -173,14 +188,27 @@ async function park(
   versions: readonly number[],
 ): Promise<void> {
   const entry = {
-    ...{ partition: 1, index: 1, term: 1, time: 1, commandId: null, command: null },
-    ...{ actor: null, reason: null, rejected: null },
+    partition: 1,
+    index: 1,
+    term: 1,
+    time: 1,
+    commandId: null,
+    command: null,
+    actor: null,
+    reason: null,
+    rejected: null,
   };
   for (const version of versions) {
     const about = { kind: 'resource', namespace: 'prod', key: `lost/${resourceId}` };
     const value = { tenantId: 'lost', resourceId, node: `node-${version}`, labels: {} };
     const after = {
-      ...{ ...about, version, fence: null, value, createdAt: 1, updatedAt: 1, index: 1 },
+      ...about,
+      version,
+      fence: null,
+      value,
+      createdAt: 1,
+      updatedAt: 1,
+      index: 1,
       expiresAt: null,
     };
     const change = { type: 'ResourceAssigned', ...about, data: value, before: null, after };

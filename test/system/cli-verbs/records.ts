@@ -43,7 +43,8 @@ export function recordsChapter(operator: () => Operator): void {
         expect(then['item']).toMatchObject({ data: { node: 'two' } });
       }
       expect(await metactl('as-of', ...story, '--at', '2001-01-01T00:00:00Z')).toMatchObject({
-        ...{ code: 4, err: expect.stringMatching(/NOT_FOUND/) },
+        code: 4,
+        err: expect.stringMatching(/NOT_FOUND/),
       });
     });
 
@@ -114,7 +115,8 @@ export function recordsChapter(operator: () => Operator): void {
       expect(await metactl('import', file)).toMatchObject({ code: 4 });
       const refused = readFileSync(`${file}.rejected.ndjson`, 'utf8').trim().split('\n');
       expect(refused.map((each) => (JSON.parse(each) as Row)['code']).sort()).toEqual([
-        ...['INVALID_ARGUMENT', 'NOT_FOUND'],
+        'INVALID_ARGUMENT',
+        'NOT_FOUND',
       ]);
     });
   });

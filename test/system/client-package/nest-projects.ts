@@ -64,18 +64,30 @@ it('knows where a resource is', async () => {
 `;
 
 const common = {
-  ...{ declaration: true, emitDecoratorMetadata: true, experimentalDecorators: true },
-  ...{ allowSyntheticDefaultImports: true, outDir: './dist', rootDir: './src' },
+  declaration: true,
+  emitDecoratorMetadata: true,
+  experimentalDecorators: true,
+  allowSyntheticDefaultImports: true,
+  outDir: './dist',
+  rootDir: './src',
 };
 /** Of Nest 10, and 11 at first: resolution as of old, which knows no `exports`. */
 const commonJs = { ...common, module: 'commonjs', target: 'ES2021' };
 const nodeNext = {
-  ...{ ...common, module: 'nodenext', moduleResolution: 'nodenext', target: 'ES2023' },
-  ...{ esModuleInterop: true, isolatedModules: true, types: ['node'] },
+  ...common,
+  module: 'nodenext',
+  moduleResolution: 'nodenext',
+  target: 'ES2023',
+  esModuleInterop: true,
+  isolatedModules: true,
+  types: ['node'],
 };
 const jest = {
-  ...{ moduleFileExtensions: ['js', 'json', 'ts'], rootDir: 'src', testRegex: '.*\\.spec\\.ts$' },
-  ...{ transform: { '^.+\\.(t|j)s$': 'ts-jest' }, testEnvironment: 'node' },
+  moduleFileExtensions: ['js', 'json', 'ts'],
+  rootDir: 'src',
+  testRegex: '.*\\.spec\\.ts$',
+  transform: { '^.+\\.(t|j)s$': 'ts-jest' },
+  testEnvironment: 'node',
 };
 
 function write(folder: string, manifest: object, compilerOptions: object): void {

@@ -5,9 +5,18 @@ import type { EventListener, Occurrence } from './event-listeners.js';
 import { EventSubscription } from './event-subscription.js';
 
 const change = (type: string, partition: number, index: number, more?: true): ChangeMessage => ({
-  ...{ event: 'change', type, data: {}, kind: 'resource', namespace: 'prod', id: 'a' },
-  ...{ record: null, position: `m1.c1.${partition}.${index}`, previous: `m1.c1.${partition}.0` },
-  ...{ time: '2026-12-22T00:00:00.000Z', commandId: null, actor: null },
+  event: 'change',
+  type,
+  data: {},
+  kind: 'resource',
+  namespace: 'prod',
+  id: 'a',
+  record: null,
+  position: `m1.c1.${partition}.${index}`,
+  previous: `m1.c1.${partition}.0`,
+  time: '2026-12-22T00:00:00.000Z',
+  commandId: null,
+  actor: null,
   ...(more && { more }),
 });
 const progress = (position: string): WatchMessage => ({ event: 'progress', position });
@@ -96,9 +105,12 @@ describe('events for the handlers of an application', () => {
     script.start({ Assigned: slowly }, store);
     await store.until('m1.c1.1.6,2.10');
     expect(seen).toEqual([
-      ...['begin m1.c1.1.5', 'end m1.c1.1.5, saved m1.c1.1.4,2.9'],
-      ...['begin m1.c1.1.5', 'end m1.c1.1.5, saved m1.c1.1.4,2.9'],
-      ...['begin m1.c1.1.6', 'end m1.c1.1.6, saved m1.c1.1.5,2.9'],
+      'begin m1.c1.1.5',
+      'end m1.c1.1.5, saved m1.c1.1.4,2.9',
+      'begin m1.c1.1.5',
+      'end m1.c1.1.5, saved m1.c1.1.4,2.9',
+      'begin m1.c1.1.6',
+      'end m1.c1.1.6, saved m1.c1.1.5,2.9',
     ]);
   });
 

@@ -5,7 +5,9 @@ import type { ChangeMessage } from '../watch/watch-types.js';
 import { MemoryMetad } from './index.js';
 
 const gpuPool = defineKind({
-  ...{ kind: 'gpu-pool', about: 'Pools of accelerators', key: ['region', 'pool'] },
+  kind: 'gpu-pool',
+  about: 'Pools of accelerators',
+  key: ['region', 'pool'],
   partitionKey: 'kinds/gpu-pool/{namespace}/{region}',
   fields: { size: { type: 'integer', index: true } },
   commands: { PutGpuPool: 'put', DeleteGpuPool: 'delete' },
@@ -85,7 +87,8 @@ describe('the service in memory', () => {
   it('tells watches what happened, from a position on, a batch as one', async () => {
     const { position } = await metad.command('AssignResource', { ...resource, node: 'n1' });
     const step = (resourceId: string) => ({
-      ...{ command: 'AssignResource', data: { tenantId: 'acme', resourceId, node: 'n1' } },
+      command: 'AssignResource',
+      data: { tenantId: 'acme', resourceId, node: 'n1' },
     });
     await metad.batch([step('db-2'), step('db-3')]);
     const seen: string[] = [];
@@ -119,7 +122,8 @@ describe('the service in memory', () => {
 
   it('refuses batches that would cross partitions, as a cluster does', async () => {
     const commands = Array.from({ length: 8 }, (_, at) => ({
-      ...{ command: 'PlaceTenant', data: { tenantId: `t${at}`, cell: 'x' } },
+      command: 'PlaceTenant',
+      data: { tenantId: `t${at}`, cell: 'x' },
     }));
     await expect(metad.batch(commands)).rejects.toMatchObject({ code: 'CROSS_PARTITION' });
   });

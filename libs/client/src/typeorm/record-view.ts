@@ -47,10 +47,14 @@ const NUMBER = {
 };
 
 const SQL_TYPE = {
-  ...{ text: { type: 'text' }, textArray: { type: 'text', array: true } },
-  ...{ integer: { type: 'integer' }, bigint: { type: 'bigint', transformer: NUMBER } },
-  ...{ number: { type: 'double precision' }, boolean: { type: 'boolean' } },
-  ...{ timestamp: { type: 'timestamptz' }, json: { type: 'jsonb' } },
+  text: { type: 'text' },
+  textArray: { type: 'text', array: true },
+  integer: { type: 'integer' },
+  bigint: { type: 'bigint', transformer: NUMBER },
+  number: { type: 'double precision' },
+  boolean: { type: 'boolean' },
+  timestamp: { type: 'timestamptz' },
+  json: { type: 'jsonb' },
 } as const satisfies Readonly<Record<ViewColumn['type'], EntitySchemaColumnOptions>>;
 
 const property = (column: string): string =>
@@ -69,13 +73,18 @@ function viewOf<Row extends object>(
   const entity = columns.map((column, at): [string, EntitySchemaColumnOptions] => [
     property(column.name),
     {
-      ...{ ...SQL_TYPE[column.type], name: column.name, primary: at < keys },
+      ...SQL_TYPE[column.type],
+      name: column.name,
+      primary: at < keys,
       nullable: column.optional === true,
     },
   ]);
   return new EntitySchema<Row>({
     // Not the application's to make or change: neither `synchronize` nor migrations touch it.
-    ...{ name: `${schema}.${name}`, tableName: name, schema, synchronize: false },
+    name: `${schema}.${name}`,
+    tableName: name,
+    schema,
+    synchronize: false,
     columns: Object.fromEntries(entity) as never,
   });
 }

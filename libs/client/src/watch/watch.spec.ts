@@ -267,7 +267,12 @@ describe('a watch', () => {
 
 describe('a cache', () => {
   const tenant = (id: string, cell: string, version = 1) => ({
-    ...{ kind: 'tenant', namespace: 'prod', id, version, createdAt: '', updatedAt: '' },
+    kind: 'tenant',
+    namespace: 'prod',
+    id,
+    version,
+    createdAt: '',
+    updatedAt: '',
     data: { tenantId: id, cell, labels: {} },
   });
 

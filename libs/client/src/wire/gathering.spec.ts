@@ -28,8 +28,11 @@ async function start(options: Partial<ClientOptions> = {}): Promise<void> {
 }
 
 const applied = (body: Body, by = 'leader'): Body => ({
-  ...{ outcome: 'applied', version: 1, position: 'm1.aa.1.5' },
-  ...{ events: [], record: { id: resourceOf(body), by } },
+  outcome: 'applied',
+  version: 1,
+  position: 'm1.aa.1.5',
+  events: [],
+  record: { id: resourceOf(body), by },
 });
 const resourceOf = (body: Body): unknown => (body['data'] as Body)['resourceId'];
 const refusal = (code: MetadError['code'], details = {}): Body => ({

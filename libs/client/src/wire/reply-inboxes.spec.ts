@@ -40,7 +40,8 @@ describe('where a client is answered', () => {
   it('is one place for all where the prefix names no namespace', () => {
     const { made } = inboxes({ inboxPrefix: '_INBOX.ops' });
     expect([made.subjectOf('1', 'prod'), made.subjectOf('2', 'test')]).toEqual([
-      ...['_INBOX.ops.me.1', '_INBOX.ops.me.2'],
+      '_INBOX.ops.me.1',
+      '_INBOX.ops.me.2',
     ]);
     expect(open.size).toBe(1);
   });

@@ -28,7 +28,8 @@ function connected() {
   const requester = new NatsRequester(connection, clock, 'test');
   const nobodyFor = (at: number): void =>
     hear({
-      ...{ subject: inboxes[at] ?? '', data: new Uint8Array(0) },
+      subject: inboxes[at] ?? '',
+      data: new Uint8Array(0),
       headers: { code: 503, get: () => '' },
     });
   const answer = (at: number, body: object): void =>

@@ -5,14 +5,14 @@ import type { StoredRecord, Value } from '../record.js';
 export const recordOf = <V extends Value = Value>(
   said: Partial<StoredRecord<V>> & Pick<StoredRecord<V>, 'key'>,
 ): StoredRecord<V> => ({
-  ...{
-    kind: 'tenant',
-    namespace: 'prod',
-    version: 1,
-    value: {} as V,
-    ownership: null,
-    lease: null,
-  },
-  ...{ createdAt: logTime(0), updatedAt: logTime(0), index: logIndex(1) },
+  kind: 'tenant',
+  namespace: 'prod',
+  version: 1,
+  value: {} as V,
+  ownership: null,
+  lease: null,
+  createdAt: logTime(0),
+  updatedAt: logTime(0),
+  index: logIndex(1),
   ...said,
 });

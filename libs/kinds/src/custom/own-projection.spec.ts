@@ -65,16 +65,12 @@ describe('a projection of an application', () => {
     ]);
     expect(rows).toMatchObject({ writes: 'upsert', keyColumns: 4 });
     expect(columnsOf(rows)).toEqual([
-      ...[
-        ['kind', 'text'],
-        ['namespace', 'text'],
-        ['id', 'text'],
-        ['node', 'text'],
-      ],
-      ...[
-        ['note', 'text'],
-        ['is_busy', 'boolean'],
-      ],
+      ['kind', 'text'],
+      ['namespace', 'text'],
+      ['id', 'text'],
+      ['node', 'text'],
+      ['note', 'text'],
+      ['is_busy', 'boolean'],
     ]);
   });
 

@@ -24,7 +24,9 @@ const OF_RECORD: readonly RecordColumn[] = [
   { name: 'id', type: 'text', about: 'Of the record whose row it is', cell: ({ key }) => key },
 ];
 const RECORDS: RecordColumn = {
-  ...{ name: 'records', type: 'sum', cell: () => 1 },
+  name: 'records',
+  type: 'sum',
+  cell: () => 1,
   about: 'How many records gave something to the row',
 };
 
@@ -47,7 +49,10 @@ export function projectionOfRows(written: WrittenProjection): ProjectionDefiniti
     ? [...ofKey, RECORDS, ...rest.map((column) => ({ ...column, type: 'sum' as const }))]
     : [...(of.length > 1 ? [KIND] : []), ...OF_RECORD, ...ofKey, ...rest];
   const table: TableShape = {
-    ...{ name, about: written.about, revision: version, columns: all },
+    name,
+    about: written.about,
+    revision: version,
+    columns: all,
     keyColumns: all.length - rest.length - (sums ? 1 : 0),
     writes: sums ? 'sum' : 'upsert',
     filters: written.indexes.filter((index) => typeof index === 'string').map(columnName),
@@ -60,7 +65,11 @@ export function projectionOfRows(written: WrittenProjection): ProjectionDefiniti
   const kinds = new Set(of.map(({ kind }) => kind));
   const [only] = kinds;
   return {
-    ...{ name, tables: [table], onFailure: 'halt', events: null, eventClasses: [] },
+    name,
+    tables: [table],
+    onFailure: 'halt',
+    events: null,
+    eventClasses: [],
     applied: { since: null, generation: 0 },
     handler: {
       ...(kinds.size === 1 && only !== undefined && { kind: only }),

@@ -44,10 +44,15 @@ const typeOf = (field: FieldDeclaration): ViewColumn['type'] => {
 /** The fields of a record in the order of the columns: the key first. */
 export const fieldColumns = (kind: KindDeclaration): readonly FieldColumn[] => [
   ...kind.key.map((field) => ({
-    ...{ field, name: columnName(field), type: typeOf(keyFieldOf(kind, field)) },
+    field,
+    name: columnName(field),
+    type: typeOf(keyFieldOf(kind, field)),
   })),
   ...Object.entries(kind.fields).map(([field, declared]) => ({
-    ...{ field, name: columnName(field), type: typeOf(declared), optional: 'optional' in declared },
+    field,
+    name: columnName(field),
+    type: typeOf(declared),
+    optional: 'optional' in declared,
     ...(declared.about !== undefined && { about: declared.about }),
   })),
   ...(kind.ttl === undefined ? [] : [{ ...TTL, ...(kind.ttl === 'optional' && OPTIONAL) }]),
@@ -55,7 +60,9 @@ export const fieldColumns = (kind: KindDeclaration): readonly FieldColumn[] => [
 
 const OPTIONAL = { optional: true } as const;
 const TTL: FieldColumn = {
-  ...{ field: 'ttlMs', name: 'ttl_ms', type: 'bigint' },
+  field: 'ttlMs',
+  name: 'ttl_ms',
+  type: 'bigint',
   about: 'Time to live in ms, from the last renewal',
 };
 

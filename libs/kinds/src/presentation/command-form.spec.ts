@@ -25,20 +25,14 @@ describe('a form', () => {
     const fields = formOf(dataSchema(instance, 'put'));
     const types = fields.map(({ name, type, isRequired }) => [name, type, isRequired]);
     expect(types).toEqual([
-      ...[
-        ['service', 'text', true],
-        ['instanceId', 'text', true],
-        ['address', 'text', true],
-      ],
-      ...[
-        ['port', 'number', true],
-        ['zone', 'text', false],
-        ['tags', 'lines', false],
-      ],
-      ...[
-        ['metadata', 'pairs', false],
-        ['ttlMs', 'number', true],
-      ],
+      ['service', 'text', true],
+      ['instanceId', 'text', true],
+      ['address', 'text', true],
+      ['port', 'number', true],
+      ['zone', 'text', false],
+      ['tags', 'lines', false],
+      ['metadata', 'pairs', false],
+      ['ttlMs', 'number', true],
     ]);
   });
 

@@ -45,7 +45,9 @@ function fieldOf(name: string, isRequired: boolean, shapes: readonly Shape[]): F
   const choices = first.type === 'boolean' ? [true, false] : told;
   const isMixed = others.some(({ type }) => type !== first.type);
   return {
-    ...{ name, isRequired, choices: [...new Set(choices)] },
+    name,
+    isRequired,
+    choices: [...new Set(choices)],
     about: shapes.find(({ description }) => description)?.description ?? '',
     isRemovable: all.some(({ type, nullable }) => nullable === true || type === 'null'),
     type: choices.length > 0 ? 'choice' : isMixed ? 'json' : typeOf(first),

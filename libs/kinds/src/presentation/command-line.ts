@@ -16,7 +16,8 @@ export function commandLine({ command, namespace, data, expect = {} }: SaidComma
   });
   const set = Object.entries(data).flatMap(assigned);
   const flags = [
-    ...['-n', namespace],
+    '-n',
+    namespace,
     ...(set.length > 0 ? ['--set', ...set] : []),
     ...(expected.length > 0 ? ['--expect', ...expected] : []),
   ];

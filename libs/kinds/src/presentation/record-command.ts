@@ -8,7 +8,8 @@ export const makerOf = ({ commands }: KindDeclaration): string | undefined =>
 
 /** What the data of a record can hold. */
 export const dataFieldsOf = ({ key, fields, ttl }: KindDeclaration): readonly string[] => [
-  ...[...key, ...Object.keys(fields)],
+  ...key,
+  ...Object.keys(fields),
   ...(ttl === undefined ? [] : ['ttlMs']),
 ];
 

@@ -31,7 +31,9 @@ export function recordSchema(kind: KindDeclaration): JsonSchema {
     description: kind.about,
     required: ['kind', 'namespace', ...Object.keys(ALWAYS), 'data'],
     properties: {
-      ...{ kind: { type: 'string', enum: [kind.kind] }, namespace: TEXT, ...ALWAYS },
+      kind: { type: 'string', enum: [kind.kind] },
+      namespace: TEXT,
+      ...ALWAYS,
       ...(kind.owner && OWNED),
       ...(kind.ttl && { expiresAt: TIME }),
       data: { type: 'object', required, properties },
@@ -110,7 +112,8 @@ function valueSchema(field: FieldDeclaration, changes: boolean): JsonSchema {
     case 'number': {
       const { type, min, max } = field;
       return {
-        ...{ type, ...(min !== undefined && { minimum: min }) },
+        type,
+        ...(min !== undefined && { minimum: min }),
         ...(max !== undefined && { maximum: max }),
       };
     }

@@ -46,9 +46,15 @@ export class RouteProjection extends RecordProjection<RoutingTableData> {
       const { host = null, pathPrefix = null, headers } = match;
       const backends = [...new Set(targets.map((target) => target.backend))];
       return [
-        ...[namespace, value.table, routeId, host, pathPrefix],
+        namespace,
+        value.table,
+        routeId,
+        host,
+        pathPrefix,
         headers ? canonicalJson(headers) : null,
-        ...[canonicalJson(targets), canonicalJson(backends), priority],
+        canonicalJson(targets),
+        canonicalJson(backends),
+        priority,
       ];
     });
   }

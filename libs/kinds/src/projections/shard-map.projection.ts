@@ -42,7 +42,13 @@ export class ShardProjection extends RecordProjection<ShardMapData> {
   protected rows({ namespace, value }: StoredRecord<ShardMapData>): readonly Row[] {
     const { map, keyspace } = value;
     return value.shards.map(({ shardId, start, end, node, replicas }) => [
-      ...[namespace, map, shardId, keyspace, String(start), String(end), node],
+      namespace,
+      map,
+      shardId,
+      keyspace,
+      String(start),
+      String(end),
+      node,
       canonicalJson(replicas),
     ]);
   }

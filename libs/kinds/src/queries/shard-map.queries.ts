@@ -34,8 +34,14 @@ function shardItem(row: SqlRow): Item {
   const { namespace, map, shard_id: shardId, keyspace, node, replicas } = row;
   const bound = (value: unknown) => (keyspace === 'hash' ? Number(value) : value);
   return {
-    ...{ namespace, map, shardId, keyspace },
-    ...{ start: bound(row['range_start']), end: bound(row['range_end']), node, replicas },
+    namespace,
+    map,
+    shardId,
+    keyspace,
+    start: bound(row['range_start']),
+    end: bound(row['range_end']),
+    node,
+    replicas,
   };
 }
 

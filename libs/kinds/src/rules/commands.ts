@@ -89,7 +89,10 @@ export function commandsOf(kind: KindDeclaration): readonly CommandDefinition[] 
     if (verb === 'rule') return [];
     const { plain, schema } = formOf(kind, verb);
     const definition = {
-      ...{ ...about, name: command, plain, grows: !REMOVALS.includes(verb) },
+      ...about,
+      name: command,
+      plain,
+      grows: !REMOVALS.includes(verb),
       get schema() {
         return schema();
       },

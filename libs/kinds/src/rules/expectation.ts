@@ -20,7 +20,9 @@ export function expectationOf({
     return [name, orNone(rulesOf(field).schemas().schema)] as const;
   });
   const shape = {
-    ...{ version: version.optional(), absent: isTrue, exists: isTrue },
+    version: version.optional(),
+    absent: isTrue,
+    exists: isTrue,
     ...(owner === true && { owner: orNone(text), fence: orNone(version) }),
     ...Object.fromEntries(declared),
   };

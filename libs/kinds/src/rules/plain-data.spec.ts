@@ -5,7 +5,9 @@ import { kindOf, KINDS, readKind } from './index.js';
 /** Every type that an application can declare. */
 const written = readKind(
   {
-    ...{ kind: 'own', about: 'Of every type', key: ['service', 'instanceId'] },
+    kind: 'own',
+    about: 'Of every type',
+    key: ['service', 'instanceId'],
     fields: {
       size: { type: 'integer', min: -1, max: 2 },
       weight: { type: 'number', min: 0, max: 1e9 },
@@ -55,9 +57,20 @@ const named = mostly(word);
 const ALWAYS = ['size', 'weight', 'isOpen', 'since', 'state', 'tags', 'ports'] as const;
 const data = fc.record(
   {
-    ...{ tenantId: named, resourceId: named, node: named, kind: named, owner: named },
-    ...{ cell: named, tier: named, from: named, to: named },
-    ...{ service: named, instanceId: named, address: named, zone: named, port: mostly(port) },
+    tenantId: named,
+    resourceId: named,
+    node: named,
+    kind: named,
+    owner: named,
+    cell: named,
+    tier: named,
+    from: named,
+    to: named,
+    service: named,
+    instanceId: named,
+    address: named,
+    zone: named,
+    port: mostly(port),
     metadata: mostly(labels),
     labels: mostly(labels),
     ttlMs: mostly(ttlMs),

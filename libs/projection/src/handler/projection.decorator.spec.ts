@@ -12,7 +12,11 @@ class Opened {}
 class Closed {}
 
 const table: TableShape = {
-  ...{ name: 'door', about: 'Doors', keyColumns: 1, writes: 'upsert', filters: [] },
+  name: 'door',
+  about: 'Doors',
+  keyColumns: 1,
+  writes: 'upsert',
+  filters: [],
   columns: [{ name: 'id', type: 'text' }],
 };
 

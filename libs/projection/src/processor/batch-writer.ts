@@ -156,9 +156,17 @@ async function insertLetter(session: SqlSession, letter: DeadLetter): Promise<vo
         WHERE state = 'waiting' AND projection = $1 AND version = $2 AND kind = $5
           AND namespace = $6 AND record_key = $7)`,
     values: [
-      ...[projection, version, partition, index],
-      ...[change.kind, change.namespace, change.key],
-      ...[JSON.stringify(about), JSON.stringify(change), reason, follows],
+      projection,
+      version,
+      partition,
+      index,
+      change.kind,
+      change.namespace,
+      change.key,
+      JSON.stringify(about),
+      JSON.stringify(change),
+      reason,
+      follows,
     ],
   });
   if (count === 0) throw new FencedError(`the letters of ${change.key} were decided`);

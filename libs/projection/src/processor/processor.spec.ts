@@ -35,9 +35,18 @@ class ManualClock implements Clock {
 }
 
 const entry = (index: number): AppliedEntry => ({
-  ...{ partition: one, index: logIndex(index), term: term(1), time: logTime(index), changes: [] },
-  ...{ prolonged: [], commandId: null, command: null, rejected: null },
-  ...{ actor: null, provedBy: null, reason: null },
+  partition: one,
+  index: logIndex(index),
+  term: term(1),
+  time: logTime(index),
+  changes: [],
+  prolonged: [],
+  commandId: null,
+  command: null,
+  rejected: null,
+  actor: null,
+  provedBy: null,
+  reason: null,
 });
 
 /** A log of one partition that tells whoever listens when it moves. */
@@ -94,8 +103,13 @@ class Database implements SqlDatabase {
       return { rows: [inUse as never], count: 1 };
     }
     const checkpoint = {
-      ...{ partition: 1, index: this.index, term: '1', log_time: '0', incarnation: 'abc' },
-      ...{ digest: '3-0000000000000000', row_count: '0' },
+      partition: 1,
+      index: this.index,
+      term: '1',
+      log_time: '0',
+      incarnation: 'abc',
+      digest: '3-0000000000000000',
+      row_count: '0',
     };
     const isAsked = text.includes('FROM projection_checkpoint');
     return { rows: isAsked ? [checkpoint as never] : [], count: 0 };
@@ -109,7 +123,11 @@ class Database implements SqlDatabase {
 }
 
 const definition: ProjectionDefinition = {
-  ...{ name: 'thing', tables: [], onFailure: 'halt', events: new Set(), eventClasses: [] },
+  name: 'thing',
+  tables: [],
+  onFailure: 'halt',
+  events: new Set(),
+  eventClasses: [],
   handler: { handle: () => undefined },
 };
 
@@ -128,7 +146,11 @@ function begin(answer: () => number, isSlow = false): void {
   troubles = [];
   processor = new OrderedProcessor(
     {
-      ...{ source: log, database, clock, incarnation: 'abc', partitions: () => [one] },
+      source: log,
+      database,
+      clock,
+      incarnation: 'abc',
+      partitions: () => [one],
       onTrouble: (reason) => troubles.push(reason),
     },
     [new ProjectionVersion(definition, 1)],

@@ -10,7 +10,11 @@ import type { Row, TableShape } from '../table/table-shape.js';
 import { verifyVersion, type RecordSource } from './verification.js';
 
 const shape: TableShape = {
-  ...{ name: 'thing', about: 'Things', keyColumns: 1, writes: 'upsert', filters: [] },
+  name: 'thing',
+  about: 'Things',
+  keyColumns: 1,
+  writes: 'upsert',
+  filters: [],
   columns: [{ name: 'id', type: 'text' }],
 };
 const ids = (count: number): string[] => Array.from({ length: count }, (_, at) => `thing-${at}`);
@@ -21,8 +25,13 @@ function tableOf(stored: readonly string[]): SqlDatabase {
   const digest = new RowDigest();
   for (const id of stored) digest.add(seedOf(shape.name), [id]);
   const checkpoint = {
-    ...{ partition: 1, index: '9', term: '1', log_time: '1', incarnation: 'abc' },
-    ...{ digest: digest.toString(), row_count: String(stored.length) },
+    partition: 1,
+    index: '9',
+    term: '1',
+    log_time: '1',
+    incarnation: 'abc',
+    digest: digest.toString(),
+    row_count: String(stored.length),
   };
   let unread: readonly object[] = [];
   const answer = (text: string): readonly object[] => {
@@ -47,7 +56,11 @@ function slowVersion(time: { now: number }): ProjectionVersion {
     return [{ table: shape, rows: [row] }];
   };
   const definition: ProjectionDefinition = {
-    ...{ name: 'thing', tables: [shape], onFailure: 'halt', events: null, eventClasses: [] },
+    name: 'thing',
+    tables: [shape],
+    onFailure: 'halt',
+    events: null,
+    eventClasses: [],
     handler: { handle: () => undefined, rowsOf },
   };
   return new ProjectionVersion(definition, 1);
@@ -76,7 +89,9 @@ async function verified(stored: readonly string[], held: readonly string[]) {
   setImmediate(turn);
   const source = sourceOf(held, () => void (asked += 1));
   const ports = {
-    ...{ database: tableOf(stored), source, clock: { monotonic: () => time.now } },
+    database: tableOf(stored),
+    source,
+    clock: { monotonic: () => time.now },
     turn: async () => undefined,
   };
   const report = await verifyVersion(ports, slowVersion(time));
@@ -118,8 +133,10 @@ describe('a verification', () => {
       return tables.transaction(work).finally(() => (open -= 1));
     };
     const ports = {
-      ...{ database: { ...tables, transaction }, source: sourceOf(ids(10)) },
-      ...{ clock: { monotonic: () => 0 }, turn: async () => undefined },
+      database: { ...tables, transaction },
+      source: sourceOf(ids(10)),
+      clock: { monotonic: () => 0 },
+      turn: async () => undefined,
     };
     const turn = () => Promise.reject(new Error('cancelled'));
     const begun = [{}, { turn }, {}, {}].map((one) =>

@@ -134,8 +134,12 @@ async function verify(
       }
       const equal = partitions.every((finding) => finding.equal);
       return {
-        ...{ projection: version.name, version: version.version, equal, partitions },
-        ...{ differences: differences.slice(0, differencesMax), missingIndexes: lacking },
+        projection: version.name,
+        version: version.version,
+        equal,
+        partitions,
+        differences: differences.slice(0, differencesMax),
+        missingIndexes: lacking,
       };
     },
     { frozen: true },
@@ -155,7 +159,10 @@ async function frozenCursors(
 function judge(cursor: Cursor, found: RowDigest, machine: RowDigest | null): PartitionFinding {
   const { partition, index, digest } = cursor;
   return {
-    ...{ partition, index, rows: found.rows, kept: digest.toString() },
+    partition,
+    index,
+    rows: found.rows,
+    kept: digest.toString(),
     found: found.toString(),
     machine: machine?.toString() ?? null,
     equal: digest.equals(found) && (machine === null || machine.equals(found)),

@@ -229,8 +229,11 @@ export async function createVersion(
         FROM projection_version WHERE projection = $1
       RETURNING version AS next`,
     values: [
-      ...[definition.name, source, shapeOf(definition)],
-      ...[definition.applied?.since ?? null, definition.applied?.generation ?? null],
+      definition.name,
+      source,
+      shapeOf(definition),
+      definition.applied?.since ?? null,
+      definition.applied?.generation ?? null,
     ],
   });
   const version = rows[0]?.next;

@@ -15,7 +15,10 @@ beforeEach(() => {
   [clock, awaited, looks, told, fails] = [new ManualClock(), [], 0, [], false];
   const hints = { tell: (hint: TableHint) => void told.push(hint), hear: () => () => undefined };
   followed = new FollowedTables({
-    ...{ clock, hints, awaited: () => awaited, behind: () => [partitionId(2)] },
+    clock,
+    hints,
+    awaited: () => awaited,
+    behind: () => [partitionId(2)],
     look: async () => {
       looks += 1;
       if (fails) throw new Error('the database is away');

@@ -48,7 +48,8 @@ export class SharedCursors {
   ) {
     const { clock, hints } = ports;
     this.followed = new FollowedTables({
-      ...{ clock, ...(hints && { hints }) },
+      clock,
+      ...(hints && { hints }),
       awaited: () => [...written.awaited()].filter((partition) => !this.mine.has(partition)),
       behind: () => [...this.behind],
       look: (partitions) => this.follow(partitions),

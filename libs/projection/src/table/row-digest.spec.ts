@@ -50,7 +50,11 @@ describe('a digest of rows', () => {
 
 describe('a digest of sums', () => {
   const shape: TableShape = {
-    ...{ name: 'load', about: 'Load', keyColumns: 1, writes: 'sum', filters: [] },
+    name: 'load',
+    about: 'Load',
+    keyColumns: 1,
+    writes: 'sum',
+    filters: [],
     columns: [
       { name: 'node', type: 'text' },
       { name: 'records', type: 'sum' },
@@ -59,13 +63,11 @@ describe('a digest of sums', () => {
   };
   const most = Number.MAX_SAFE_INTEGER;
   const given: readonly Row[] = [
-    ...[
-      ['n1', 1, most],
-      ['n1', 1, most],
-      ['n2', 1, -7],
-      ['n1', 1, 0],
-      ['n2', 1, 7],
-    ],
+    ['n1', 1, most],
+    ['n1', 1, most],
+    ['n2', 1, -7],
+    ['n1', 1, 0],
+    ['n2', 1, 7],
   ];
   const digestOf = (rows: readonly Row[]): RowDigest => {
     const digest = new RowDigest();

@@ -21,7 +21,8 @@ export const sqlTypeOf = ({ type }: Column): string =>
 
 /** Which partition's log a row comes from: digests and checkpoints are kept per partition. */
 export const PARTITION: Column = {
-  ...{ name: 'partition', type: 'integer' },
+  name: 'partition',
+  type: 'integer',
   about: 'Partition whose log the row comes from',
 };
 
@@ -70,7 +71,8 @@ function upserted(shape: TableShape, name: string): TableOptions {
     };
   };
   return {
-    ...{ name, comment: shape.about },
+    name,
+    comment: shape.about,
     columns: [...shape.columns, PARTITION].map((column) => ({
       ...columnOptions(column),
       isPrimary: key.includes(column.name) || (column === PARTITION && shape.writes === 'sum'),
@@ -89,7 +91,8 @@ function upserted(shape: TableShape, name: string): TableOptions {
 function appended(shape: TableShape, name: string): TableOptions {
   const key = shape.columns.slice(0, shape.keyColumns);
   return {
-    ...{ name, comment: shape.about },
+    name,
+    comment: shape.about,
     columns: [PARTITION, ...shape.columns].map((column) => ({
       ...columnOptions(column),
       ...(column.type === 'json' && { type: 'json' }),
@@ -99,7 +102,10 @@ function appended(shape: TableShape, name: string): TableOptions {
 }
 
 const columnOptions = ({ name, type, optional, about }: Column): TableColumnOptions => ({
-  ...{ name, type: SQL_TYPE[type], isArray: type === 'textArray', isNullable: optional === true },
+  name,
+  type: SQL_TYPE[type],
+  isArray: type === 'textArray',
+  isNullable: optional === true,
   ...(type === 'text' && { collation: 'C' }),
   ...(type === 'sum' && { precision: 38, scale: 0 }),
   ...(about !== undefined && { comment: about }),

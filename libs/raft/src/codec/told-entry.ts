@@ -11,7 +11,10 @@ export interface ToldEntry {
 }
 
 export const tellEntry = ({ index, term, kind, data, change }: Entry): ToldEntry => ({
-  ...{ index, term, kind, change },
+  index,
+  term,
+  kind,
+  change,
   data: Buffer.from(data.buffer, data.byteOffset, data.length).toString('base64'),
 });
 

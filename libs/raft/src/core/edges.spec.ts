@@ -133,8 +133,11 @@ describe('a replica refuses, and goes on as before, when a peer', () => {
   const head = { from: n1, to: n2, term: term(1) };
   const anchor = { prevIndex: logIndex(1), prevTerm: term(1), commit: logIndex(1) };
   const at = (index: number, of: number, change: Entry['change'] = null): Entry => ({
-    ...{ index: logIndex(index), term: term(of), change },
-    ...{ kind: change === null ? 'command' : 'conf', data: new Uint8Array(0) },
+    index: logIndex(index),
+    term: term(of),
+    change,
+    kind: change === null ? 'command' : 'conf',
+    data: new Uint8Array(0),
   });
   const snapshot = { index: logIndex(9), term: term(1), conf: confOf([n1, n2, n3]) };
   const candidacy = { lastIndex: logIndex(9), lastTerm: term(1), transfer: true };
@@ -171,7 +174,9 @@ describe('a replica refuses, and goes on as before, when a peer', () => {
       'removes all members',
       'log',
       {
-        ...{ kind: 'append', ...head, ...anchor },
+        kind: 'append',
+        ...head,
+        ...anchor,
         entries: [at(2, 1, { ...noMember, autoLeave: true })],
       },
     ],

@@ -12,7 +12,10 @@ import type { Entry, HardState, Message, MessageOf, Replica } from './index.js';
 const [n1, n2, n3] = ['n1', 'n2', 'n3'].map(nodeName) as [NodeName, NodeName, NodeName];
 
 const entry = (index: number, of: number): Entry => ({
-  ...{ index: logIndex(index), term: term(of), kind: 'command', change: null },
+  index: logIndex(index),
+  term: term(of),
+  kind: 'command',
+  change: null,
   data: new Uint8Array(1),
 });
 
@@ -75,8 +78,13 @@ class Member {
 }
 
 const vote = (from: NodeName, of: number, last: readonly [number, number]): MessageOf<'vote'> => ({
-  ...{ kind: 'vote', from, to: n2, term: term(of), transfer: false },
-  ...{ lastIndex: logIndex(last[0]), lastTerm: term(last[1]) },
+  kind: 'vote',
+  from,
+  to: n2,
+  term: term(of),
+  transfer: false,
+  lastIndex: logIndex(last[0]),
+  lastTerm: term(last[1]),
 });
 const append = (
   of: number,
@@ -84,12 +92,24 @@ const append = (
   commit: number,
   ...entries: Entry[]
 ): MessageOf<'append'> => ({
-  ...{ kind: 'append', from: n1, to: n2, term: term(of), commit: logIndex(commit), entries },
-  ...{ prevIndex: logIndex(prev[0]), prevTerm: term(prev[1]) },
+  kind: 'append',
+  from: n1,
+  to: n2,
+  term: term(of),
+  commit: logIndex(commit),
+  entries,
+  prevIndex: logIndex(prev[0]),
+  prevTerm: term(prev[1]),
 });
 const matched = (from: NodeName, of: number, index: number): MessageOf<'appendResponse'> => ({
-  ...{ kind: 'appendResponse', from, to: n1, term: term(of), index: logIndex(index) },
-  ...{ rejected: false, hintIndex: logIndex(0), hintTerm: term(0) },
+  kind: 'appendResponse',
+  from,
+  to: n1,
+  term: term(of),
+  index: logIndex(index),
+  rejected: false,
+  hintIndex: logIndex(0),
+  hintTerm: term(0),
 });
 const termsOf = ({ log }: Member): number[] =>
   Array.from({ length: log.lastIndex() }, (_, at) => Number(log.termAt(logIndex(at + 1))));

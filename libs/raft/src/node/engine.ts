@@ -149,7 +149,9 @@ export class Engine {
       ...this.stats.counters(),
       ...countPartitions(this.partitions.values()),
       ...countFrames(this.peers.all()),
-      ...{ proposalsInFlight, snapshotsTaken, snapshotFailures },
+      proposalsInFlight,
+      snapshotsTaken,
+      snapshotFailures,
     };
   }
 

@@ -97,8 +97,18 @@ export class NodeStats implements LoopCounters {
     const { readiesPerRound, entriesPerRound, writeMs, writeMsMax } = this;
     const { loopDelayMs, loopDelayMsMax } = this;
     return {
-      ...{ rounds, entriesWritten, proposals, applied, malformedFrames, refusedMessages },
-      ...{ readiesPerRound, entriesPerRound, writeMs, writeMsMax, loopDelayMs, loopDelayMsMax },
+      rounds,
+      entriesWritten,
+      proposals,
+      applied,
+      malformedFrames,
+      refusedMessages,
+      readiesPerRound,
+      entriesPerRound,
+      writeMs,
+      writeMsMax,
+      loopDelayMs,
+      loopDelayMsMax,
     };
   }
 

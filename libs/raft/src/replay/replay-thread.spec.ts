@@ -14,13 +14,17 @@ import { ReplayThread, type ReplayThreadOptions } from './replay-thread.js';
 const p1 = partitionId(1);
 const conf = { voters: [nodeName('n1')], votersOutgoing: [], learners: [], learnersNext: [] };
 const beginning: SnapshotMeta = {
-  ...{ index: logIndex(0), term: term(0) },
+  index: logIndex(0),
+  term: term(0),
   conf: { ...conf, autoLeave: false },
 };
 const clock = { now: () => 0, monotonic: () => 0, after: () => () => undefined };
 
 const entry = (index: number): Entry => ({
-  ...{ index: logIndex(index), term: term(1), kind: 'command', change: null },
+  index: logIndex(index),
+  term: term(1),
+  kind: 'command',
+  change: null,
   data: Buffer.from(`e${index}`),
 });
 
@@ -58,8 +62,13 @@ afterEach(async () => {
 
 const begin = (options: Partial<ReplayThreadOptions> = {}): ReplayThread =>
   (thread = new ReplayThread({
-    ...{ program: echo, directory, log, snapshots: new MemorySnapshotStore() },
-    ...{ takes: () => true, entriesMin: 100, room: () => Infinity },
+    program: echo,
+    directory,
+    log,
+    snapshots: new MemorySnapshotStore(),
+    takes: () => true,
+    entriesMin: 100,
+    room: () => Infinity,
     ...options,
   }));
 
@@ -109,7 +118,9 @@ describe('what the thread takes upon itself', () => {
   const recovered = (partition: number, commit: number): RecoveredPartition => ({
     partition: partitionId(partition),
     hardState: { term: term(1), vote: null, commit: logIndex(commit) },
-    ...{ snapshot: beginning, state: 'sound', reason: null },
+    snapshot: beginning,
+    state: 'sound',
+    reason: null,
   });
   const shareOf = (options: Partial<ReplayThreadOptions>, ...commits: number[]) =>
     Object.fromEntries(begin(options).share(commits.map((commit, at) => recovered(at, commit))));

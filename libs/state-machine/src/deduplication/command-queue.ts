@@ -123,7 +123,9 @@ export class CommandQueue {
     const { full } = this;
     const lines = full === 0 ? null : this.texts.imageFrom(this.textOf(this.brief));
     return {
-      ...{ count, full, reasons: [...this.rows.reasons] },
+      count,
+      full,
+      reasons: [...this.rows.reasons],
       rows: () => copiesOf(pages, row, count),
       *outcomes() {
         for (const written of lines?.written ?? []) yield Buffer.from(written);

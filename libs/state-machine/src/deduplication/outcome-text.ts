@@ -53,8 +53,13 @@ function recordOf(kept: KeptRecord, outcome: Outcome): StoredRecord {
   const value = kept.value ?? dataOf(outcome);
   invariant(value !== undefined, 'a remembered record has its value or an event that holds it');
   return {
-    ...{ version: versionOf(outcome), index: outcome.index, updatedAt: outcome.time },
-    ...{ ownership: null, lease: null, ...kept, value },
+    version: versionOf(outcome),
+    index: outcome.index,
+    updatedAt: outcome.time,
+    ownership: null,
+    lease: null,
+    ...kept,
+    value,
   };
 }
 

@@ -16,17 +16,28 @@ const idOf = (n: number): string => {
 const outcomeAt = (n: number, time: number): Outcome =>
   n % 3 === 0
     ? {
-        ...{ accepted: false, index: logIndex(n), time: logTime(time), record: null },
+        accepted: false,
+        index: logIndex(n),
+        time: logTime(time),
+        record: null,
         rejection: { code: 'RULE_VIOLATED', rule: `rule-${n % 5}`, message: `no ${n}` },
       }
     : {
-        ...{ accepted: true, changed: n % 2 === 0, version: n, index: logIndex(n), record: null },
-        ...{ fence: n % 4 === 0 ? logIndex(n) : null, time: logTime(time) },
+        accepted: true,
+        changed: n % 2 === 0,
+        version: n,
+        index: logIndex(n),
+        record: null,
+        fence: n % 4 === 0 ? logIndex(n) : null,
+        time: logTime(time),
         events: [{ type: 'Happened', data: { n } }],
       };
 
 const commandAt = (n: number, time: number): RememberedCommand => ({
-  ...{ commandId: idOf(n), high: n | 0, low: ~n, bytes: 100 + n },
+  commandId: idOf(n),
+  high: n | 0,
+  low: ~n,
+  bytes: 100 + n,
   outcome: outcomeAt(n, time),
 });
 
@@ -108,7 +119,9 @@ function briefOf({ commandId, high, low, outcome }: RememberedCommand): object {
 describe('remembered commands', () => {
   it('are what a plain list under the same limits holds, also after an image', () => {
     const step = fc.record({
-      ...{ advance: fc.nat(40), count: fc.nat(12), image: fc.boolean() },
+      advance: fc.nat(40),
+      count: fc.nat(12),
+      image: fc.boolean(),
       namespace: fc.constantFrom(...NAMESPACES),
     });
     const limits = fc.record({

@@ -7,7 +7,10 @@ import { LeaseSchedule } from './lease-schedule.js';
 import { RecordRows } from './record-rows.js';
 
 const leaseTo = (end: number, ttlMs = 0): Lease => ({
-  ...{ ttlMs, end: logAge(end), endsAt: logTime(end), shownEnd: logTime(end) },
+  ttlMs,
+  end: logAge(end),
+  endsAt: logTime(end),
+  shownEnd: logTime(end),
 });
 const record = (key: string, end: number, ttlMs = 0): StoredRecord =>
   recordOf({ kind: 'instance', key, lease: leaseTo(end, ttlMs) });

@@ -21,7 +21,9 @@ export function namespaceUses(
     for (const [namespace, { records, bytes }] of shares) {
       const { most, ...all } = uses.get(namespace) ?? { ...NOTHING, most: NOTHING };
       uses.set(namespace, {
-        ...{ namespace, records: all.records + records, bytes: all.bytes + bytes },
+        namespace,
+        records: all.records + records,
+        bytes: all.bytes + bytes,
         most: { records: Math.max(most.records, records), bytes: Math.max(most.bytes, bytes) },
       });
     }

@@ -27,10 +27,15 @@ const nameOf = ({ kind, namespace, key }: Pick<Change, 'kind' | 'namespace' | 'k
   `${kind} ${namespace} ${key}`;
 
 const leaseUntil = (end: number): Lease => ({
-  ...{ ttlMs: 5, end: logAge(end), endsAt: logTime(end + 5), shownEnd: logTime(end) },
+  ttlMs: 5,
+  end: logAge(end),
+  endsAt: logTime(end + 5),
+  shownEnd: logTime(end),
 });
 const ownedUntil = (owner: string, fence: number, end: number) => ({
-  ...{ owner, fence, lease: leaseUntil(end) },
+  owner,
+  fence,
+  lease: leaseUntil(end),
 });
 
 /** A store beside the plainest that does the same. */
@@ -48,10 +53,15 @@ class Both {
       case 'put': {
         const value = { tenantId: 't', text: text.repeat(bytes / text.length), n: this.index };
         this.put(before, {
-          ...{ kind, namespace, key, value },
-          ...{ version: (before?.version ?? 0) + 1, lease: leased ? leaseUntil(1e9) : null },
+          kind,
+          namespace,
+          key,
+          value,
+          version: (before?.version ?? 0) + 1,
+          lease: leased ? leaseUntil(1e9) : null,
           ownership: leased ? ownedUntil(text, this.index, 2e9) : null,
-          ...{ createdAt: before?.createdAt ?? logTime(this.index), index: logIndex(this.index) },
+          createdAt: before?.createdAt ?? logTime(this.index),
+          index: logIndex(this.index),
           updatedAt: logTime(this.index),
         });
         break;
@@ -169,8 +179,13 @@ describe('a store of records', () => {
   it('holds what was changed before a change in one go threw, and what comes after', () => {
     const both = new Both();
     const put: Change = {
-      ...{ kind: 'tenant', namespace: 'prod', key: 'a', what: 'put', bytes: 10 },
-      ...{ text: 'x', leased: false },
+      kind: 'tenant',
+      namespace: 'prod',
+      key: 'a',
+      what: 'put',
+      bytes: 10,
+      text: 'x',
+      leased: false,
     };
     both.step(put);
     const broken = () =>

@@ -57,7 +57,8 @@ interface Footer {
 }
 
 const headerOf = ({ records, remembered, clock, kinds, ...state }: MachineState): Header => ({
-  ...{ clock: { ...clock }, ...state },
+  clock: { ...clock },
+  ...state,
   kinds: { generation: kinds.generation, applied: kinds.applied },
   granted: records.leases.granted,
   forgotten: remembered.forgotten.image(),

@@ -17,7 +17,8 @@ describe('the rules that a cluster agrees on', () => {
     expect(after(['n1', first])).toEqual({ agreed: {}, others: { n1: first } });
     expect(after(['n1', first], ['n2', first])).toEqual({ agreed: first, others: { n3: {} } });
     expect(after(['n1', first], ['n2', first], ['n3', first])).toEqual({
-      ...{ agreed: first, others: {} },
+      agreed: first,
+      others: {},
     });
   });
 

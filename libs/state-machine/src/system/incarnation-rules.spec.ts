@@ -3,26 +3,40 @@ import { decideSystem } from './system-rules.js';
 import type { SystemCommand, SystemState } from './system-state.js';
 
 const state: SystemState = {
-  ...{ clusterId: 'c', incarnation: 'i2', former: ['i1'], featureLevel: 1, levelKnownBy: '0.1.0' },
+  clusterId: 'c',
+  incarnation: 'i2',
+  former: ['i1'],
+  featureLevel: 1,
+  levelKnownBy: '0.1.0',
   began: { disks: { n1: 'a1', n2: 'a2' }, partitions: 8 },
   members: [
     { node: 'n1', disk: 'a1', zone: 'x' },
     { node: 'n2', disk: 'b2', leaving: 'toReturn' },
     { node: 'n3', disk: null },
   ],
-  ...{ forgotten: { n2: 'a2', n9: 'a9' }, pinned: { 1: ['n1'] }, backedUpUntil: 7 },
+  forgotten: { n2: 'a2', n9: 'a9' },
+  pinned: { 1: ['n1'] },
+  backedUpUntil: 7,
   kinds: { generation: 0, applied: [] },
 };
 
 const begin: Extract<SystemCommand, { type: 'BeginIncarnation' }> = {
-  ...{ type: 'BeginIncarnation', from: 'i2', incarnation: 'i3', clusterId: 'c', featureLevel: 2 },
-  ...{ disks: { n1: 'c1' }, expected: ['n4', 'n2'] },
+  type: 'BeginIncarnation',
+  from: 'i2',
+  incarnation: 'i3',
+  clusterId: 'c',
+  featureLevel: 2,
+  disks: { n1: 'c1' },
+  expected: ['n4', 'n2'],
 };
 
 describe('a new incarnation', () => {
   it('counts on the disks that hold its data, and knows the others as gone', () => {
     expect(decideSystem(state, begin).state).toEqual({
-      ...{ clusterId: 'c', incarnation: 'i3', former: ['i1', 'i2'], featureLevel: 2 },
+      clusterId: 'c',
+      incarnation: 'i3',
+      former: ['i1', 'i2'],
+      featureLevel: 2,
       began: { disks: { n1: 'c1' }, partitions: 8 },
       members: [
         { node: 'n1', disk: 'c1' },

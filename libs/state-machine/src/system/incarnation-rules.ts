@@ -27,7 +27,10 @@ export function beginIncarnation(
   const isCopy = clusterId !== state.clusterId;
   const former = [...(state.former ?? []), from].slice(-formerMax);
   return becomes({
-    ...{ clusterId, incarnation, featureLevel, ...(!isCopy && { former }) },
+    clusterId,
+    incarnation,
+    featureLevel,
+    ...(!isCopy && { former }),
     began: { ...state.began, disks },
     members: names.map((node): Member => ({ node, disk: disks[node] ?? null })),
     forgotten: forgottenBy(state, Object.values(disks)),

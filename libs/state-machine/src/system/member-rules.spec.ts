@@ -26,10 +26,14 @@ const members = (state: SystemState | string) =>
 const expected = (node: string): SystemCommand => ({ type: 'ExpectMember', node });
 const admitted = (node: string, disk: string): SystemCommand => ({ type: 'AdmitDisk', node, disk });
 const dismissed = (node: string, returns = false): SystemCommand => ({
-  ...{ type: 'DismissMember', node, returns },
+  type: 'DismissMember',
+  node,
+  returns,
 });
 const forgotten = (node: string, disk: string): SystemCommand => ({
-  ...{ type: 'ForgetDisk', node, disk },
+  type: 'ForgetDisk',
+  node,
+  disk,
 });
 
 describe('members', () => {
@@ -80,7 +84,9 @@ describe('members', () => {
 
 describe('pinned voters', () => {
   const pin = (voters: readonly string[] | null, partition = 1): SystemCommand => ({
-    ...{ type: 'PinVoters', partition, voters },
+    type: 'PinVoters',
+    partition,
+    voters,
   });
 
   it('stand instead of the chosen ones until one of them leaves', () => {
@@ -103,7 +109,8 @@ describe('pinned voters', () => {
   it('keep who is needed for a majority of today, or of what comes after', () => {
     const state = after(dismissed('n2', true)) as SystemState;
     const votes = (...names: readonly string[]) => ({
-      ...{ voters: names.map(nodeName), votersOutgoing: [] },
+      voters: names.map(nodeName),
+      votersOutgoing: [],
     });
     const alive =
       (...names: readonly string[]) =>

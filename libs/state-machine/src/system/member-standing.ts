@@ -23,7 +23,10 @@ export function describeMember(
   const going = leaving && (leaving === 'toReturn' ? 'being replaced' : 'leaving');
   const toVote = count('toVote');
   return {
-    ...{ node, state: going ?? state, votes: count('votes'), learns: count('learns') },
+    node,
+    state: going ?? state,
+    votes: count('votes'),
+    learns: count('learns'),
     ...(toVote > 0 && { toVote }),
     ...(zone !== undefined && { zone }),
     ...(disk !== null && { disk }),

@@ -29,7 +29,9 @@ export const NEXT_KINDS = new KindRegistry([
   kindOf(note, {
     commands: [
       {
-        ...{ name: 'TakeNote', kind: 'note', grows: true },
+        name: 'TakeNote',
+        kind: 'note',
+        grows: true,
         schema: z.strictObject({ id: z.string() }),
         routing: (namespace, data) => ({
           key: partitionKeyOf(note, namespace, data as never) ?? '',

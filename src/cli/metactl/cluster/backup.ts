@@ -47,7 +47,9 @@ function makingOf(
     return session.adminOrNull(to, noun, verb, body);
   };
   const source = new AskedCluster({
-    ...{ ask, clock: systemClock, node },
+    ask,
+    clock: systemClock,
+    node,
     ...(signal && { signal }),
     ...(survivors && { survivors }),
   });
@@ -77,7 +79,8 @@ export const create = connected(MAKING, async (session, values, place) =>
 );
 
 const every: Flag<number> = {
-  ...{ value: '<time>', about: 'how often (default: 10s)' },
+  value: '<time>',
+  about: 'how often (default: 10s)',
   read(given, flag) {
     const read = duration.safeParse(given);
     if (read.success && read.data > 0) return read.data;
@@ -91,7 +94,9 @@ export const follow = connected({ ...MAKING, every }, async (session, values, pl
   const signal = untilInterrupted();
   const making = makingOf(session, placeOf(place), values, signal);
   await followCluster({
-    ...{ ...making, signal, everyMs: values.every ?? followEveryMs },
+    ...making,
+    signal,
+    everyMs: values.every ?? followEveryMs,
     onMade: (made) => tell(printer, placeOf(place), made),
     onTrouble: (fault) => printer.note(`no backup now, trying again: ${fault.message}`),
   }).catch(refuse);
@@ -114,7 +119,9 @@ export const verify = offline(VERIFYING, async (printer, { replay }, place) => {
   const checking = new Progress('checksums', 'bytes');
   const replaying = new Progress('replay', 'entries');
   const verified = await verifyBackup(placeOf(place), {
-    ...{ ...sealing(), clock: systemClock, withReplay: replay === true },
+    ...sealing(),
+    clock: systemClock,
+    withReplay: replay === true,
     onProgress: (done, total) => checking.update(done, total),
     onReplay: (done, total) => replaying.update(done, total),
   })
@@ -141,6 +148,9 @@ function refuse(fault: unknown): never {
 }
 
 const REFUSALS = {
-  ...{ NO_BACKUP: Refused, BACKUP_FOREIGN: Refused, BACKUP_DAMAGED: Degraded },
-  ...{ BACKUP_INCOMPLETE: NoAnswer, BACKUP_UNREACHABLE: NoAnswer },
+  NO_BACKUP: Refused,
+  BACKUP_FOREIGN: Refused,
+  BACKUP_DAMAGED: Degraded,
+  BACKUP_INCOMPLETE: NoAnswer,
+  BACKUP_UNREACHABLE: NoAnswer,
 } as const satisfies Record<BackupFaultCode, unknown>;

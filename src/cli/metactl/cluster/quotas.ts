@@ -20,7 +20,8 @@ const FLAGS = { ...LIMITS, reset: toggle('take back all that was set for it') };
 type ListedRow = Partial<NamespaceUse> & { readonly quota: NamespaceQuota };
 
 const column = (title: string, of: (row: ListedRow) => unknown): Column => ({
-  ...{ title, of: (row) => of(row as unknown as ListedRow) },
+  title,
+  of: (row) => of(row as unknown as ListedRow),
 });
 const ON_NODE = [
   column('cmds', ({ quota }) => quota.commands),
@@ -30,12 +31,14 @@ const ON_NODE = [
   column('lists', ({ quota }) => quota.lists),
 ];
 const LIMITED = [
-  ...[field('namespace'), column('records', ({ quota }) => quota.records)],
+  field('namespace'),
+  column('records', ({ quota }) => quota.records),
   column('bytes', ({ quota }) => byteSizeText(quota.recordBytes)),
   ...ON_NODE,
 ];
 const USED = [
-  ...[field('namespace'), column('records', ({ most }) => most?.records)],
+  field('namespace'),
+  column('records', ({ most }) => most?.records),
   column('max', ({ quota }) => quota.records),
   column('bytes', ({ most }) => most && byteSizeText(most.bytes)),
   column('max', ({ quota }) => byteSizeText(quota.recordBytes)),

@@ -7,7 +7,8 @@ import { LineOrder, recordPath } from './line-order.js';
 const APPLIED: Readonly<Record<string, object>> = {
   pool: { kind: 'pool', key: ['pool', 'tenant'], parent: { kind: 'tenant', by: ['tenant'] } },
   slot: {
-    ...{ kind: 'slot', key: ['tenant', 'name', 'slot'] },
+    kind: 'slot',
+    key: ['tenant', 'name', 'slot'],
     parent: { kind: 'pool', by: ['name', 'tenant'] },
   },
 };

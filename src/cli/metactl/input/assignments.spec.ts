@@ -49,14 +49,20 @@ describe('expectations', () => {
 describe('the line that the dashboard shows', () => {
   it('says the same in a shell', () => {
     const data = {
-      ...{ tenantId: "it's", node: 'a "b" $HOME `c` \\ *', size: 8, isOn: true, type: null },
+      tenantId: "it's",
+      node: 'a "b" $HOME `c` \\ *',
+      size: 8,
+      isOn: true,
+      type: null,
       labels: { zone: 'eu 1', tier: null },
       tags: { 'app.kubernetes.io/name': 'web', constructor: 'x' },
       list: ['a', 'b'],
       empty: {},
     };
     const line = commandLine({
-      ...{ command: 'PutThing', namespace: 'prod', data },
+      command: 'PutThing',
+      namespace: 'prod',
+      data,
       expect: { version: 7, owner: 'me' },
     });
     const script = `set -- ${line}; printf '%s\\0' "$@"`;

@@ -5,13 +5,21 @@ import { typedFor } from './typed.js';
 describe('values that were written as text', () => {
   it('become what the fields of their kind are', () => {
     const fields: KindDeclaration['fields'] = {
-      ...{ size: { type: 'integer' }, ratio: { type: 'number' }, ready: { type: 'boolean' } },
-      ...{ slots: { type: 'list', of: 'integer', max: 4 }, note: { type: 'text' } },
+      size: { type: 'integer' },
+      ratio: { type: 'number' },
+      ready: { type: 'boolean' },
+      slots: { type: 'list', of: 'integer', max: 4 },
+      note: { type: 'text' },
     };
     const written = { size: '8', ratio: '-0.5', ready: 'false', slots: '1,2', note: '8' };
     expect(typedFor({ fields }, { ...written, ttlMs: '60000', region: '7' })).toEqual({
-      ...{ size: 8, ratio: -0.5, ready: false, slots: [1, 2], note: '8' },
-      ...{ ttlMs: 60_000, region: '7' },
+      size: 8,
+      ratio: -0.5,
+      ready: false,
+      slots: [1, 2],
+      note: '8',
+      ttlMs: 60_000,
+      region: '7',
     });
   });
 

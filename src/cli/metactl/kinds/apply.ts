@@ -38,7 +38,8 @@ export const changeMsMax = 30_000;
 
 const FILES = {
   ...texts('<paths...>', 'YAML or JSON, - for stdin; several declarations are parted by ---'),
-  ...{ short: 'f', isRequired: true as const },
+  short: 'f',
+  isRequired: true as const,
 };
 const APPLY_FLAGS = { file: FILES, dryRun: toggle('say what would change, and change nothing') };
 

@@ -28,7 +28,8 @@ describe('a file of declarations', () => {
   it('holds as many as it says', () => {
     expect(faults).toEqual([]);
     expect(found.map(({ written }) => (written as { kind: string }).kind)).toEqual([
-      ...['gpu-pool', 'other'],
+      'gpu-pool',
+      'other',
     ]);
     expect(readDeclarations('').found).toEqual([]);
     expect(readDeclarations('# nothing\n').found).toEqual([]);

@@ -5,7 +5,11 @@ import { jsonSchemaOf } from './json-schema.js';
 
 const pool = readKind(
   {
-    ...{ kind: 'gpu-pool', about: 'Pools', key: ['region', 'pool'], owner: true, ttl: 'optional' },
+    kind: 'gpu-pool',
+    about: 'Pools',
+    key: ['region', 'pool'],
+    owner: true,
+    ttl: 'optional',
     fields: {
       size: { type: 'integer', min: 0, max: 4_096 },
       state: { type: 'enum', values: ['building', 'ready'] },
@@ -28,8 +32,15 @@ describe('the JSON Schema of applied kinds', () => {
 
   it('names records, commands and queries', () => {
     expect(Object.keys(definitions)).toEqual([
-      ...['GpuPool', 'PutGpuPool', 'PatchGpuPool', 'DeleteGpuPool', 'ClaimGpuPool'],
-      ...['TransferGpuPool', 'ReleaseGpuPool', 'GetGpuPool', 'ListGpuPools'],
+      'GpuPool',
+      'PutGpuPool',
+      'PatchGpuPool',
+      'DeleteGpuPool',
+      'ClaimGpuPool',
+      'TransferGpuPool',
+      'ReleaseGpuPool',
+      'GetGpuPool',
+      'ListGpuPools',
     ]);
   });
 

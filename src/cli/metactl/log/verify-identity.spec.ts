@@ -20,14 +20,19 @@ import { withIdentity } from './verify-identity.js';
 const node = nodeName('n1');
 const conf = { voters: [node], votersOutgoing: [], learners: [], learnersNext: [] };
 const meta = (index: number) => ({
-  ...{ index: logIndex(index), term: term(1), conf: { ...conf, autoLeave: false } },
+  index: logIndex(index),
+  term: term(1),
+  conf: { ...conf, autoLeave: false },
 });
 const system = partitionId(0);
 let directory: string;
 let identity: string;
 
 const entryOf = (command: SystemCommand, at: number): Entry => ({
-  ...{ index: logIndex(at + 1), term: term(1), kind: 'command', change: null },
+  index: logIndex(at + 1),
+  term: term(1),
+  kind: 'command',
+  change: null,
   data: encodeEntry('system', { time: logTime(1_000), monotonic: 0, level: 1 }, command),
 });
 
@@ -73,7 +78,11 @@ describe('the identity of a data directory', () => {
   it('is sound when it is the one that is registered', async () => {
     await begin(1);
     expect(await verdict()).toMatchObject({
-      ...{ sound: true, identity: 'sound', registered: identity, refused: null, findings: [] },
+      sound: true,
+      identity: 'sound',
+      registered: identity,
+      refused: null,
+      findings: [],
       advice: ['start the node: nothing that was acknowledged is missing'],
     });
   });
@@ -129,7 +138,8 @@ describe('the identity of a data directory', () => {
     await log.close();
     expect(found).toMatchObject({ identity: 'missing', registered: null });
     expect(found.advice.map((text) => text.split(',')[0])).toEqual([
-      ...['stop the node', 'before a start'],
+      'stop the node',
+      'before a start',
     ]);
   });
 });

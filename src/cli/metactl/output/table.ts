@@ -20,7 +20,8 @@ const isId = (name: string): boolean => /^id$|Id$/.test(name);
 
 /** A column that shows a field of the row. */
 export const field = (title: string, name = title): Column => ({
-  ...{ title, of: (row) => row[name] },
+  title,
+  of: (row) => row[name],
   ...(isId(name) && { isWhole: true }),
 });
 
@@ -28,7 +29,8 @@ export const fields = (...names: string[]): Column[] => names.map((name) => fiel
 
 /** A column that shows a time, to the second. */
 export const time = (title: string, name = title): Column => ({
-  ...{ title, isWhole: true },
+  title,
+  isWhole: true,
   of: ({ [name]: at }) => (typeof at === 'string' ? at.replace(/\.\d+Z$/, 'Z') : at),
 });
 

@@ -3,7 +3,9 @@ import { readKind } from '@metad/kinds/rules';
 import { lineOf } from './export.js';
 
 const flag = {
-  ...{ kind: 'flag', about: 'Flags', key: ['app', 'flag'] },
+  kind: 'flag',
+  about: 'Flags',
+  key: ['app', 'flag'],
   fields: { rule: { type: 'json' }, users: { type: 'list' }, labels: { type: 'labels' } },
 };
 const data = { app: 'shop', flag: 'cart', rule: {}, users: [], labels: {}, ttlMs: 5_000 };
@@ -13,7 +15,8 @@ describe('an exported record', () => {
   it.each(['optional', 'required'])('keeps its time to live where it is %s', (ttl) => {
     const kind = readKind({ ...flag, ttl }, []);
     expect(JSON.parse(lineOf('commands', kind, record))).toEqual({
-      ...{ namespace: 'prod', command: 'PutFlag' },
+      namespace: 'prod',
+      command: 'PutFlag',
       data: { app: 'shop', flag: 'cart', rule: {}, ttlMs: 5_000 },
     });
     expect(lineOf('csv', kind, record)).toBe('prod,shop,cart,,,,5000,7');

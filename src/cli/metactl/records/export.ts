@@ -76,7 +76,8 @@ function commandOf(kind: KindDeclaration, { namespace, data }: Row): object {
 }
 
 const columnsOf = (kind: KindDeclaration): readonly string[] => [
-  ...['namespace', ...dataFieldsOf(kind)],
+  'namespace',
+  ...dataFieldsOf(kind),
   ...(kind.owner === true ? ['owner'] : []),
   'version',
 ];

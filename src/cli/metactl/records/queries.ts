@@ -77,7 +77,8 @@ function changeText(change: Row, key: readonly string[]): string {
   const who = [actor, provedBy === undefined ? null : `(proved: ${cellText(provedBy)})`];
   const by = who.filter((word) => typeof word === 'string').join(' ');
   const first = [
-    ...[cellText(validFrom), cellText(type)],
+    cellText(validFrom),
+    cellText(type),
     ...(version === undefined ? [] : [`version ${cellText(version)}`]),
     ...(by === '' ? [] : [`by ${by}`]),
     ...(typeof reason === 'string' ? [`for: ${reason}`] : []),

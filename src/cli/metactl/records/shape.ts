@@ -34,10 +34,12 @@ function columnsOfRecords({ fields, owner }: KindDeclaration): Column[] {
   const column = (name: string): Column => ({ title: name, of: (row) => flat(row)[name] });
   const names = Object.keys(fields);
   return [
-    ...[field('namespace'), field('id')],
+    field('namespace'),
+    field('id'),
     ...names.filter((name) => !isLong(name)).map(column),
     ...(owner === true ? [field('owner')] : []),
-    ...[field('version'), ...names.filter(isLong).map(column).map(yielding)],
+    field('version'),
+    ...names.filter(isLong).map(column).map(yielding),
   ];
 }
 

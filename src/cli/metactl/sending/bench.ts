@@ -73,7 +73,12 @@ function report({ latencies, failures }: Tally, elapsedMs: number): Row {
   const at = (share: number): number =>
     Number((sorted[Math.min(last, Math.floor(sorted.length * share))] ?? 0).toFixed(2));
   return {
-    ...{ done: sorted.length, perSecond: Math.round(sorted.length / (elapsedMs / 1_000)) },
-    ...{ p50Ms: at(0.5), p95Ms: at(0.95), p99Ms: at(0.99), maxMs: at(1), failures },
+    done: sorted.length,
+    perSecond: Math.round(sorted.length / (elapsedMs / 1_000)),
+    p50Ms: at(0.5),
+    p95Ms: at(0.95),
+    p99Ms: at(0.99),
+    maxMs: at(1),
+    failures,
   };
 }

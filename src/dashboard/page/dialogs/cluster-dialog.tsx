@@ -19,17 +19,25 @@ const isIn = (view: NodeView, ...states: string[]): boolean =>
 
 const ACTS: readonly NodeAct[] = [
   {
-    ...{ title: 'Drain', noun: 'node', verb: 'drain', look: 'danger' },
+    title: 'Drain',
+    noun: 'node',
+    verb: 'drain',
+    look: 'danger',
     does: 'Hands its leaderships to others and refuses new work, so that it can be stopped.',
     isPossible: (view) => isIn(view, 'serving'),
   },
   {
-    ...{ title: 'Undrain', noun: 'node', verb: 'undrain' },
+    title: 'Undrain',
+    noun: 'node',
+    verb: 'undrain',
     does: 'Lets it take work and lead again.',
     isPossible: (view) => isIn(view, 'draining', 'drained'),
   },
   {
-    ...{ title: 'Replace', noun: 'member', verb: 'replace', look: 'danger' },
+    title: 'Replace',
+    noun: 'member',
+    verb: 'replace',
+    look: 'danger',
     does:
       'The disk that it had will never count again. Do this if it is lost, then start the node ' +
       'with an empty data directory: it joins by itself.',
@@ -41,7 +49,9 @@ const ACTS: readonly NodeAct[] = [
 export function openNodeDialog(view: NodeView): void {
   const { node } = view;
   const choices = ACTS.map((one) => ({
-    ...{ title: one.title, does: one.does, isPossible: one.isPossible(view) },
+    title: one.title,
+    does: one.does,
+    isPossible: one.isPossible(view),
     open: () => confirm(node, one),
   }));
   openChoices({ title: node, lead: 'What can be done with this node.' }, whyNotOperate(), choices);
@@ -50,7 +60,9 @@ export function openNodeDialog(view: NodeView): void {
 /** Lets a node become a member. */
 export const confirmAccept = (node: string): void =>
   confirm(node, {
-    ...{ title: 'Accept', noun: 'member', verb: 'add' },
+    title: 'Accept',
+    noun: 'member',
+    verb: 'add',
     does:
       'It takes in all records, then it votes where it is chosen to. Accept it only if you ' +
       'have started it.',
@@ -60,7 +72,10 @@ function confirm(node: string, one: Omit<NodeAct, 'isPossible'>): void {
   const { title, noun, verb, does, look = 'primary' } = one;
   const [asked, body] = noun === 'node' ? [node, {}] : ['_any', { node }];
   openDialog({
-    ...{ title: `${title} ${node}?`, lead: does, look, submit: title },
+    title: `${title} ${node}?`,
+    lead: does,
+    look,
+    submit: title,
     whyNot: whyNotOperate(),
     line: () => `metactl ${noun} ${verb} ${node}`,
     onSubmit: () => tell(`${title} ${node}`, act(asked, noun, verb, body)),

@@ -119,7 +119,9 @@ export function openChoices(
   choices: readonly Choice[],
 ): void {
   const dialog = openDialog({
-    ...{ title, lead: whyNot ?? lead, cancel: 'Close' },
+    title,
+    lead: whyNot ?? lead,
+    cancel: 'Close',
     content: (
       <div class="choices">
         {choices.map(({ title: name, does, isPossible, open }) => (

@@ -127,7 +127,10 @@ export function confirmJob(verb: JobVerb, { jobId, projection, node }: JobFigure
       ? ['projection', projection, { name: projection }]
       : ['job', jobId, { jobId }];
   openDialog({
-    ...{ title: `${word} ${title}?`, lead, look, cancel: 'Leave it' },
+    title: `${word} ${title}?`,
+    lead,
+    look,
+    cancel: 'Leave it',
     submit: `${word} the job`,
     whyNot: whyNotOperate(),
     line: () => `metactl ${noun} ${verb} ${named} --node ${node}`,

@@ -10,7 +10,11 @@ import type { Call, Field as FieldFacts, Interface } from './openapi/interface.j
 const charsMax = 200_000;
 /** To begin with. */
 const USUAL: Readonly<Record<string, string>> = {
-  ...{ namespace: 'prod', node: '_any', noun: 'kind', verb: 'list', from: 'snapshot' },
+  namespace: 'prod',
+  node: '_any',
+  noun: 'kind',
+  verb: 'list',
+  from: 'snapshot',
 };
 
 const Fields = tableOf<FieldFacts>('Fields', ({ name }) => name, [

@@ -86,7 +86,7 @@ export async function find(search: Search): Promise<Answer> {
     // Records of several namespaces may have one id, and what is gone was there.
     const items = [...new Set(changes.map((change) => change.namespace))].map((of) => {
       const newest = changes.find((change) => change.namespace === of);
-      return newest?.record ?? { ...{ kind: kind.kind, id }, namespace: of };
+      return newest?.record ?? { kind: kind.kind, id, namespace: of };
     });
     if (items.length > 0 || namespace === '') {
       return { ...reply, items, changes, withoutHistory: '' };

@@ -11,7 +11,14 @@ const MORE: Readonly<Record<string, readonly string[]>> = {
   'projection.list': ['heartbeatAgeMs', 'reason?'],
   'projection.list checkpoint': ['rows', 'position'],
   'job.show': [
-    ...['jobId', 'kind', 'projection', 'version', 'options', 'report', 'createdAt', 'finishedAt'],
+    'jobId',
+    'kind',
+    'projection',
+    'version',
+    'options',
+    'report',
+    'createdAt',
+    'finishedAt',
     'node',
   ],
   'partition.transfer': ['partition', 'leader'],
@@ -26,10 +33,12 @@ export function administrationChapter(bench: () => Bench): void {
     const given = Object.keys(row);
     const required = promised.filter((name) => !name.endsWith('?'));
     expect({ act, missing: required.filter((name) => !given.includes(name)) }).toEqual({
-      ...{ act, missing: [] },
+      act,
+      missing: [],
     });
     expect({ act, unknown: given.filter((name) => !known.includes(name)) }).toEqual({
-      ...{ act, unknown: [] },
+      act,
+      unknown: [],
     });
     bench().ledger.note(`admin ${act}`, ...given);
   };
@@ -48,8 +57,10 @@ export function administrationChapter(bench: () => Bench): void {
         expect(item).toMatchObject({
           role: expect.stringMatching(/^(leader|follower)$/),
           leader: expect.stringMatching(/^n[123]$/),
-          ...{ term: expect.any(Number), commitIndex: expect.any(Number) },
-          ...{ voters: ['n1', 'n2', 'n3'], learners: [] },
+          term: expect.any(Number),
+          commitIndex: expect.any(Number),
+          voters: ['n1', 'n2', 'n3'],
+          learners: [],
         });
       }
       const one = await wire.admin('_any', 'partition.describe', { partition: 3 });
@@ -76,7 +87,12 @@ export function administrationChapter(bench: () => Bench): void {
       await cluster.settled();
       const { items } = (await wire.admin('n1', 'projection.list')) as { items: Fields[] };
       expect(items.map(({ name }) => name).sort()).toEqual([
-        ...['history', 'instance', 'resource', 'route', 'shard', 'tenant'],
+        'history',
+        'instance',
+        'resource',
+        'route',
+        'shard',
+        'tenant',
       ]);
       for (const item of items) {
         mustHold('projection.list', item);

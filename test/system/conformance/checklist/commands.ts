@@ -23,7 +23,9 @@ export function commandsChapter(bench: () => Bench): void {
       const placed = await done('PlaceTenant', place);
       const { version } = placed;
       expect(placed).toEqual({
-        ...{ outcome: 'applied', version: expect.any(Number), position },
+        outcome: 'applied',
+        version: expect.any(Number),
+        position,
         events: [{ type: 'TenantPlaced', data: place }],
         record: expect.objectContaining({ kind: 'tenant', data: place, version }),
       });
@@ -55,7 +57,8 @@ export function commandsChapter(bench: () => Bench): void {
       // A renewal keeps the fence.
       expect(await done('ClaimOwnership', claim)).toMatchObject({ fence: claimed['fence'] });
       expect(await refused('ClaimOwnership', { ...id, owner: 'you' })).toMatchObject({
-        ...{ code: 'ALREADY_OWNED', details: { owner: 'me', record: { owner: 'me' } } },
+        code: 'ALREADY_OWNED',
+        details: { owner: 'me', record: { owner: 'me' } },
       });
       expect(await refused('ReleaseResource', id)).toMatchObject({ code: 'ALREADY_OWNED' });
       const handOn = { ...id, from: 'me', to: 'you', ttlMs: 3_600_000 };
@@ -72,7 +75,12 @@ export function commandsChapter(bench: () => Bench): void {
     it('register, renew and deregister instances, reporting the unknown', async () => {
       const id = { service: 'c3', instanceId: 'i' };
       const register = {
-        ...{ ...id, address: '10.0.0.1', port: 80, zone: 'z', tags: ['a'], ttlMs: 3_600_000 },
+        ...id,
+        address: '10.0.0.1',
+        port: 80,
+        zone: 'z',
+        tags: ['a'],
+        ttlMs: 3_600_000,
         metadata: { build: '7' },
       };
       const { version, record } = await done('RegisterInstance', register);
@@ -114,7 +122,10 @@ export function commandsChapter(bench: () => Bench): void {
 
     it('put and remove routes, no two with the same match and priority', async () => {
       const route = {
-        ...{ table: 'c5', routeId: 'r1', match: { host: 'a.example' }, priority: 5 },
+        table: 'c5',
+        routeId: 'r1',
+        match: { host: 'a.example' },
+        priority: 5,
         targets: [{ backend: 'b', weight: 1 }],
       };
       await done('PutRoute', route);
@@ -132,7 +143,9 @@ export function commandsChapter(bench: () => Bench): void {
 
     it('take effect together as a batch, or not at all', async () => {
       const step = (resourceId: string, more: Fields = {}) => ({
-        ...{ command: 'AssignResource', data: { tenantId: 'c6', resourceId, node: 'n' }, ...more },
+        command: 'AssignResource',
+        data: { tenantId: 'c6', resourceId, node: 'n' },
+        ...more,
       });
       const both = await done('Batch', { commands: [step('a'), step('b')] });
       expect(both).toMatchObject({ outcome: 'applied', events: { length: 2 } });
@@ -153,7 +166,8 @@ export function commandsChapter(bench: () => Bench): void {
         outcome: 'applied',
       });
       const apart = Array.from({ length: 8 }, (_, at) => ({
-        ...{ command: 'PlaceTenant', data: { tenantId: `apart-${at}`, cell: 'x' } },
+        command: 'PlaceTenant',
+        data: { tenantId: `apart-${at}`, cell: 'x' },
       }));
       expect(await refused('Batch', { commands: apart })).toMatchObject({
         code: 'CROSS_PARTITION',
@@ -215,7 +229,8 @@ export function commandsChapter(bench: () => Bench): void {
         outcome: 'applied',
       });
       expect(await refused('AssignResource', mine, { deadline: inMs(-1_000) })).toMatchObject({
-        ...{ code: 'DEADLINE_EXCEEDED', definite: true },
+        code: 'DEADLINE_EXCEEDED',
+        definite: true,
       });
       const error = await refused('AssignResource', mine, { deadline: inMs(25 * 3_600_000) });
       expect(error?.details['faults']).toEqual([expect.objectContaining({ field: 'deadline' })]);
@@ -224,12 +239,22 @@ export function commandsChapter(bench: () => Bench): void {
     it('is refused with every fault named', async () => {
       const { wire } = bench();
       const { error } = await wire.ask('cmd.prod.AssignResource', {
-        ...{ commandId: 'x', data: {}, expect: 7, deadline: 'soon', meta: { actor: 7 } },
-        ...{ dryRun: 'no', colour: 1 },
+        commandId: 'x',
+        data: {},
+        expect: 7,
+        deadline: 'soon',
+        meta: { actor: 7 },
+        dryRun: 'no',
+        colour: 1,
       });
       const fields = (error?.details['faults'] as { field: string }[]).map(({ field }) => field);
       expect(fields.sort()).toEqual([
-        ...['colour', 'commandId', 'deadline', 'dryRun', 'expect', 'meta.actor'],
+        'colour',
+        'commandId',
+        'deadline',
+        'dryRun',
+        'expect',
+        'meta.actor',
       ]);
     });
 
@@ -247,7 +272,10 @@ export function commandsChapter(bench: () => Bench): void {
         Array.from({ length: partitions }, (_, at) => ask(`p.${at + 1}.cmd`, place)),
       );
       expect(answers.map(({ error }) => error?.code ?? 'done').sort()).toEqual([
-        ...['PARTITION_MOVED', 'PARTITION_MOVED', 'PARTITION_MOVED', 'done'],
+        'PARTITION_MOVED',
+        'PARTITION_MOVED',
+        'PARTITION_MOVED',
+        'done',
       ]);
       const at = answers.findIndex(({ reply }) => reply !== null) + 1;
       const asked = { namespace: 'orders', query: 'GetTenant', params: { tenantId: 'led' } };

@@ -36,7 +36,14 @@ export const COMMANDS = {
   TransferOwnership: ['tenantId', 'resourceId', 'from', 'to', 'ttlMs?'],
   ReleaseOwnership: ['tenantId', 'resourceId', 'owner'],
   RegisterInstance: [
-    ...['service', 'instanceId', 'address', 'port', 'zone?', 'tags?', 'metadata?', 'ttlMs'],
+    'service',
+    'instanceId',
+    'address',
+    'port',
+    'zone?',
+    'tags?',
+    'metadata?',
+    'ttlMs',
   ],
   RenewInstances: ['service', 'instanceIds'],
   DeregisterInstance: ['service', 'instanceId'],
@@ -72,7 +79,9 @@ interface ErrorRow {
 }
 
 const row = (status: number, retryable: boolean, ...details: string[]): ErrorRow => ({
-  ...{ status, retryable, details },
+  status,
+  retryable,
+  details,
 });
 
 export const ERRORS: Readonly<Record<string, ErrorRow>> = {
@@ -116,7 +125,15 @@ export const WATCH_MESSAGES = {
   snapshot: ['record', 'position'],
   'snapshot-end': ['position'],
   change: [
-    ...['type', 'data', 'before?', 'record', 'position', 'previous', 'time', 'commandId', 'actor'],
+    'type',
+    'data',
+    'before?',
+    'record',
+    'position',
+    'previous',
+    'time',
+    'commandId',
+    'actor',
   ],
   progress: ['position'],
   reset: ['reason', 'available'],
@@ -124,17 +141,39 @@ export const WATCH_MESSAGES = {
 
 /** What a watch does beside its messages. */
 export const WATCH_WAYS = [
-  ...['from now', 'from snapshot', 'from a position', 'filter kind', 'filter id', 'filter node'],
-  ...['is closed', 'answers keep it alive', 'silence ends it', 'inboxes alone'],
-  ...['an inbox under the prefix', 'a filter that nothing passes'],
-  ...['the event feed', 'Metad-Position', 'an id in percent-encoding', 'Catchup'],
+  'from now',
+  'from snapshot',
+  'from a position',
+  'filter kind',
+  'filter id',
+  'filter node',
+  'is closed',
+  'answers keep it alive',
+  'silence ends it',
+  'inboxes alone',
+  'an inbox under the prefix',
+  'a filter that nothing passes',
+  'the event feed',
+  'Metad-Position',
+  'an id in percent-encoding',
+  'Catchup',
 ] as const;
 
 /** Fields of what operators and tests read, by act; of each item where there are `items`. */
 export const ADMIN_READS = {
   'partition.describe': [
-    ...['partition', 'role', 'term', 'leader', 'commitIndex', 'appliedIndex', 'firstIndex'],
-    ...['lastIndex', 'lastTerm', 'voters', 'learners', 'digest'],
+    'partition',
+    'role',
+    'term',
+    'leader',
+    'commitIndex',
+    'appliedIndex',
+    'firstIndex',
+    'lastIndex',
+    'lastTerm',
+    'voters',
+    'learners',
+    'digest',
   ],
   'log.read': ['index', 'term', 'kind', 'commandId?', 'command?', 'namespace?'],
   'projection.list': ['name', 'version', 'state', 'checkpoints', 'lagEntries', 'lagMs'],
@@ -145,12 +184,28 @@ export const ADMIN_READS = {
 } as const satisfies Record<string, readonly string[]>;
 
 export const HTTP_PATHS = [
-  ...['/livez', '/readyz', '/startupz', '/readyz?verbose', '/metrics', '/openapi.json', '/docs'],
-  ...['/api/v1/commands', '/api/v1/queries', '/api/v1/watch', '/api/v1/admin', '/'],
+  '/livez',
+  '/readyz',
+  '/startupz',
+  '/readyz?verbose',
+  '/metrics',
+  '/openapi.json',
+  '/docs',
+  '/api/v1/commands',
+  '/api/v1/queries',
+  '/api/v1/watch',
+  '/api/v1/admin',
+  '/',
 ] as const;
 
 export const SQL_NAMES = [
-  ...['tenant', 'resource', 'instance', 'shard', 'route', 'history', 'change'],
+  'tenant',
+  'resource',
+  'instance',
+  'shard',
+  'route',
+  'history',
+  'change',
   'checkpoint',
   'wait_for',
 ] as const;

@@ -53,7 +53,8 @@ export function doorsChapter(bench: () => Bench): void {
       const leaving = new AbortController();
       const response = await fetch(`${http[1]}${asked}`, { ...request, signal: leaving.signal });
       expect([response.status, await textOf(response, wanted)]).toEqual([
-        ...[200, expect.stringMatching(wanted)],
+        200,
+        expect.stringMatching(wanted),
       ]);
       leaving.abort();
       ledger.note('http', path);

@@ -53,7 +53,9 @@ export function errorsChapter(bench: () => Bench): void {
         details: { limit: 'requestBytesMax', max: 262_144 },
       });
       const shards = Array.from({ length: 1_500 }, (_, at) => ({
-        ...{ shardId: `shard-${at}`, start: at, end: at === 1_499 ? 2 ** 32 : at + 1 },
+        shardId: `shard-${at}`,
+        start: at,
+        end: at === 1_499 ? 2 ** 32 : at + 1,
         node: 'node-of-some-length',
       }));
       const record = await wire.command('CreateShardMap', {

@@ -35,7 +35,9 @@ export function leaderListsChapter(bench: () => Bench): void {
 
   const assign = (resourceId: string, more: Fields = {}, data: Fields = {}): string =>
     JSON.stringify({
-      ...{ commandId: randomUUID(), namespace, command: 'AssignResource' },
+      commandId: randomUUID(),
+      namespace,
+      command: 'AssignResource',
       data: { tenantId, resourceId, node: 'n', ...data },
       ...more,
     });
@@ -46,13 +48,23 @@ export function leaderListsChapter(bench: () => Bench): void {
     it('has each answered in its place, as if it had come alone', async () => {
       const odd = assign('"],[{ö\\', { meta: { reason: '}]' } });
       const list = [
-        ...[assign('a'), assign('a', { expect: { version: 1 } }), '{bad}', odd],
-        ...[assign('a'), assign('b', { expect: { absent: true }, dryRun: true }), '{}'],
+        assign('a'),
+        assign('a', { expect: { version: 1 } }),
+        '{bad}',
+        odd,
+        assign('a'),
+        assign('b', { expect: { absent: true }, dryRun: true }),
+        '{}',
       ];
       const answers = await askList('cmd', list);
       expect(answers.map(({ outcome, error }) => outcome ?? error?.code)).toEqual([
-        ...['applied', 'VERSION_CONFLICT', 'INVALID_ARGUMENT', 'applied'],
-        ...['noop', 'applied', 'INVALID_ARGUMENT'],
+        'applied',
+        'VERSION_CONFLICT',
+        'INVALID_ARGUMENT',
+        'applied',
+        'noop',
+        'applied',
+        'INVALID_ARGUMENT',
       ]);
       expect(answers[1]?.error?.details).toMatchObject({ record: { id: `${tenantId}/a` } });
       expect(answers[3]).toMatchObject({ record: { data: { resourceId: '"],[{ö\\' } } });
@@ -60,7 +72,9 @@ export function leaderListsChapter(bench: () => Bench): void {
       expect(await ask('cmd', odd)).toEqual({ ...answers[3], outcome: 'duplicate' });
       const seen = await askList('query', [look('a'), look('b'), '7']);
       expect(seen.map(({ item, error }) => (item as Fields)?.['id'] ?? error?.code)).toEqual([
-        ...[`${tenantId}/a`, 'NOT_FOUND', 'INVALID_ARGUMENT'],
+        `${tenantId}/a`,
+        'NOT_FOUND',
+        'INVALID_ARGUMENT',
       ]);
     });
 

@@ -15,24 +15,36 @@ interface List {
 
 const LISTS: readonly List[] = [
   {
-    ...{ query: 'ListTenants', rows: SAMPLE.tenants, id: ['tenantId'] },
+    query: 'ListTenants',
+    rows: SAMPLE.tenants,
+    id: ['tenantId'],
     filters: { cell: 'us-1', node: 'node-b', tier: 'silver', label: 'zone=z2' },
   },
   {
-    ...{ query: 'ListResources', rows: SAMPLE.resources, id: ['tenantId', 'resourceId'] },
+    query: 'ListResources',
+    rows: SAMPLE.resources,
+    id: ['tenantId', 'resourceId'],
     filters: { tenantId: 't-2', node: 'node-a', owner: 'you', type: 'queue', label: 'app' },
   },
   {
-    ...{ query: 'ListInstances', rows: SAMPLE.instances, id: ['service', 'instanceId'] },
+    query: 'ListInstances',
+    rows: SAMPLE.instances,
+    id: ['service', 'instanceId'],
     filters: { service: 'jobs', zone: 'z2', tag: 'blue' },
   },
   {
-    ...{ query: 'ListShards', rows: SAMPLE.shards, id: ['map', 'shardId'] },
-    ...{ filters: { node: 'node-a' }, ofParts: true },
+    query: 'ListShards',
+    rows: SAMPLE.shards,
+    id: ['map', 'shardId'],
+    filters: { node: 'node-a' },
+    ofParts: true,
   },
   {
-    ...{ query: 'ListRoutes', rows: SAMPLE.routes, id: ['table', 'routeId'] },
-    ...{ filters: { backend: 'blue' }, ofParts: true },
+    query: 'ListRoutes',
+    rows: SAMPLE.routes,
+    id: ['table', 'routeId'],
+    filters: { backend: 'blue' },
+    ofParts: true,
   },
 ];
 
@@ -61,7 +73,8 @@ function labelPasses(labels: Fields, wanted: unknown): boolean {
 }
 
 const recordOf = ({ namespace, owner, ...data }: Fields): Fields => ({
-  ...{ namespace, data },
+  namespace,
+  data,
   ...(owner !== undefined && { owner }),
 });
 

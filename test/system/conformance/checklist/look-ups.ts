@@ -22,17 +22,24 @@ export function lookUpsChapter(bench: () => Bench): void {
       const standing = { version: expect.any(Number), createdAt: time, updatedAt: time };
       const { namespace, ...data } = tenant as Fields;
       expect(await item('GetTenant', { tenantId: 't-1' })).toEqual({
-        ...{ kind: 'tenant', namespace, id: 't-1', data },
+        kind: 'tenant',
+        namespace,
+        id: 't-1',
+        data,
         ...standing,
       });
       expect(await item('GetResource', resource)).toMatchObject({
-        ...{ id: 't-1/r.1', owner: 'me', fence: expect.any(Number), ownedUntil: time },
+        id: 't-1/r.1',
+        owner: 'me',
+        fence: expect.any(Number),
+        ownedUntil: time,
         data: resource,
       });
       expect(await item('GetShardMap', { map: 'ranged' })).toMatchObject({
         kind: 'shard-map',
         data: {
-          ...{ map: 'ranged', keyspace: 'range' },
+          map: 'ranged',
+          keyspace: 'range',
           shards: [{ shardId: 'low' }, { shardId: 'top' }],
         },
       });
@@ -131,7 +138,9 @@ export function lookUpsChapter(bench: () => Bench): void {
       const since = { since: '2001-01-01T00:00:00Z' };
       const one = { kind: 'resource', id: 't-0/aged', actor: 'suite' };
       const changed = expect.objectContaining({
-        ...{ id: 't-0/aged', before: null, now: expect.objectContaining({ version: versions[2] }) },
+        id: 't-0/aged',
+        before: null,
+        now: expect.objectContaining({ version: versions[2] }),
       });
       for (const which of [one, {}]) {
         const found = await wire.list('ChangedSince', { ...since, ...which }, 'prod', { position });

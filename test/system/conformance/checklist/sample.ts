@@ -17,7 +17,9 @@ const numbered = <T>(make: (at: number) => T): T[] =>
 
 function tenantsOf(namespace: string): Fields[] {
   return numbered((at) => ({
-    ...{ namespace, tenantId: `t-${at}`, cell: pick(['eu-1', 'us-1'], at) },
+    namespace,
+    tenantId: `t-${at}`,
+    cell: pick(['eu-1', 'us-1'], at),
     ...(at % 3 !== 0 && { node: pick(['node-a', 'node-b'], at) }),
     ...(at % 4 !== 0 && { tier: pick(['gold', 'silver', 'gold'], at) }),
     labels: at % 5 === 0 ? {} : { zone: pick(['z1', 'z2'], at), note: 'é中 "x"' },
@@ -26,7 +28,9 @@ function tenantsOf(namespace: string): Fields[] {
 
 function resourcesOf(namespace: string): Fields[] {
   return numbered((at) => ({
-    ...{ namespace, tenantId: pick(['t-0', 't-1', 't-2'], at), resourceId: `r.${at}` },
+    namespace,
+    tenantId: pick(['t-0', 't-1', 't-2'], at),
+    resourceId: `r.${at}`,
     node: pick(['node-a', 'node-b'], at >> 1),
     ...(at % 3 !== 0 && { type: pick(['db', 'queue'], at) }),
     ...(at % 4 === 1 && { owner: pick(['me', 'you'], at >> 2) }),
@@ -36,8 +40,12 @@ function resourcesOf(namespace: string): Fields[] {
 
 function instancesOf(namespace: string): Fields[] {
   return numbered((at) => ({
-    ...{ namespace, service: pick(['api', 'jobs'], at), instanceId: `i-${at}` },
-    ...{ address: `10.0.0.${at}`, port: 8_000 + at, ttlMs: 3_600_000 },
+    namespace,
+    service: pick(['api', 'jobs'], at),
+    instanceId: `i-${at}`,
+    address: `10.0.0.${at}`,
+    port: 8_000 + at,
+    ttlMs: 3_600_000,
     ...(at % 3 !== 0 && { zone: pick(['z1', 'z2'], at) }),
     tags: at % 4 < 2 ? ['blue', `n${at}`] : [],
     metadata: { build: String(at) },
@@ -48,7 +56,12 @@ const middle = 2 ** 31;
 const shardsOf = (namespace: string): Fields[] => [
   { namespace, map: 'hashed', shardId: 's0', start: 0, end: middle, node: 'node-a' },
   {
-    ...{ namespace, map: 'hashed', shardId: 's1', start: middle, end: 2 ** 32, node: 'node-b' },
+    namespace,
+    map: 'hashed',
+    shardId: 's1',
+    start: middle,
+    end: 2 ** 32,
+    node: 'node-b',
     replicas: ['node-a'],
   },
   { namespace, map: 'ranged', shardId: 'low', start: '', end: 'm', node: 'node-a' },
@@ -57,25 +70,30 @@ const shardsOf = (namespace: string): Fields[] => [
 
 const routesOf = (namespace: string): Fields[] => [
   {
-    ...{ namespace, table: 'web', routeId: 'all', match: {} },
-    ...{ targets: [{ backend: 'blue', weight: 1 }], priority: -1 },
+    namespace,
+    table: 'web',
+    routeId: 'all',
+    match: {},
+    targets: [{ backend: 'blue', weight: 1 }],
+    priority: -1,
   },
   {
-    ...{
-      namespace,
-      table: 'web',
-      routeId: 'api',
-      match: { host: 'a.example', pathPrefix: '/api' },
-    },
+    namespace,
+    table: 'web',
+    routeId: 'api',
+    match: { host: 'a.example', pathPrefix: '/api' },
     targets: [
       { backend: 'green', weight: 9 },
       { backend: 'blue', weight: 1 },
     ],
   },
   {
-    ...{ namespace, table: 'web', routeId: 'beta' },
+    namespace,
+    table: 'web',
+    routeId: 'beta',
     match: { host: 'a.example', headers: { 'x-beta': 'yes' } },
-    ...{ targets: [{ backend: 'beta', weight: 1 }], priority: 7 },
+    targets: [{ backend: 'beta', weight: 1 }],
+    priority: 7,
   },
 ];
 

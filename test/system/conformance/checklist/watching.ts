@@ -31,18 +31,28 @@ export function watchingChapter(bench: () => Bench): void {
       await bench().wire.done('ReleaseResource', id, {}, 'w-now');
       const [first, second, third] = await watcher.changes(3);
       expect(first).toEqual({
-        ...{ event: 'change', type: 'ResourceAssigned', kind: 'resource', namespace: 'w-now' },
-        ...{ id: 'w/r1', data: { ...id, node: 'n1', labels: {} }, position: created, commandId },
+        event: 'change',
+        type: 'ResourceAssigned',
+        kind: 'resource',
+        namespace: 'w-now',
+        id: 'w/r1',
+        data: { ...id, node: 'n1', labels: {} },
+        position: created,
+        commandId,
         record: expect.objectContaining({
           ...RECORD_FIELDS,
           data: { ...id, node: 'n1', labels: {} },
         }),
-        ...{ previous: expect.stringMatching(positionText), actor: 'suite' },
+        previous: expect.stringMatching(positionText),
+        actor: 'suite',
         time: expect.stringMatching(/^\d{4}-\d\d-\d\dT[\d:.]+Z$/),
       });
       expect(second).toMatchObject({
-        ...{ before: first?.['record'], record: { data: { node: 'n2' } } },
-        ...{ previous: created, position: moved, actor: null },
+        before: first?.['record'],
+        record: { data: { node: 'n2' } },
+        previous: created,
+        position: moved,
+        actor: null,
       });
       expect(third).toMatchObject({ record: null, before: second?.['record'], previous: moved });
       watcher.leave();
@@ -137,7 +147,8 @@ export function watchingChapter(bench: () => Bench): void {
         position: expect.stringMatching(joinedText),
       });
       expect(await silent.first('reset')).toEqual({
-        ...{ event: 'reset', reason: 'SLOW_CONSUMER' },
+        event: 'reset',
+        reason: 'SLOW_CONSUMER',
         available: expect.stringMatching(joinedText),
       });
       ledger.note('watch', 'silence ends it');

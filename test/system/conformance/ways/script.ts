@@ -9,10 +9,16 @@ export interface Step {
 }
 
 const command = (what: string, name: string, body: Body): Step => ({
-  ...{ what, kind: 'command', name, body },
+  what,
+  kind: 'command',
+  name,
+  body,
 });
 const query = (what: string, name: string, body: Body): Step => ({
-  ...{ what, kind: 'query', name, body },
+  what,
+  kind: 'query',
+  name,
+  body,
 });
 
 /** A UUID that is the same for the same step of the same way. */
@@ -38,7 +44,8 @@ export function script(tag: number): readonly Step[] {
     targets: [{ backend: 'b', weight: 1 }],
   };
   const elsewhere = Array.from({ length: 8 }, (_, at) => ({
-    ...{ command: 'PlaceTenant', data: { tenantId: `${other}-${at}`, cell: 'eu-1' } },
+    command: 'PlaceTenant',
+    data: { tenantId: `${other}-${at}`, cell: 'eu-1' },
   }));
   return [
     command('creates', 'PlaceTenant', { ...by(1), data: place, meta: { actor: 'suite' } }),

@@ -51,7 +51,8 @@ export const memoryWay = async (): Promise<Way> =>
 
 function through(name: string, client: MetadClient): Way {
   return {
-    ...{ name, client },
+    name,
+    client,
     call: async (kind, namespace, name, body) => {
       const target = client.in(namespace);
       try {

@@ -105,7 +105,8 @@ async function toldOf(client: MetadClient, tag: number): Promise<unknown> {
   const idOf = (step: string): string =>
     `0199aaaa-${tag.toString(16).padStart(4, '0')}-7000-8000-0000000000${step}`;
   const move = (resourceId: string) => ({
-    ...{ command: 'AssignResource', data: { tenantId, resourceId, node: 'node-c' } },
+    command: 'AssignResource',
+    data: { tenantId, resourceId, node: 'node-c' },
   });
   const records: SnapshotMessage[] = [];
   const changes: WatchMessage[] = [];
@@ -154,7 +155,8 @@ export function waysChapter(bench: () => Bench): void {
 
     it.each(script(0).map(({ name, what }) => `${name} ${what}`))('answers alike: %s', (step) => {
       const seen = transcripts.map(({ tag, answers }, at) => ({
-        ...{ way: ways[at]?.name, answer: comparable(answers.get(step) as Answer, tag) },
+        way: ways[at]?.name,
+        answer: comparable(answers.get(step) as Answer, tag),
       }));
       const expected = seen[2]?.answer;
       expect(seen).toEqual(seen.map(({ way }) => ({ way, answer: expected })));

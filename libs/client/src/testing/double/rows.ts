@@ -128,7 +128,15 @@ const history =
         return {
           key: [namespace, id as string, partition, index, step],
           item: {
-            ...{ kind, namespace, id, type, data, record, partition, index, ...span },
+            kind,
+            namespace,
+            id,
+            type,
+            data,
+            record,
+            partition,
+            index,
+            ...span,
             ...Object.fromEntries(known),
           },
         };

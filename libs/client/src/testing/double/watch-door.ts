@@ -71,11 +71,19 @@ class MemoryWatch {
       const previous = this.previous.get(partition) ?? 0;
       this.previous.set(partition, index);
       this.send({
-        ...{ event: 'change', kind, namespace, id: key, type, data },
+        event: 'change',
+        kind,
+        namespace,
+        id: key,
+        type,
+        data,
         ...(before !== null && { before: toRecordBody(before) }),
         record: after && toRecordBody(after),
         position: formatPosition(incarnation, partition, index),
-        ...{ time: formatIsoTime(time), commandId, actor, ...(provedBy !== null && { provedBy }) },
+        time: formatIsoTime(time),
+        commandId,
+        actor,
+        ...(provedBy !== null && { provedBy }),
         previous: formatPosition(incarnation, partition, previous),
         ...(at < passing.length - 1 && { more: true }),
       });

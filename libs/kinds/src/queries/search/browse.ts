@@ -108,8 +108,12 @@ function orderedBy(kind: KindDeclaration, order: string): ListQuery {
   const integers = { ...list.integers };
   if (isWhole && column !== undefined) integers[column] = Number.MAX_SAFE_INTEGER;
   return listQuery<Browsing>({
-    ...{ name: 'Browse', params: z.never(), projection: list.projection },
-    ...{ from: list.from as string, columns: list.columns, integers },
+    name: 'Browse',
+    params: z.never(),
+    projection: list.projection,
+    from: list.from as string,
+    columns: list.columns,
+    integers,
     partitionKey: (namespace, { where = {} }) =>
       list.partitionKey?.(namespace, where as never) ?? null,
     order: [...(column ? [column] : []), ...list.order.filter((name) => name !== column)],

@@ -34,7 +34,8 @@ export const changedSince = (kinds: readonly KindDeclaration[]): QueryDefinition
         actor: text.optional(),
       })
       .refine(({ kind, id }) => id === undefined || kind !== undefined, {
-        ...{ path: ['kind'], error: 'is required with id' },
+        path: ['kind'],
+        error: 'is required with id',
       }),
     partitionKey: (namespace, { kind, id }) =>
       kind === undefined || id === undefined ? null : ofNamedRecord(kinds)(namespace, { kind, id }),
@@ -83,7 +84,9 @@ function changedItem(row: SqlRow): Item {
     (name) => row[name] as SqlRow | null,
   );
   return {
-    ...{ kind, namespace, id },
+    kind,
+    namespace,
+    id,
     before: before ? recordOf(before) : null,
     ...(!before && first?.['type'] === HISTORY_BEGINS && { isUnknown: true }),
     now: recordOf(now as SqlRow),
@@ -93,7 +96,8 @@ function changedItem(row: SqlRow): Item {
 }
 
 const toldOf = ({ type, actor, proved_by: provedBy, valid_from: at }: SqlRow): Item => ({
-  ...{ type, at: isoTime(at) },
+  type,
+  at: isoTime(at),
   ...(actor !== null && { actor }),
   ...(provedBy !== null && { provedBy }),
 });

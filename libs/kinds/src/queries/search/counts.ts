@@ -35,14 +35,18 @@ export const countBy = (kinds: Kinds): QueryDefinition =>
       const { view, fields } = countedOf(kinds, kind);
       const column = `"${fields[field]}"`;
       return listQuery({
-        ...{ name: 'CountBy', params: z.never(), projection: view },
+        name: 'CountBy',
+        params: z.never(),
+        projection: view,
         from: `(SELECT namespace, coalesce(${column}::text, '') AS value,
           count(*)::integer AS count FROM "${view}" GROUP BY namespace, ${column}) c`,
         columns: 'namespace, value, count',
         order: ['namespace', 'value'],
         filters: { kind: none, field: none } as never,
         toItem: ({ namespace, value, count }) => ({
-          ...{ namespace, value: value === '' ? null : value, count },
+          namespace,
+          value: value === '' ? null : value,
+          count,
         }),
       });
     },
@@ -81,7 +85,9 @@ function facetsOf(kind: KindDeclaration, namespace: string) {
     return `WHEN ${all - 2 ** (counted.length - 1 - at)} THEN '${field}'`;
   });
   return listQuery<Selection>({
-    ...{ name: 'Facets', params: z.never(), projection: view },
+    name: 'Facets',
+    params: z.never(),
+    projection: view,
     from: (selection, bind) => {
       const conditions = conditionsOf(kind, selection, bind);
       if (namespace !== '_all') conditions.push(`namespace = ${bind(namespace)}`);

@@ -131,24 +131,34 @@ interface HistoryParams extends NamedRecord {
 export const getHistory = (kinds: Kinds): QueryDefinition => {
   const params = z
     .strictObject({
-      ...{ kind: kindParam(kinds), id: text },
-      ...{ from: momentParam.optional(), to: momentParam.optional() },
+      kind: kindParam(kinds),
+      id: text,
+      from: momentParam.optional(),
+      to: momentParam.optional(),
       newestFirst: z.boolean().optional(),
     })
     .refine(isInOrder, { path: ['to'], error: 'must not be before from' });
   const choose = ({ newestFirst = false }: HistoryParams): ListQuery =>
     listQuery<HistoryParams>({
-      ...{ name: 'GetHistory', params, partitionKey: ofNamedRecord(kinds) },
-      ...{ projection: 'history', from: 'history', columns: historyColumns },
+      name: 'GetHistory',
+      params,
+      partitionKey: ofNamedRecord(kinds),
+      projection: 'history',
+      from: 'history',
+      columns: historyColumns,
       order: ['namespace', 'record_id', 'partition', 'valid_from_index', 'step'],
       isReversed: newestFirst,
       integers: {
-        ...{ partition: integerMax, step: integerMax },
+        partition: integerMax,
+        step: integerMax,
         valid_from_index: Number.MAX_SAFE_INTEGER,
       },
       filters: {
-        ...{ kind: kindIs, id: equals('record_id'), newestFirst: () => '' },
-        ...{ from: moment('>='), to: moment('<=') },
+        kind: kindIs,
+        id: equals('record_id'),
+        newestFirst: () => '',
+        from: moment('>='),
+        to: moment('<='),
       },
       moments: ['from', 'to'],
       toItem: historyItem,

@@ -41,11 +41,18 @@ describe('a kind that an application has written', () => {
     expect(read).toMatchObject({
       partitionKey: 'kinds/gpu-pool/{namespace}/{region}',
       fields: { state: { index: true }, node: { optional: true, index: true } },
-      ...{ owner: true, ttl: 'optional', indexes: [['node', 'state']], unique: [['node']] },
+      owner: true,
+      ttl: 'optional',
+      indexes: [['node', 'state']],
+      unique: [['node']],
     });
     expect(read.commands).toEqual({
-      ...{ PutGpuPool: 'put', PatchGpuPool: 'patch', DeleteGpuPool: 'delete' },
-      ...{ ClaimGpuPool: 'claim', TransferGpuPool: 'transfer', ReleaseGpuPool: 'release' },
+      PutGpuPool: 'put',
+      PatchGpuPool: 'patch',
+      DeleteGpuPool: 'delete',
+      ClaimGpuPool: 'claim',
+      TransferGpuPool: 'transfer',
+      ReleaseGpuPool: 'release',
     });
     expect(Object.keys(read.events)).toContain('GpuPoolExpired');
   });

@@ -11,13 +11,36 @@ import { writtenForm, type WrittenKind } from './written-form.js';
 
 /** Every record has these beside its data; as fields they would hide them in filters or in SQL. */
 const RESERVED = new Set([
-  ...['kind', 'namespace', 'id', 'version', 'createdAt', 'updatedAt', 'index', 'partition'],
-  ...['owner', 'fence', 'ownedUntil', 'expiresAt', 'ttlMs', 'from', 'to', 'exists', 'absent'],
+  'kind',
+  'namespace',
+  'id',
+  'version',
+  'createdAt',
+  'updatedAt',
+  'index',
+  'partition',
+  'owner',
+  'fence',
+  'ownedUntil',
+  'expiresAt',
+  'ttlMs',
+  'from',
+  'to',
+  'exists',
+  'absent',
 ]);
 /** What would have the name of a view, a table or a query of the service's own. */
 const TAKEN = new Set([
-  ...['history', 'change', 'checkpoint', 'audit', 'shard', 'route', 'service'],
-  ...['as-of', 'command-outcome', 'schema-migration'],
+  'history',
+  'change',
+  'checkpoint',
+  'audit',
+  'shard',
+  'route',
+  'service',
+  'as-of',
+  'command-outcome',
+  'schema-migration',
 ]);
 export const isTaken = (kind: string): boolean =>
   TAKEN.has(kind) || /^projection-|-as-of$|-v\d+$/.test(kind);
@@ -117,7 +140,9 @@ function completed(form: WrittenKind, parent: KindDeclaration | undefined): Kind
   });
   const together = indexes.filter((index) => typeof index !== 'string');
   return {
-    ...{ kind, about, key: key as [string, ...string[]] },
+    kind,
+    about,
+    key: key as [string, ...string[]],
     ...(form.plural !== undefined && { plural: form.plural }),
     partitionKey: placeOf(form, parent),
     fields: Object.fromEntries(fields) as KindDeclaration['fields'],
@@ -132,7 +157,8 @@ function completed(form: WrittenKind, parent: KindDeclaration | undefined): Kind
 }
 
 const parentOf = ({ kind, by, required }: NonNullable<WrittenKind['parent']>) => ({
-  ...{ kind, by: by as [string, ...string[]] },
+  kind,
+  by: by as [string, ...string[]],
   ...(required && { required }),
 });
 
@@ -175,8 +201,10 @@ function faultsInNames(form: WrittenKind, others: readonly KindDeclaration[]): F
   const { kind } = form;
   if (isTaken(kind)) return [{ field: 'kind', reason: `${kind} is a name of the service's` }];
   const names = (one: Parameters<typeof queryNames>[0], commands: object, events: object) => [
-    ...[one.kind, ...Object.values(queryNames(one))],
-    ...[...Object.keys(commands), ...Object.keys(events)],
+    one.kind,
+    ...Object.values(queryNames(one)),
+    ...Object.keys(commands),
+    ...Object.keys(events),
   ];
   const own = names(form, Object.fromEntries(commandsOf(form)), Object.fromEntries(eventsOf(form)));
   return others.flatMap((other) => {

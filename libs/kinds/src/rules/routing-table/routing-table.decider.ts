@@ -47,7 +47,10 @@ function put(value: RoutingTableData | null, { table, ...said }: PutRoute): Verd
 }
 
 const routeOf = ({ routeId, match, targets, priority = 0 }: Omit<PutRoute, 'table'>): Route => ({
-  ...{ routeId, match: normalizeMatch(match as RouteMatch), targets, priority },
+  routeId,
+  match: normalizeMatch(match as RouteMatch),
+  targets,
+  priority,
 });
 
 /** Why a route cannot stand beside these; null where it can. */

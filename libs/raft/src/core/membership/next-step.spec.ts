@@ -7,8 +7,11 @@ import type { NextStep } from './next-step.js';
 
 const namesIn = (text: string): NodeName[] => (text === '' ? [] : text.split(' ').map(nodeName));
 const conf = (voters: string, learners = ''): ConfState => ({
-  ...{ voters: namesIn(voters), learners: namesIn(learners) },
-  ...{ votersOutgoing: [], learnersNext: [], autoLeave: false },
+  voters: namesIn(voters),
+  learners: namesIn(learners),
+  votersOutgoing: [],
+  learnersNext: [],
+  autoLeave: false,
 });
 
 /** The step from `from` to these voters, while these nodes are ready and those are down. */

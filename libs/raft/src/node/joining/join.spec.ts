@@ -65,7 +65,8 @@ describe('a node with an empty disk', () => {
     const own = hello('n3', { identity: 'an-empty-disk' });
     const behind = hello('n1', goingOn(disks, 3));
     expect(judge(own, [behind, hello('n2', goingOn(now))])).toMatchObject({
-      ...{ members: { disks: now, asOf: 9 }, began },
+      members: { disks: now, asOf: 9 },
+      began,
     });
   });
 
@@ -94,7 +95,8 @@ describe('a node with an empty disk', () => {
 
   it('begins by itself when it is the only member', () => {
     expect(judge(hello('n1', { members: ['n1'] }), [])).toMatchObject({
-      ...{ members: { disks: { n1: 'disk-of-n1' } }, began: null },
+      members: { disks: { n1: 'disk-of-n1' } },
+      began: null,
     });
   });
 });
@@ -123,7 +125,8 @@ describe('after a restore', () => {
   const of = (incarnation: string, ...former: string[]) => ({ incarnation, former });
   const old = (node: string) => hello(node, { ...goingOn(disks, 900), ...of('first') });
   const restored = hello('n1', {
-    ...{ ...goingOn({ n1: 'new' }, 7), identity: 'new' },
+    ...goingOn({ n1: 'new' }, 7),
+    identity: 'new',
     ...of('second', 'first'),
   });
 

@@ -97,7 +97,10 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
 
 /** As of when is not known yet. */
 export const undated = (disks: Disks): MemberList => ({
-  ...{ disks, asOf: 0, incarnation: null, former: [] },
+  disks,
+  asOf: 0,
+  incarnation: null,
+  former: [],
 });
 
 const othersOf = ({ node }: Hello, names: readonly string[]): NodeName[] =>

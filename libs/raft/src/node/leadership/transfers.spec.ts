@@ -12,18 +12,22 @@ class Stage {
   now = 0;
   readonly given: NodeName[] = [];
   readonly partition = {
-    ...{ role: 'leader' as 'leader' | 'follower', leader: n1 as NodeName | null, isLive: true },
+    role: 'leader' as 'leader' | 'follower',
+    leader: n1 as NodeName | null,
+    isLive: true,
     proposals: { queued: 0 },
     replica: {
       status: () => ({
-        ...{ role: this.partition.role, transferTarget: null },
+        role: this.partition.role,
+        transferTarget: null,
         confInForce: { voters: [n1, n2] },
         progress: new Map([[n2, { match: 7 }]]),
       }),
     },
   };
   private readonly engine = {
-    ...{ draining: true, tickListeners: [] as (() => void)[] },
+    draining: true,
+    tickListeners: [] as (() => void)[],
     partitions: new Map([[1, this.partition]]),
     peers: { self: n1, mayLead: () => true, mayReturn: () => false },
     giveTo: (_partition: unknown, to: NodeName) => this.given.push(to),

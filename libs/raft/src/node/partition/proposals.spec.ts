@@ -5,8 +5,11 @@ import { Proposals } from './proposals.js';
 
 const n2 = nodeName('n2');
 const entry = (index: number, at: number) => ({
-  ...{ index: logIndex(index), term: term(at), kind: 'command' as const },
-  ...{ data: new Uint8Array(0), change: null },
+  index: logIndex(index),
+  term: term(at),
+  kind: 'command' as const,
+  data: new Uint8Array(0),
+  change: null,
 });
 
 function table(nodeMax = 100, partitionMax = 100) {

@@ -241,7 +241,10 @@ export class Refill {
 }
 
 const NO_VOTERS: ConfState = {
-  ...{ voters: [], votersOutgoing: [], learners: [], learnersNext: [] },
+  voters: [],
+  votersOutgoing: [],
+  learners: [],
+  learnersNext: [],
   autoLeave: false,
 };
 

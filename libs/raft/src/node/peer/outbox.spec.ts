@@ -8,14 +8,21 @@ import { FrameContents, Outbox } from './outbox.js';
 const ends = { from: nodeName('n1'), to: nodeName('n2') };
 const p1 = partitionId(1);
 const heartbeat = (commit: number): Message => ({
-  ...{ kind: 'heartbeat', ...ends, term: term(1) },
-  ...{ commit: logIndex(commit), readRound: 0 },
+  kind: 'heartbeat',
+  ...ends,
+  term: term(1),
+  commit: logIndex(commit),
+  readRound: 0,
 });
 const append = (index: number, bytes: number): Message => {
   const entry = { index: logIndex(index), term: term(1), kind: 'command' as const };
   return {
-    ...{ kind: 'append', ...ends, term: term(1), commit: logIndex(0) },
-    ...{ prevIndex: logIndex(index - 1), prevTerm: term(1) },
+    kind: 'append',
+    ...ends,
+    term: term(1),
+    commit: logIndex(0),
+    prevIndex: logIndex(index - 1),
+    prevTerm: term(1),
     entries: [{ ...entry, data: new Uint8Array(bytes), change: null }],
   };
 };

@@ -81,8 +81,12 @@ describe('the voters of a partition', () => {
     const limits = { ...DEFAULT_NODE_LIMITS, snapshotEntries: 30, snapshotWritesMax: 0 };
     const writer = new SnapshotWriter({ self } as RaftNodeOptions, limits);
     const partition = {
-      ...{ appliedIndex: 0, snapshotIndex: 0, snapshotRetry: 0, snapshotEntriesWorth: entries },
-      ...{ snapshotting: false, replica: { status: () => ({ conf: { ...conf, voters } }) } },
+      appliedIndex: 0,
+      snapshotIndex: 0,
+      snapshotRetry: 0,
+      snapshotEntriesWorth: entries,
+      snapshotting: false,
+      replica: { status: () => ({ conf: { ...conf, voters } }) },
     };
     const found: number[] = [];
     while ((partition.appliedIndex += 1) < 1_000) {

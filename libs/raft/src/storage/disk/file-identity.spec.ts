@@ -8,7 +8,10 @@ import { FileIdentity } from './file-identity.js';
 const [a, b, c] = ['a', 'b', 'c'].map((letter) => letter.repeat(24)) as [string, string, string];
 
 const list = (disks: Disks, asOf = 0, incarnation: string | null = null, ...former: string[]) => ({
-  ...{ disks, asOf, incarnation, former },
+  disks,
+  asOf,
+  incarnation,
+  former,
 });
 
 describe('the identity of a data directory', () => {

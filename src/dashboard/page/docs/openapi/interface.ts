@@ -64,8 +64,11 @@ export class Interface {
   ) {
     this.calls = Object.entries(description.paths).flatMap(([path, methods]) =>
       Object.entries(methods).map(([method, operation]) => ({
-        ...{ name: operation.operationId, group: operation.tags[0], path },
-        ...{ method: method.toUpperCase(), parameters: operation.parameters },
+        name: operation.operationId,
+        group: operation.tags[0],
+        path,
+        method: method.toUpperCase(),
+        parameters: operation.parameters,
         body: schemaOf(operation.requestBody),
         reply: schemaOf(operation.responses['200']),
       })),
@@ -79,8 +82,11 @@ export class Interface {
       const field = this.found(property);
       const name = `${above}${key}`;
       const one = {
-        ...{ name, type: this.typeOf(field), isRequired: required.includes(key) },
-        ...{ limits: limitsOf(field), about: field.description ?? '' },
+        name,
+        type: this.typeOf(field),
+        isRequired: required.includes(key),
+        limits: limitsOf(field),
+        about: field.description ?? '',
       };
       const inner = field.items ? this.fieldsOf(field.items, `${name}[].`) : [];
       return [one, ...this.fieldsOf(field, `${name}.`), ...inner];

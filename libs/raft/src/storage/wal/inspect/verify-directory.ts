@@ -103,8 +103,12 @@ function withoutLog(
     const readable = snapshots.findLast((one) => one.partition === partition && one.fault === null);
     const index = readable?.index ?? logIndex(0);
     return {
-      ...{ partition, state: 'corrupt', reason: LOST },
-      ...{ firstIndex: logIndex(index + 1), lastIndex: index, snapshotIndex: index },
+      partition,
+      state: 'corrupt',
+      reason: LOST,
+      firstIndex: logIndex(index + 1),
+      lastIndex: index,
+      snapshotIndex: index,
       hardState: { term: term(0), vote: null, commit: index },
     };
   });

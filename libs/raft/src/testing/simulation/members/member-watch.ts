@@ -59,8 +59,14 @@ export class MemberWatch {
   hello(members: readonly NodeName[], hasLog: boolean): Hello {
     const { self: node, identity, disks, group } = this;
     return {
-      ...{ node, cluster: 'simulation', members, partitions: 1, hasLog },
-      ...{ identity: identity.own, disks, asOf: identity.members?.asOf ?? 0 },
+      node,
+      cluster: 'simulation',
+      members,
+      partitions: 1,
+      hasLog,
+      identity: identity.own,
+      disks,
+      asOf: identity.members?.asOf ?? 0,
       forgotten: [...identity.forgotten],
       began: disks && { disks: group?.records.began ?? disks, partitions: 1 },
     };
@@ -153,7 +159,10 @@ export class MemberWatch {
 }
 
 const listOf = (disks: Disks, asOf: number): MemberList => ({
-  ...{ disks, asOf, incarnation: null, former: [] },
+  disks,
+  asOf,
+  incarnation: null,
+  former: [],
 });
 
 function rush(node: RaftNode, partition: PartitionId, roster: Roster): void {
