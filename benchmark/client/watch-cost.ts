@@ -4,12 +4,12 @@ import { fileURLToPath } from 'node:url';
 import { setTimeout as pause } from 'node:timers/promises';
 import { subjectsUnder } from '@metad/contract';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
-import type { Configuration } from '../../src/ground/configuration.js';
-import { AskedRequest } from '../../src/ground/door/testing/asked-request.js';
-import type { Logger } from '../../src/ground/logger.js';
-import { NodeShares } from '../../src/ground/node-shares.js';
+import type { Configuration } from '../../src/config/configuration.js';
+import { AskedRequest } from '../../src/transport/testing/asked-request.js';
+import type { Logger } from '../../src/common/logger.js';
+import { NodeShares } from '../../src/limits/node-shares.js';
 import { systemClock } from '@metad/client';
-import { DEFAULT_QUOTA, toRecordBody } from '@metad/decide';
+import { DEFAULT_QUOTA, toRecordBody } from '@metad/state-machine';
 import { EventFeed, publisherWithPosition } from '../../src/watch/channel/event-feed.js';
 import { WatchHub } from '../../src/watch/channel/watch-hub.js';
 import { InboxDelivery } from '../../src/watch/inbox-delivery.js';
@@ -60,7 +60,12 @@ class Stage {
     this.hub = new WatchHub(log, log, messages, console as unknown as Logger);
     const now = (): number => performance.now();
     const sessions = new WatchSessions({
-      ...{ hub: this.hub, source: log, partitions: log, records: log, messages, now },
+      hub: this.hub,
+      source: log,
+      partitions: log,
+      records: log,
+      messages,
+      now,
       shares: watchShares(new NodeShares({ of: () => QUOTA }, systemClock)),
       onUnexpected: (error) => console.error(error),
     });

@@ -1,8 +1,15 @@
 import { readFileSync } from 'node:fs';
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import { systemClock as clock } from '@metad/client';
-import { logIndex, logTime, partitionId, seededRandom, term } from '@metad/foundation';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import {
+  logIndex,
+  logTime,
+  partitionId,
+  seededRandom,
+  term,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
 import {
   OrderedProcessor,
   openVersions,
@@ -12,7 +19,7 @@ import {
   type EntrySource,
 } from '@metad/projection';
 import { Client } from 'pg';
-import { KIND_PROJECTIONS } from '@metad/kinds/read';
+import { KIND_PROJECTIONS } from '@metad/kinds/projections';
 import { HistoryProjection } from '../../src/projection/history/history.projection.js';
 import { migrateReadModel } from '../../src/projection/schema/read-model-schema.js';
 
@@ -86,16 +93,32 @@ class PreparedLog implements EntrySource {
     const value = { tenantId, resourceId, node: 'node-1', labels: { value: this.text() } };
     const [kind, namespace, key] = ['resource', 'bench', `${tenantId}/${resourceId}`];
     const after: StoredRecord = {
-      ...{ kind, namespace, key, version: (before?.version ?? 0) + 1, value, index },
-      ...{ createdAt: before?.createdAt ?? time, updatedAt: time, ownership: null, lease: null },
+      kind,
+      namespace,
+      key,
+      version: (before?.version ?? 0) + 1,
+      value,
+      index,
+      createdAt: before?.createdAt ?? time,
+      updatedAt: time,
+      ownership: null,
+      lease: null,
     };
     this.current.set(record, after);
     const data = { ...value };
     const about = { type: 'ResourceAssigned', kind, namespace, key };
     const commandId = `0199d3a0-0000-7000-8000-${this.order.length.toString(16).padStart(12, '0')}`;
     log.push({
-      ...{ partition, index, term: term(1), time, commandId, command: 'AssignResource' },
-      ...{ actor: null, provedBy: null, reason: null, rejected: null },
+      partition,
+      index,
+      term: term(1),
+      time,
+      commandId,
+      command: 'AssignResource',
+      actor: null,
+      provedBy: null,
+      reason: null,
+      rejected: null,
       changes: [{ ...about, version: after.version, data, before, after }],
       prolonged: [],
     });

@@ -1,17 +1,17 @@
 import { Module } from '@nestjs/common';
-import { Door } from '../ground/door/door.js';
-import { joined, orNull } from '../ground/made-from.js';
+import { Door } from '../transport/door.js';
+import { joined, orNull } from '../common/made-from.js';
 import { NatsRequester } from '@metad/client';
-import { NodeFacts } from '../ground/node-facts.js';
-import { CLOCK, CONFIGURATION, LOGGER, PROGRAM_KINDS, SUBJECTS } from '../ground/tokens.js';
-import { passedSetting, settingEnvelope } from '@metad/requests';
+import { NodeFacts } from '../common/node-facts.js';
+import { CLOCK, CONFIGURATION, LOGGER, PROGRAM_KINDS, SUBJECTS } from '../common/tokens.js';
+import { passedSetting, settingEnvelope } from '@metad/contract';
 import { CommandModule } from '../command/command.module.js';
 import { LeaderSearches } from '../command/leader-search.js';
 import { RecordSetting } from '../command/record-setting.js';
 import { Consensus } from '../consensus/consensus.js';
 import { ConsensusStage } from '../consensus/consensus-stage.js';
-import { LevelRaises } from '../consensus/joining/level-raises.js';
-import { PeerAdmin } from '../consensus/joining/peer-admin.js';
+import { LevelRaises } from '../consensus/membership/level-raises.js';
+import { PeerAdmin } from '../consensus/membership/peer-admin.js';
 import { KindChanges } from '../consensus/kinds/kind-changes.js';
 import { KindCheck } from '../consensus/kinds/kind-check.js';
 import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
@@ -82,12 +82,18 @@ const administration = joined(
     registerBackupVerbs(router, { ...parts, raft, directory, leader, facts, clock });
     registerClusterVerbs(router, directory, node, leader, parts.levels);
     registerNodeVerbs(router, {
-      ...{ facts, levels: parts.levels, hello: () => stage.hello(), now: () => clock.now() },
+      facts,
+      levels: parts.levels,
+      hello: () => stage.hello(),
+      now: () => clock.now(),
       onHello: (asker) => stage.parts.members.heard(asker),
       onRules: (told) => stage.parts.rules.register(told),
     });
     const members = new MemberAdministration({
-      ...{ node, machines: parts.machines, membership: stage.parts.members, leader },
+      node,
+      machines: parts.machines,
+      membership: stage.parts.members,
+      leader,
       greet: async () => [stage.hello(), ...(await stage.greet())],
     });
     registerMemberVerbs(router, members);
@@ -96,7 +102,10 @@ const administration = joined(
     registerQuotaVerbs(router, { ...parts, members: stage.parts.members, leader });
     registerProjectionVerbs(router, parts.projections);
     const about = new KindAdministration({
-      ...{ ...parts, leader, directory, clock },
+      ...parts,
+      leader,
+      directory,
+      clock,
       shows: async (known, ms) => parts.projections?.shows(known, ms) ?? true,
     });
     registerKindVerbs(router, about, parts.check);

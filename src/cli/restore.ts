@@ -1,11 +1,13 @@
-import { BackupFault, restore, RestoreRefused, type RestoreOptions } from '@metad/backup';
+import { BackupFault } from '../backup/manifest.js';
+import { restore, type RestoreOptions } from '../backup/restore/restore.js';
+import { RestoreRefused } from '../backup/restore/moment.js';
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { LogTime } from '@metad/foundation';
-import type { ProgramKinds } from '@metad/kinds/own';
+import type { ProgramKinds } from '@metad/kinds/custom';
 import { DirectoryError, directoryFault, LockedError } from '@metad/raft';
-import { UnknownFlagError } from '../ground/command-line.js';
-import { givenIn, readPlace } from '../ground/configuration.js';
-import { gather } from '../ground/settings/sources.js';
+import { UnknownFlagError } from '../config/command-line.js';
+import { givenIn, readPlace } from '../config/configuration.js';
+import { gather } from '../config/sources.js';
 import { systemClock } from '@metad/client';
 import { Progress } from './metactl/output/progress.js';
 
@@ -37,8 +39,12 @@ export function restoreFlags(args: readonly string[], process: NodeJS.ProcessEnv
   const { environment } = gather(flags, process);
   const { node, members, dataDir } = readPlace(environment);
   return {
-    ...{ backup, secret: process['METAD_BACKUP_SECRET'] ?? '', moment: moment as LogTime | null },
-    ...{ directory: dataDir, node, expected: members.filter((member) => member !== node) },
+    backup,
+    secret: process['METAD_BACKUP_SECRET'] ?? '',
+    moment: moment as LogTime | null,
+    directory: dataDir,
+    node,
+    expected: members.filter((member) => member !== node),
     cluster: givenIn(environment, 'METAD_CLUSTER') ?? null,
   };
 }
@@ -51,7 +57,9 @@ export async function restoreBackup(
   const [checked, replayed] = [new Progress('checked', 'bytes'), new Progress('restored', 'steps')];
   try {
     const made = await restore({
-      ...{ ...wanted, program, clock: systemClock },
+      ...wanted,
+      program,
+      clock: systemClock,
       onChecked: (done, total) => checked.update(done, total),
       onReplayed: (done, total) => replayed.update(done, total),
     });

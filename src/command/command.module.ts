@@ -1,12 +1,12 @@
 import { Module } from '@nestjs/common';
 import { partitionId } from '@metad/foundation';
-import { MemoryGauge } from '@metad/guard';
-import { Door } from '../ground/door/door.js';
-import { joined, made, madeFrom } from '../ground/made-from.js';
-import { NodeShares } from '../ground/node-shares.js';
+import { MemoryGauge } from '../limits/memory/memory-gauge.js';
+import { Door } from '../transport/door.js';
+import { joined, made, madeFrom } from '../common/made-from.js';
+import { NodeShares } from '../limits/node-shares.js';
 import { NatsRequester } from '@metad/client';
-import { Metrics } from '../ground/telemetry/metrics.js';
-import { CLOCK, SUBJECTS } from '../ground/tokens.js';
+import { Metrics } from '../telemetry/metrics.js';
+import { CLOCK, SUBJECTS } from '../common/tokens.js';
 import { Consensus } from '../consensus/consensus.js';
 import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
 import { KindsUptake } from '../consensus/kinds/kinds-uptake.js';
@@ -29,8 +29,10 @@ const forwardTimeoutMs = 12_000;
 const forwarder = made(
   CommandForwarder,
   {
-    ...{ requester: NatsRequester, subjects: SUBJECTS },
-    ...{ directory: PartitionDirectory, clock: CLOCK },
+    requester: NatsRequester,
+    subjects: SUBJECTS,
+    directory: PartitionDirectory,
+    clock: CLOCK,
   },
   ({ requester, subjects, directory, clock }) =>
     new CommandForwarder(
@@ -45,8 +47,12 @@ const forwarder = made(
 const admission = made(
   Admission,
   {
-    ...{ directory: PartitionDirectory, machines: PartitionMachines, clock: CLOCK },
-    ...{ raft: OpenedRaft, memory: MemoryGauge, quotas: Quotas },
+    directory: PartitionDirectory,
+    machines: PartitionMachines,
+    clock: CLOCK,
+    raft: OpenedRaft,
+    memory: MemoryGauge,
+    quotas: Quotas,
   },
   ({ directory, machines, clock, raft, memory, quotas }) =>
     new Admission(directory, machines, clock, raft.log, memory, quotas),
@@ -91,14 +97,23 @@ const served = joined(
     forwarder,
     admission,
     madeFrom(CommandProposer, [
-      ...[Consensus, PartitionDirectory, PartitionMachines, KindsUptake, CLOCK, Admission],
+      Consensus,
+      PartitionDirectory,
+      PartitionMachines,
+      KindsUptake,
+      CLOCK,
+      Admission,
     ]),
     service,
     served,
     madeFrom(LeaderSearches, [CLOCK]),
     madeFrom(CommandRouter, [KindsBarrier, PartitionDirectory]),
     madeFrom(RecordSetting, [
-      ...[CommandRouter, Consensus, CommandProposer, CommandForwarder, LeaderSearches],
+      CommandRouter,
+      Consensus,
+      CommandProposer,
+      CommandForwarder,
+      LeaderSearches,
       SUBJECTS,
     ]),
   ],

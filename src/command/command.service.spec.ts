@@ -4,7 +4,7 @@ import { logIndex, partitionId } from '@metad/foundation';
 import { apply, GPU_POOL } from '../consensus/kinds/testing/applied.js';
 import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
-import { AskedRequest } from '../ground/door/testing/asked-request.js';
+import { AskedRequest } from '../transport/testing/asked-request.js';
 import type { CommandExchange } from './command-exchange.js';
 import { CommandRouter } from './command-router.js';
 import { CommandService } from './command.service.js';
@@ -98,13 +98,15 @@ describe('a faulty command', () => {
     ],
   ])('is told in words what is wrong: %j', async (envelope, message) => {
     expect(await refusalOf('prod', 'PlaceTenant', envelope)).toMatchObject({
-      ...{ code: 'INVALID_ARGUMENT', message },
+      code: 'INVALID_ARGUMENT',
+      message,
     });
   });
 
   it('that nobody knows is told the nearest that there is', async () => {
     expect(await refusalOf('prod', 'PlaceTennant', placement)).toMatchObject({
-      ...{ code: 'UNKNOWN_COMMAND', details: { nearest: 'PlaceTenant' } },
+      code: 'UNKNOWN_COMMAND',
+      details: { nearest: 'PlaceTenant' },
     });
   });
 

@@ -1,11 +1,11 @@
 import { MetadError } from '@metad/contract';
 import { delay, nodeName, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
-import { disksOf, firstReplicas } from '@metad/decide';
+import { disksOf, firstReplicas } from '@metad/state-machine';
 import { joinCluster, type Beginning, type ConfState, type Hello } from '@metad/raft';
-import type { Configuration } from '../ground/configuration.js';
-import type { Logger } from '../ground/logger.js';
-import type { LiveEventSource } from '../dispatch/live-event-source.js';
-import type { ClusterBirth } from './joining/cluster-birth.js';
+import type { Configuration } from '../config/configuration.js';
+import type { Logger } from '../common/logger.js';
+import type { LiveEventSource } from '../events/live-event-source.js';
+import type { ClusterBirth } from './membership/cluster-birth.js';
 import type { ClockWatch } from './comparison/clock-watch.js';
 import type { StateComparison } from './comparison/state-comparison.js';
 import type { Consensus } from './consensus.js';
@@ -17,10 +17,10 @@ import type { LeaseExpiry } from './log/lease-expiry.js';
 import type { OpenedRaft } from './opened-raft.js';
 import type { PartitionDirectory } from './partition-directory.js';
 import { SYSTEM_PARTITION, type PartitionMachines } from './partition-machines.js';
-import type { Membership } from './joining/membership.js';
-import type { PeerAdmin } from './joining/peer-admin.js';
-import type { LevelRaises } from './joining/level-raises.js';
-import type { RulesAgreement } from './joining/rules-agreement.js';
+import type { Membership } from './membership/membership.js';
+import type { PeerAdmin } from './membership/peer-admin.js';
+import type { LevelRaises } from './membership/level-raises.js';
+import type { RulesAgreement } from './membership/rules-agreement.js';
 
 const pollMs = 50;
 const helloTimeoutMs = 1_000;
@@ -76,7 +76,11 @@ export class ConsensusStage {
     // Before anything is committed the history has just begun, with the disks remembered here.
     const disks = commit === 0 ? disk.members?.disks : undefined;
     return {
-      ...{ node, cluster, members, partitions, ...(machines.members ?? { disks: null, asOf: 0 }) },
+      node,
+      cluster,
+      members,
+      partitions,
+      ...(machines.members ?? { disks: null, asOf: 0 }),
       identity: disk.own,
       hasLog: found.length > 0 || raft.partitions().length > 0,
       forgotten: [...disk.forgotten],
@@ -224,7 +228,9 @@ export class ConsensusStage {
   private open(partition: PartitionId, began: Pick<Beginning, 'disks'>): Promise<void> {
     const { node, disk } = this.parts.raft;
     const conf: ConfState = {
-      ...{ ...firstReplicas(began, partition), votersOutgoing: [], learnersNext: [] },
+      ...firstReplicas(began, partition),
+      votersOutgoing: [],
+      learnersNext: [],
       autoLeave: false,
     };
     return node.openPartition(partition, conf, began.disks[node.self] !== disk.own);

@@ -1,10 +1,17 @@
 import { randomInt } from 'node:crypto';
 import { freemem } from 'node:os';
 import { subjectsUnder } from '@metad/contract';
-import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import { nodeName, seededRandom } from '@metad/foundation';
-import { CoreUse, memoryMax, newNodeInbox } from '@metad/guard';
-import { UnknownLevel } from '@metad/decide';
+import {
+  nodeName,
+  seededRandom,
+  type Clock,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
+import { CoreUse } from '../limits/core-use.js';
+import { memoryMax } from '../limits/memory/process-memory.js';
+import { newNodeInbox } from '../transport/nats/inboxes.js';
+import { UnknownLevel } from '@metad/state-machine';
 import {
   createRaftNode,
   FileIdentity,
@@ -21,12 +28,12 @@ import {
   type SnapshotStore,
 } from '@metad/raft';
 import type { NatsConnection } from '@nats-io/transport-node';
-import type { Configuration } from '../ground/configuration.js';
-import type { Logger } from '../ground/logger.js';
-import { followNodeSecret } from '../ground/settings/followed-secret.js';
+import type { Configuration } from '../config/configuration.js';
+import type { Logger } from '../common/logger.js';
+import { followNodeSecret } from '../common/followed-secret.js';
 import { ArchiveReader } from './log/archive-reader.js';
 import type { OpenedRaft } from './opened-raft.js';
-import type { PeerAdmin } from './joining/peer-admin.js';
+import type { PeerAdmin } from './membership/peer-admin.js';
 import { PeerLog } from './log/peer-log.js';
 import { SYSTEM_PARTITION, type PartitionMachines } from './partition-machines.js';
 
@@ -51,7 +58,10 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
   const found = FileIdentity.read(directory);
   const archive = openNodeArchive(configuration, clock);
   const log = await openNodeLog({
-    ...{ directory, clock, cluster, node: self },
+    directory,
+    clock,
+    cluster,
+    node: self,
     ...(archive !== null && { archive }),
   });
   const report = log.report();
@@ -64,7 +74,11 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
   for (const finding of snapshots.findings) logger.warn({ finding }, 'snapshot not usable');
   const random = seededRandom(randomInt(0x7fff_ffff));
   const transport = new NatsTransport({
-    ...{ connection, clock, random, self, cluster },
+    connection,
+    clock,
+    random,
+    self,
+    cluster,
     subjects: subjectsUnder(configuration.subjectPrefix),
     incarnation: () => machines.system.state()?.incarnation ?? '',
     disk: disk.own,
@@ -129,7 +143,9 @@ function replayerOf(
   const isOwn = Object.keys(machines.program.fingerprint).length === 0;
   const bytesMax = configuration.memoryMax ?? memoryMax();
   return new ReplayThread({
-    ...{ directory: configuration.dataDir, log, snapshots },
+    directory: configuration.dataDir,
+    log,
+    snapshots,
     entriesMin: configuration.replayEntries,
     program: new URL('./log/replay-program.js', import.meta.url),
     takes: (partition) => isOwn && partition !== SYSTEM_PARTITION,

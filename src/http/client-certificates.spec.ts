@@ -16,7 +16,7 @@ import {
 import { callerName } from './access/caller.js';
 import { FrontDoor } from './access/front-door.js';
 import { LimitedAdapter } from './http-server.js';
-import { CutOffs } from '@metad/guard';
+import { CutOffs } from './open-connections.js';
 
 @Controller()
 class Who {
@@ -43,7 +43,9 @@ beforeAll(async () => {
   const options = { logger: false, bodyParser: false } as const;
   app = await NestFactory.create<NestExpressApplication>(WhoModule, adapter, options);
   const door = new FrontDoor({
-    ...{ tokens: null, loopbackNames: null, isTls: true },
+    tokens: null,
+    loopbackNames: null,
+    isTls: true,
     onlyReads: () => false,
     onRefused: () => undefined,
   });

@@ -1,18 +1,17 @@
 import 'reflect-metadata';
 import { request as httpRequest } from 'node:http';
-import { Module } from '@nestjs/common';
-import type { INestApplication } from '@nestjs/common';
+import { Module, type INestApplication } from '@nestjs/common';
 import { APP_FILTER } from '@nestjs/core';
 import { Test } from '@nestjs/testing';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadError, subjectsUnder } from '@metad/contract';
 import { AdminEntry } from '../admin/admin-entry.js';
 import { AdminRouter } from '../admin/admin-router.js';
-import { Door } from '../ground/door/door.js';
-import type { IncomingRequest } from '../ground/door/incoming-request.js';
+import { Door } from '../transport/door.js';
+import type { IncomingRequest } from '../transport/incoming-request.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import type { NatsRequester } from '@metad/client';
-import { NodeFacts } from '../ground/node-facts.js';
+import { NodeFacts } from '../common/node-facts.js';
 import { WatchedLog } from '../watch/testing/watched-log.js';
 import { WatchedNode } from '../watch/testing/watched-node.js';
 import { WatchService, type WatchSink } from '../watch/index.js';
@@ -149,7 +148,11 @@ describe('a path that nothing serves', () => {
     expect([response.status, await errorOf(response)]).toEqual([
       404,
       {
-        ...{ code: 'NOT_FOUND', status: 404, definite: true, retryable: false, details: {} },
+        code: 'NOT_FOUND',
+        status: 404,
+        definite: true,
+        retryable: false,
+        details: {},
         message: `no ${method} on ${path.split('?')[0]}; see /docs`,
       },
     ]);

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { describe, expect, it } from '@jest/globals';
 import { Lifecycle } from './lifecycle.js';
-import { Stages } from '../ground/stages.js';
+import { Stages } from '../common/stages.js';
 
 type Parts = ConstructorParameters<typeof Lifecycle>;
 type Strategy = Parameters<Lifecycle['untilStopped']>[0];
@@ -33,8 +33,11 @@ describe('the line that says a node is ready', () => {
     const [ready = ''] = (await linesOfOneLife('info')).filter((line) => line.includes('"ready"'));
     const fields = JSON.parse(ready) as object;
     expect(fields).toMatchObject({
-      ...{ msg: 'ready', node: 'n1', http: 'http://127.0.0.1:8080' },
-      ...{ members: ['n1', 'n2'], partitions: 8 },
+      msg: 'ready',
+      node: 'n1',
+      http: 'http://127.0.0.1:8080',
+      members: ['n1', 'n2'],
+      partitions: 8,
     });
     for (const name of Object.keys(fields)) expect(ready.split(`"${name}":`)).toHaveLength(2);
   });

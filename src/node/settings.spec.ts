@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { urlOf } from '@metad/projection';
-import { ConfigurationError, readConfiguration } from '../ground/configuration.js';
+import { ConfigurationError, readConfiguration } from '../config/configuration.js';
 import { checkedConfiguration } from './checked-configuration.js';
 import { configPrint } from './config-print.js';
-import { maskedUrl } from '../ground/settings/masked-url.js';
-import { secretsIn } from '../ground/settings/masking.js';
-import { gather } from '../ground/settings/sources.js';
-import { warningsOf } from '../ground/settings/warnings.js';
+import { maskedUrl } from '../config/masked-url.js';
+import { secretsIn } from '../config/masking.js';
+import { gather } from '../config/sources.js';
+import { warningsOf } from '../config/warnings.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-settings-'));
 const fileOf = (name: string, text: string): string => {
@@ -197,8 +197,10 @@ describe('where a setting is from', () => {
 
   it('is one place for a secret: a variable or its file, and one that can be read', () => {
     const environment = {
-      ...{ METAD_NODE_SECRET: 'sixteen characters', METAD_NODE_SECRET_FILE: '/nowhere' },
-      ...{ DATABASE_URL_FILE: fileOf('empty', '\n'), NATS_URL_FILE: '/nowhere/nats' },
+      METAD_NODE_SECRET: 'sixteen characters',
+      METAD_NODE_SECRET_FILE: '/nowhere',
+      DATABASE_URL_FILE: fileOf('empty', '\n'),
+      NATS_URL_FILE: '/nowhere/nats',
     };
     const message = [
       /^NATS_URL_FILE: cannot be read: ENOENT.*; /,
@@ -213,7 +215,9 @@ describe('where a setting is from', () => {
     const environment = { METAD_NODE: 'n1', NATS_URL: 'nats://e', METAD_HTTP_PORT: '' };
     const { out, faults } = configPrint(['--output', 'json'], environment);
     expect(JSON.parse(out)).toContainEqual({
-      ...{ variable: 'METAD_HTTP_PORT', value: '8080', source: 'default' },
+      variable: 'METAD_HTTP_PORT',
+      value: '8080',
+      source: 'default',
     });
     expect(faults).toEqual([]);
   });

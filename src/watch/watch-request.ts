@@ -9,7 +9,7 @@ import {
   type Position,
 } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
-import type { Inboxes } from '@metad/guard';
+import type { Inboxes } from '../transport/nats/inboxes.js';
 import { z } from 'zod';
 import type { KnownKinds } from '../consensus/known-kinds.js';
 import { parseFilter, type WatchFilter } from '@metad/kinds/queries';
@@ -52,7 +52,8 @@ export function parseOpen(
     throw invalidField('inbox', `must be an inbox (${inboxes.placesOf(namespace)})`);
   }
   return {
-    ...{ watchId, inbox },
+    watchId,
+    inbox,
     filter: parseFilter(namespace, filter, kinds),
     from: parseStart(from, incarnation),
   };

@@ -1,15 +1,15 @@
 import { Module } from '@nestjs/common';
-import { Door } from '../ground/door/door.js';
-import { joined, made } from '../ground/made-from.js';
-import { NodeShares } from '../ground/node-shares.js';
-import { Stages } from '../ground/stages.js';
-import { CLOCK, CONFIGURATION, CONNECTION, LOGGER, SUBJECTS } from '../ground/tokens.js';
+import { Door } from '../transport/door.js';
+import { joined, made } from '../common/made-from.js';
+import { NodeShares } from '../limits/node-shares.js';
+import { Stages } from '../common/stages.js';
+import { CLOCK, CONFIGURATION, CONNECTION, LOGGER, SUBJECTS } from '../common/tokens.js';
 import { Consensus } from '../consensus/consensus.js';
 import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { PartitionMachines } from '../consensus/partition-machines.js';
-import { LiveEventSource } from '../dispatch/live-event-source.js';
-import { Metrics } from '../ground/telemetry/metrics.js';
+import { LiveEventSource } from '../events/live-event-source.js';
+import { Metrics } from '../telemetry/metrics.js';
 import { watchReadings } from './session/watch-readings.js';
 import { QueryEntry } from '../query/query-entry.js';
 import { QueryModule } from '../query/query.module.js';
@@ -58,7 +58,11 @@ const service = made(
     });
     const shares = watchShares(parts.shares);
     const sessions = new WatchSessions({
-      ...{ hub, source, messages, records, shares },
+      hub,
+      source,
+      messages,
+      records,
+      shares,
       partitions: records,
       now: () => clock.monotonic(),
       onUnexpected: (error) => logger.error({ err: error }, 'a watch failed unexpectedly'),

@@ -4,8 +4,13 @@ import { expect, it } from '@jest/globals';
 import { logIndex, term } from '@metad/foundation';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { KINDS } from '@metad/kinds/rules';
-import { encodeEntry, SystemMachine, type SystemCommand, type SystemState } from '@metad/decide';
-import { MachineLog } from '@metad/decide/testing';
+import {
+  encodeEntry,
+  SystemMachine,
+  type SystemCommand,
+  type SystemState,
+} from '@metad/state-machine';
+import { MachineLog } from '@metad/state-machine/testing';
 import type { Entry } from '@metad/raft';
 
 // The entries with which a restored cluster begins, as feature level 2 writes them, and what they
@@ -23,7 +28,10 @@ interface Golden {
 
 const entriesOf = (data: readonly string[]): Entry[] =>
   data.map((text, at) => ({
-    ...{ index: logIndex(at + 1), term: term(at + 1), kind: 'command', change: null },
+    index: logIndex(at + 1),
+    term: term(at + 1),
+    kind: 'command',
+    change: null,
     data: Buffer.from(text, 'base64'),
   }));
 
@@ -44,8 +52,14 @@ function written(): Golden {
   const commands: readonly SystemCommand[] = [
     { type: 'InitCluster', ...about, featureLevel: 2 },
     {
-      ...{ type: 'BeginIncarnation', from: 'i1', incarnation: 'i2', clusterId: 'c' },
-      ...{ disks: { n1: 'b1' }, expected: ['n2'], featureLevel: 2, rules: {} },
+      type: 'BeginIncarnation',
+      from: 'i1',
+      incarnation: 'i2',
+      clusterId: 'c',
+      disks: { n1: 'b1' },
+      expected: ['n2'],
+      featureLevel: 2,
+      rules: {},
     },
   ];
   log.send('PlaceTenant', { tenantId: 'acme', cell: 'eu' }, { level: 2 });

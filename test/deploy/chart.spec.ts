@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
-import { readConfiguration } from '../../src/ground/configuration.js';
+import { readConfiguration } from '../../src/config/configuration.js';
 import { describeWith } from '../fixtures/needs.js';
 import { manifestsIn, oneOf, type Manifest } from './kubernetes-shapes.js';
 
@@ -21,9 +21,14 @@ function template(...values: string[]): string {
 }
 
 const everything = [
-  ...['image.repository=host:5000/metad', 'image.pullSecrets={pull}', 'storage.class=fast'],
-  ...['monitors.enabled=true', 'monitors.labels.release=prometheus', 'backup.enabled=true'],
-  ...['backup.settings.AWS_REGION=eu-1', 'settings.METAD_LOG_LEVEL=debug'],
+  'image.repository=host:5000/metad',
+  'image.pullSecrets={pull}',
+  'storage.class=fast',
+  'monitors.enabled=true',
+  'monitors.labels.release=prometheus',
+  'backup.enabled=true',
+  'backup.settings.AWS_REGION=eu-1',
+  'settings.METAD_LOG_LEVEL=debug',
 ];
 
 /** Of the first node, as it would read them. */

@@ -3,8 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { checkCommand, kindOf, KindRegistry, KINDS } from '@metad/kinds/rules';
 import { queriesOf, tableOf } from '@metad/kinds/queries';
-import { MachineLog } from '@metad/decide/testing';
-import { errorOf, replyOf } from '@metad/decide/testing';
+import { errorOf, MachineLog, replyOf } from '@metad/state-machine/testing';
 import { maintenance } from './maintenance.js';
 
 const GUIDE = join(import.meta.dirname, '../../docs/guides/add-a-kind.md');
@@ -54,8 +53,18 @@ describe('a sixth kind', () => {
   it('has a table with its columns, a look-up, and a list with its filters', () => {
     const { name, columns } = tableOf(maintenance);
     expect([name, ...columns.map((column) => column.name)]).toEqual([
-      ...['maintenance', 'namespace', 'node', 'reason', 'ticket', 'labels', 'ttl_ms'],
-      ...['expires_at', 'version', 'created_at', 'updated_at', 'index'],
+      'maintenance',
+      'namespace',
+      'node',
+      'reason',
+      'ticket',
+      'labels',
+      'ttl_ms',
+      'expires_at',
+      'version',
+      'created_at',
+      'updated_at',
+      'index',
     ]);
     const [look, list] = queriesOf(maintenance).queries;
     expect([look?.name, list?.name]).toEqual(['GetMaintenance', 'ListMaintenances']);

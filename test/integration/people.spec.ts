@@ -4,7 +4,10 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { Holders, newToken, hashOf, OpenIdProvider, TokenBook, type Holder } from '@metad/guard';
+import { Holders, type Holder } from '../../src/auth/tokens/holders.js';
+import { newToken, hashOf } from '../../src/auth/tokens/tokens-file.js';
+import { OpenIdProvider } from '../../src/auth/oidc/open-id-provider.js';
+import { TokenBook } from '../../src/auth/tokens/token-book.js';
 import express from 'express';
 import { generateKeyPair, SignJWT, UnsecuredJWT } from 'jose';
 import { callerName } from '../../src/http/access/caller.js';
@@ -188,7 +191,11 @@ describe('at the front door', () => {
   it('a person is let in, refused or unknown, and only the log says why', async () => {
     const told: string[] = [];
     const door = new FrontDoor({
-      ...{ tokens: book, provider: known, loopbackNames: null, isTls: false, now: () => now },
+      tokens: book,
+      provider: known,
+      loopbackNames: null,
+      isTls: false,
+      now: () => now,
       onlyReads: () => false,
       onRefused: ({ name, code, reason }) => told.push(`${name} ${code}: ${reason}`),
     });

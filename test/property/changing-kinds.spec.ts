@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { MetadError } from '@metad/contract';
-import { decideKinds, type KindCommand } from '@metad/decide';
+import { decideKinds, type KindCommand } from '@metad/state-machine';
 import { AppliedKinds, KINDS, type KindsState } from '@metad/kinds/rules';
 
 // Partitions take up the kinds when they need them: each from another generation, and after a
@@ -14,7 +14,8 @@ const kind = fc.constantFrom('a', 'b', 'c');
 const optional = <T>(...values: T[]) => fc.constantFrom(undefined, ...values);
 
 const written = fc.record({
-  ...{ kind, about: fc.constant('Whatever it is') },
+  kind,
+  about: fc.constant('Whatever it is'),
   key: fc.constantFrom(['x'], ['x', 'y']),
   parent: fc.option(fc.record({ kind, by: fc.constant(['x']) }), { nil: undefined }),
   ttl: optional('optional'),

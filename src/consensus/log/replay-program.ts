@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { PartitionMachine } from '@metad/decide';
+import { PartitionMachine } from '@metad/state-machine';
 import { KINDS } from '@metad/kinds/rules';
 import { serveReplays } from '@metad/raft';
 
@@ -7,7 +7,9 @@ import { serveReplays } from '@metad/raft';
 serveReplays(
   (partition) =>
     new PartitionMachine({
-      ...{ partition, registry: KINDS, sink: () => undefined },
+      partition,
+      registry: KINDS,
+      sink: () => undefined,
       hashSeed: randomInt(0x7fff_ffff),
     }),
 );

@@ -3,7 +3,7 @@ import { MetadError } from '@metad/contract';
 import { nodeName } from '@metad/foundation';
 import { command, report } from '../testing/sample-report.js';
 import type { NodeReport } from '../node/node-report.js';
-import type { PeerAdmin } from '../../consensus/joining/peer-admin.js';
+import type { PeerAdmin } from '../../consensus/membership/peer-admin.js';
 import type { PartitionMachines } from '../../consensus/partition-machines.js';
 import { ClusterWatch } from './cluster-watch.js';
 import { deltaOf, toldBy } from './snapshot-delta.js';
@@ -77,8 +77,14 @@ describe('a delta', () => {
     const { watch } = watched({ n2: absent });
     const snapshot = await watch.look();
     const view = (partition: number, commit: number) => ({
-      ...{ partition, commit, leader: 'n1', term: 1, voters: [], learners: [] },
-      ...{ replicas: [], problems: [] },
+      partition,
+      commit,
+      leader: 'n1',
+      term: 1,
+      voters: [],
+      learners: [],
+      replicas: [],
+      problems: [],
     });
     const first = [command('1/1', { outcome: 'refused', code: 'X' }), command('1/2')];
     const before = { ...snapshot, partitions: [view(1, 5), view(2, 5)], commands: first };

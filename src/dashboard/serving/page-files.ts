@@ -6,15 +6,15 @@ const { resolve } = createRequire(import.meta.url);
 const served = /\.(html|css|js|svg|woff2)$/;
 /** What is served at addresses of their own. */
 export const PAGES: Readonly<Record<string, string>> = {
-  ...{ '/': '/dashboard/index.html', '/docs': '/dashboard/docs.html' },
+  '/': '/dashboard/index.html',
+  '/docs': '/dashboard/docs.html',
 };
 
-/** The page's own files, and the libraries of this house that its modules import. */
+/** The page's own files and the shared modules that it imports, by URL path. */
 const FOLDERS = {
   dashboard: '../page',
   'libs/kinds/src': '../../../libs/kinds/src',
-  'libs/sign-in/src': '../../../libs/sign-in/src',
-  'libs/openapi/src/read': '../../../libs/openapi/src/read',
+  'auth/browser': '../../auth/browser',
 } as const;
 
 /**

@@ -1,13 +1,21 @@
 import { EventEmitter } from 'node:events';
 import { describe, expect, it } from '@jest/globals';
 import type { Response } from 'express';
-import type { Logger } from '../../ground/logger.js';
+import type { Logger } from '../../common/logger.js';
 import type { ClusterSnapshot } from '../cluster/snapshot.js';
 import { Viewers, viewersMax } from './viewers.js';
 
 const snapshot: ClusterSnapshot = {
-  ...{ at: 1, by: 'n1', cluster: 'c', nodes: [], comers: [], projections: [], jobs: [] },
-  ...{ committedRate: null, partitions: [], commands: [] },
+  at: 1,
+  by: 'n1',
+  cluster: 'c',
+  nodes: [],
+  comers: [],
+  projections: [],
+  jobs: [],
+  committedRate: null,
+  partitions: [],
+  commands: [],
 };
 
 class FakeResponse extends EventEmitter {

@@ -5,8 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import express from 'express';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { createToken, FailedAttempts, hashOf, newToken } from '@metad/guard';
-import { parseTokensFile, TokenBook, type Role } from '@metad/guard';
+import { createToken } from '../../auth/tokens/create-token.js';
+import { FailedAttempts } from '../../limits/failed-attempts.js';
+import { hashOf, newToken, parseTokensFile, type Role } from '../../auth/tokens/tokens-file.js';
+import { TokenBook } from '../../auth/tokens/token-book.js';
 import { callerName } from './caller.js';
 import { permittedBy } from './route-access.js';
 import { FrontDoor, type FrontDoorOptions, type RefusedAccess } from './front-door.js';
@@ -21,7 +23,9 @@ const tokens = {
   expired: newToken(),
 };
 const entry = (name: keyof typeof tokens, role: Role, more: object = {}) => ({
-  ...{ name, role, sha256: hashOf(tokens[name]).toString('hex') },
+  name,
+  role,
+  sha256: hashOf(tokens[name]).toString('hex'),
   ...more,
 });
 const writeTokens = (entries: readonly object[]): void =>

@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { LIMITS, MetadError } from '@metad/contract';
-import { loadHasher, PartitionMap } from '@metad/partition';
+import { LIMITS, loadHasher, MetadError, PartitionMap } from '@metad/contract';
 import type { ClientOptions } from '../client-options.js';
 import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryBroker, type Body, type MemoryConnection } from '../testing/index.js';
@@ -29,8 +28,11 @@ async function start(options: Partial<ClientOptions> = {}): Promise<void> {
 }
 
 const applied = (body: Body, by = 'leader'): Body => ({
-  ...{ outcome: 'applied', version: 1, position: 'm1.aa.1.5' },
-  ...{ events: [], record: { id: resourceOf(body), by } },
+  outcome: 'applied',
+  version: 1,
+  position: 'm1.aa.1.5',
+  events: [],
+  record: { id: resourceOf(body), by },
 });
 const resourceOf = (body: Body): unknown => (body['data'] as Body)['resourceId'];
 const refusal = (code: MetadError['code'], details = {}): Body => ({

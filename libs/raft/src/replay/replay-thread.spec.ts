@@ -5,23 +5,26 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
 import type { Entry, SnapshotMeta } from '../core/index.js';
 import { realFileSystem } from '../storage/disk/real-file-system.js';
-import { openNodeLog } from '../storage/log/open-node-log.js';
-import { entriesIn } from '../storage/log/partition/entry-places.js';
+import { openNodeLog } from '../storage/wal/open-node-log.js';
+import { entriesIn } from '../storage/wal/partition/entry-places.js';
 import type { NodeLog, RecoveredPartition } from '../storage/log-port.js';
-import { MemorySnapshotStore } from '../storage/memory/memory-snapshot-store.js';
-import { ReplayThread } from './replay-thread.js';
-import type { ReplayThreadOptions } from './replay-thread.js';
+import { MemorySnapshotStore } from '../testing/memory/memory-snapshot-store.js';
+import { ReplayThread, type ReplayThreadOptions } from './replay-thread.js';
 
 const p1 = partitionId(1);
 const conf = { voters: [nodeName('n1')], votersOutgoing: [], learners: [], learnersNext: [] };
 const beginning: SnapshotMeta = {
-  ...{ index: logIndex(0), term: term(0) },
+  index: logIndex(0),
+  term: term(0),
   conf: { ...conf, autoLeave: false },
 };
 const clock = { now: () => 0, monotonic: () => 0, after: () => () => undefined };
 
 const entry = (index: number): Entry => ({
-  ...{ index: logIndex(index), term: term(1), kind: 'command', change: null },
+  index: logIndex(index),
+  term: term(1),
+  kind: 'command',
+  change: null,
   data: Buffer.from(`e${index}`),
 });
 
@@ -59,8 +62,13 @@ afterEach(async () => {
 
 const begin = (options: Partial<ReplayThreadOptions> = {}): ReplayThread =>
   (thread = new ReplayThread({
-    ...{ program: echo, directory, log, snapshots: new MemorySnapshotStore() },
-    ...{ takes: () => true, entriesMin: 100, room: () => Infinity },
+    program: echo,
+    directory,
+    log,
+    snapshots: new MemorySnapshotStore(),
+    takes: () => true,
+    entriesMin: 100,
+    room: () => Infinity,
     ...options,
   }));
 
@@ -110,7 +118,9 @@ describe('what the thread takes upon itself', () => {
   const recovered = (partition: number, commit: number): RecoveredPartition => ({
     partition: partitionId(partition),
     hardState: { term: term(1), vote: null, commit: logIndex(commit) },
-    ...{ snapshot: beginning, state: 'sound', reason: null },
+    snapshot: beginning,
+    state: 'sound',
+    reason: null,
   });
   const shareOf = (options: Partial<ReplayThreadOptions>, ...commits: number[]) =>
     Object.fromEntries(begin(options).share(commits.map((commit, at) => recovered(at, commit))));

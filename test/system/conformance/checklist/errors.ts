@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import { getPrefixPartitionKey, loadHasher } from '@metad/partition';
+import { getPrefixPartitionKey, loadHasher } from '@metad/contract';
 import { eventually } from '../../../fixtures/eventually.js';
 import { whileStopped } from '../../../fixtures/process-under-test.js';
 import type { DescribedPartition } from '../../../fixtures/whole-cluster.js';
@@ -53,7 +53,9 @@ export function errorsChapter(bench: () => Bench): void {
         details: { limit: 'requestBytesMax', max: 262_144 },
       });
       const shards = Array.from({ length: 1_500 }, (_, at) => ({
-        ...{ shardId: `shard-${at}`, start: at, end: at === 1_499 ? 2 ** 32 : at + 1 },
+        shardId: `shard-${at}`,
+        start: at,
+        end: at === 1_499 ? 2 ** 32 : at + 1,
         node: 'node-of-some-length',
       }));
       const record = await wire.command('CreateShardMap', {

@@ -1,0 +1,61 @@
+import { ROUTE_COLUMNS, type RoutingTableData, routingTable } from '../index.js';
+import { EventsHandler } from '@nestjs/cqrs';
+import type { StoredRecord } from '@metad/eventsourcing';
+import { canonicalJson } from '@metad/foundation';
+import { Projection, RecordProjection, type Row, type TableShape } from '@metad/projection';
+import { everyEventOf } from './event-classes.js';
+import { withPast } from '../queries/record-columns.js';
+
+/** The cells of a route as it was, from the record `c` in `change`. */
+const PAST: Readonly<Record<string, string>> = {
+  table_name: `c.record ->> 'table'`,
+  route_id: 'r."routeId"',
+  host: `r.match ->> 'host'`,
+  path_prefix: `r.match ->> 'pathPrefix'`,
+  headers: `(r.match -> 'headers')::jsonb`,
+  targets: 'r.targets',
+  backends: `ARRAY(SELECT t.value ->> 'backend'
+        FROM jsonb_array_elements(r.targets) WITH ORDINALITY t(value, place)
+        GROUP BY 1 ORDER BY min(t.place))`,
+  priority: 'r.priority',
+};
+
+export const ROUTE_TABLE: TableShape = {
+  name: 'route',
+  about: 'Routes of all routing tables',
+  keyColumns: 3,
+  filters: ['backends'],
+  writes: 'upsert',
+  columns: withPast(ROUTE_COLUMNS, PAST),
+  recordsOf: {
+    kind: routingTable.kind,
+    join: `CROSS JOIN json_to_recordset(c.record -> 'routes')
+      AS r("routeId" text, match json, targets jsonb, priority integer)`,
+  },
+};
+
+/** Routes of all routing tables, one row each. */
+@Projection({ name: 'route', tables: [ROUTE_TABLE] })
+@EventsHandler(...everyEventOf(routingTable))
+export class RouteProjection extends RecordProjection<RoutingTableData> {
+  readonly kind = routingTable.kind;
+  protected readonly table = ROUTE_TABLE;
+
+  protected rows({ namespace, value }: StoredRecord<RoutingTableData>): readonly Row[] {
+    return value.routes.map(({ routeId, match, targets, priority }) => {
+      const { host = null, pathPrefix = null, headers } = match;
+      const backends = [...new Set(targets.map((target) => target.backend))];
+      return [
+        namespace,
+        value.table,
+        routeId,
+        host,
+        pathPrefix,
+        headers ? canonicalJson(headers) : null,
+        canonicalJson(targets),
+        canonicalJson(backends),
+        priority,
+      ];
+    });
+  }
+}

@@ -1,0 +1,55 @@
+import { SHARD_COLUMNS, type ShardMapData, shardMap } from '../index.js';
+import { EventsHandler } from '@nestjs/cqrs';
+import type { StoredRecord } from '@metad/eventsourcing';
+import { canonicalJson } from '@metad/foundation';
+import { Projection, RecordProjection, type Row, type TableShape } from '@metad/projection';
+import { everyEventOf } from './event-classes.js';
+import { withPast } from '../queries/record-columns.js';
+
+/** The cells of a shard as it was, from the record `c` in `change`. */
+const PAST: Readonly<Record<string, string>> = {
+  map: `c.record ->> 'map'`,
+  shard_id: 's."shardId"',
+  keyspace: `c.record ->> 'keyspace'`,
+  range_start: 's.start',
+  range_end: 's."end"',
+  node: 's.node',
+  replicas: 'ARRAY(SELECT json_array_elements_text(s.replicas))',
+};
+
+/** Rows carry nothing of the whole map: a change of one shard rewrites that shard's row alone. */
+export const SHARD_TABLE: TableShape = {
+  name: 'shard',
+  about: 'Shards of all shard maps',
+  keyColumns: 3,
+  filters: ['node'],
+  writes: 'upsert',
+  columns: withPast(SHARD_COLUMNS, PAST),
+  recordsOf: {
+    kind: shardMap.kind,
+    join: `CROSS JOIN json_to_recordset(c.record -> 'shards')
+      AS s("shardId" text, start text, "end" text, node text, replicas json)`,
+  },
+};
+
+/** Shards of all shard maps, one row each. */
+@Projection({ name: 'shard', tables: [SHARD_TABLE] })
+@EventsHandler(...everyEventOf(shardMap))
+export class ShardProjection extends RecordProjection<ShardMapData> {
+  readonly kind = shardMap.kind;
+  protected readonly table = SHARD_TABLE;
+
+  protected rows({ namespace, value }: StoredRecord<ShardMapData>): readonly Row[] {
+    const { map, keyspace } = value;
+    return value.shards.map(({ shardId, start, end, node, replicas }) => [
+      namespace,
+      map,
+      shardId,
+      keyspace,
+      String(start),
+      String(end),
+      node,
+      canonicalJson(replicas),
+    ]);
+  }
+}

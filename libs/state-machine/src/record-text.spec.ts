@@ -1,0 +1,51 @@
+import { describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { partitionId } from '@metad/foundation';
+import { toRecordBody } from './outcome.js';
+import { recordText, toCommandReply } from './record-text.js';
+import { outcomes, records } from './testing/arbitrary-outcome.js';
+
+const asJson = (body: unknown): unknown => JSON.parse(JSON.stringify(body));
+
+describe('text put together from texts', () => {
+  it('is the JSON of the record as clients see it', () => {
+    fc.assert(
+      fc.property(records, (drawn) => {
+        const text = recordText(drawn);
+        expect(JSON.parse(text)).toEqual(asJson(toRecordBody(drawn)));
+        expect(namesIn(text).length).toBe(new Set(namesIn(text)).size);
+      }),
+    );
+  });
+
+  it('is the JSON of the reply', () => {
+    const scope = { incarnation: 'c7f3', partition: partitionId(3) };
+    fc.assert(
+      fc.property(outcomes, fc.boolean(), (drawn, duplicate) => {
+        const { version, fence, events, record, index, changed, brief } = drawn;
+        const expected = {
+          outcome: duplicate ? 'duplicate' : changed ? 'applied' : 'noop',
+          version,
+          position: `m1.c7f3.3.${index}`,
+          events,
+          ...(fence !== null && { fence }),
+          ...(brief === true && { brief }),
+          record: record && toRecordBody(record),
+        };
+        expect(toCommandReply({ outcome: drawn, duplicate }, scope)).toEqual(asJson(expected));
+      }),
+    );
+  });
+});
+
+/** Names of the outermost object, repetitions included. */
+function namesIn(text: string): string[] {
+  const names: string[] = [];
+  let depth = 0;
+  for (const token of text.matchAll(/"(?:[^"\\]|\\.)*"(:?)|[[\]{}]/g)) {
+    if ('[{'.includes(token[0])) depth += 1;
+    else if (']}'.includes(token[0])) depth -= 1;
+    else if (depth === 1 && token[1] === ':') names.push(token[0]);
+  }
+  return names;
+}

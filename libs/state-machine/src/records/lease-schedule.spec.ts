@@ -1,0 +1,102 @@
+import { describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { logAge, logTime } from '@metad/foundation';
+import { recordOf } from '@metad/eventsourcing/testing';
+import type { Lease, StoredRecord } from '@metad/eventsourcing';
+import { LeaseSchedule } from './lease-schedule.js';
+import { RecordRows } from './record-rows.js';
+
+const leaseTo = (end: number, ttlMs = 0): Lease => ({
+  ttlMs,
+  end: logAge(end),
+  endsAt: logTime(end),
+  shownEnd: logTime(end),
+});
+const record = (key: string, end: number, ttlMs = 0): StoredRecord =>
+  recordOf({ kind: 'instance', key, lease: leaseTo(end, ttlMs) });
+/** Rows with leases, as records have them. */
+class Leases {
+  readonly rows = new RecordRows();
+  readonly held = new Map<number, StoredRecord>();
+  /** Of each record. */
+  bytes = 100;
+  readonly schedule = new LeaseSchedule(
+    this.rows,
+    (row) => this.held.get(row) as StoredRecord,
+    (row) => [this.held.get(row)?.lease ?? null],
+    () => this.bytes,
+  );
+  private readonly numbers = new Map<string, number>();
+
+  set(key: string, leaseEnd: number, ttlMs = 0): void {
+    const { rows } = this;
+    const row = this.numbers.get(key) ?? rows.take(0);
+    this.numbers.set(key, row);
+    this.held.set(row, record(key, leaseEnd, ttlMs));
+    this.schedule.add(row, logAge(leaseEnd));
+  }
+
+  remove(key: string): void {
+    const row = this.numbers.get(key);
+    if (row === undefined) return;
+    this.rows.release(row);
+    this.held.delete(row);
+    this.numbers.delete(key);
+  }
+
+  /** Keys of what has ended, by the plainest means. */
+  over(now: number): string[] {
+    const records = [...this.held.values()];
+    return records.filter(({ lease }) => Number(lease?.end) <= now).map(({ key }) => key);
+  }
+}
+
+describe('the lease schedule', () => {
+  it('finds exactly what is over, whatever was added, moved and removed', () => {
+    const change = fc.record({
+      slot: fc.nat(9),
+      to: fc.oneof(fc.integer({ min: 1, max: 1_000 }), fc.constant(null)),
+    });
+    fc.assert(
+      fc.property(fc.array(change, { maxLength: 60 }), fc.nat(1_000), (changes, now) => {
+        const leases = new Leases();
+        for (const { slot, to } of changes) {
+          if (to === null) leases.remove(`i${slot}`);
+          else leases.set(`i${slot}`, to);
+        }
+        const { schedule } = leases;
+        const wanted = leases.over(now);
+        const due = schedule.takeDue(logAge(now), 100, 5_000).map(({ key }) => key);
+        expect(due.sort()).toEqual(wanted.sort());
+        expect(schedule.takeDue(logAge(now), 100, 5_000)).toEqual([]);
+      }),
+      { numRuns: 2_000 },
+    );
+  });
+
+  it('takes fewer at a time when they are large, and the others next', () => {
+    const leases = new Leases();
+    leases.bytes = 64 * 1024;
+    for (let at = 0; at < 40; at += 1) leases.set(`i${at}`, at + 1);
+    const taken = [1, 2, 3].map(() => leases.schedule.takeDue(logAge(50), 100, 5_000).length);
+    expect(taken).toEqual([16, 16, 8]);
+  });
+
+  it('stays small where nobody takes from it: stale rows are swept', () => {
+    const leases = new Leases();
+    for (let at = 0; at < 50_000; at += 1) {
+      leases.set(`i${at}`, at + 1);
+      leases.remove(`i${at}`);
+    }
+    expect(leases.schedule.size).toBeLessThanOrEqual(1_025);
+  });
+
+  it('ends no lease before its full time has passed since all were granted anew', () => {
+    const { schedule } = new Leases();
+    const held = record('i', 500, 500);
+    const end = () => schedule.endOf(held.lease as Lease);
+    expect([end(), schedule.shown(held).lease?.endsAt]).toEqual([500, 500]);
+    schedule.grantAll({ age: logAge(490), time: logTime(80_000) });
+    expect([end(), schedule.shown(held).lease?.endsAt]).toEqual([990, 80_500]);
+  });
+});
