@@ -10,11 +10,12 @@ import type { Logger } from '../../src/common/logger.js';
 import { NodeShares } from '../../src/limits/node-shares.js';
 import { systemClock } from '@metad/client';
 import { DEFAULT_QUOTA, toRecordBody } from '@metad/state-machine';
-import { EventFeed, publisherWithPosition } from '../../src/watch/channel/event-feed.js';
+import { Stages } from '../../src/common/stages.js';
+import { EventFeed } from '../../src/watch/channel/event-feed.js';
 import { WatchHub } from '../../src/watch/channel/watch-hub.js';
 import { InboxDelivery } from '../../src/watch/inbox-delivery.js';
 import { WatchSessions } from '../../src/watch/session/watch-sessions.js';
-import { watchShares } from '../../src/watch/session/watch-shares.js';
+import { WatchShares } from '../../src/watch/session/watch-shares.js';
 import { WatchedLog } from '../../src/watch/testing/watched-log.js';
 import { WatchMessages } from '../../src/watch/watch-message.js';
 import { WatchService } from '../../src/watch/watch.service.js';
@@ -51,27 +52,34 @@ class Stage {
   constructor(readonly connection: NatsConnection) {
     const { log } = this;
     const subjects = subjectsUnder('metad.v1');
-    const messages = new WatchMessages(log, () => log.incarnation());
-    this.feed = new EventFeed(log, subjects, messages, {
-      serves: () => this.leads,
-      publish: publisherWithPosition(connection),
-      onUnexpected: (error) => console.error(error),
-    });
-    this.hub = new WatchHub(log, log, messages, console as unknown as Logger);
-    const now = (): number => performance.now();
-    const sessions = new WatchSessions({
-      hub: this.hub,
-      source: log,
-      partitions: log,
-      records: log,
+    const logger = console as unknown as Logger;
+    const messages = new WatchMessages(log);
+    const consensus = { serves: (): boolean => this.leads };
+    this.feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
+    this.hub = new WatchHub(log, log, messages, logger);
+    const shares = new WatchShares(new NodeShares({ of: () => QUOTA }, systemClock));
+    const sessions = new WatchSessions(
+      this.hub,
+      log,
+      log,
+      log,
       messages,
-      now,
-      shares: watchShares(new NodeShares({ of: () => QUOTA }, systemClock)),
-      onUnexpected: (error) => console.error(error),
-    });
-    const inboxes = new InboxDelivery(connection, subjects, (watcher) => sessions.close(watcher));
+      shares,
+      systemClock,
+      logger,
+    );
+    const inboxes = new InboxDelivery(connection, subjects, sessions);
     const configuration = { node: 'n1', nats: { inboxPrefix: null } } as Configuration;
-    this.service = new WatchService(sessions, inboxes, log, informed(), systemClock, configuration);
+    this.service = new WatchService(
+      sessions,
+      inboxes,
+      log,
+      informed(),
+      systemClock,
+      configuration,
+      new Stages(),
+      { expose: () => undefined },
+    );
     connection.subscribe(subjects.watches, {
       callback: (_error, message) => {
         const asked = new AskedRequest([namespace], message.data);

@@ -1,4 +1,5 @@
-import { readReply, type NatsRequester } from '@metad/client';
+import { Inject, Injectable } from '@nestjs/common';
+import { NatsRequester, readReply } from '@metad/client';
 import {
   CLAIM_RULE,
   invalidField,
@@ -7,9 +8,10 @@ import {
   mustBeName,
   type Subjects,
 } from '@metad/contract';
-import type { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
+import { NODE_NAME, SUBJECTS } from '../common/tokens.js';
+import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import type { ActCaller, AdminRouter } from './admin-router.js';
+import { AdminRouter, type ActCaller } from './admin-router.js';
 
 const timeoutMs = 30_000;
 /** Where a request names a node: whichever gets it. */
@@ -18,13 +20,14 @@ const ANY = '_any';
 const ACTOR_HEADER = 'Metad-Actor';
 
 /** Administration: acts of this node here, those that HTTP brings for another by the broker. */
+@Injectable()
 export class AdminEntry {
   constructor(
     private readonly router: AdminRouter,
     private readonly requester: NatsRequester,
-    private readonly subjects: Subjects,
-    private readonly node: string,
-    private readonly kinds: Pick<KindsBarrier, 'through'>,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
+    @Inject(NODE_NAME) private readonly node: string,
+    @Inject(KindsBarrier) private readonly kinds: Pick<KindsBarrier, 'through'>,
   ) {}
 
   take(incoming: IncomingRequest, via: ActCaller['via'] = incoming.via): Promise<string> {

@@ -1,33 +1,8 @@
+import { Injectable } from '@nestjs/common';
 import { readWith, unknownName } from '@metad/contract';
 import { invariant } from '@metad/foundation';
-import { z } from 'zod';
 import { asMetadError } from '../transport/incoming-request.js';
-
-/** One administrative act: `metad.v1.admin.<node>.<noun>.<verb>`, body checked by `schema`. */
-export interface AdminVerb {
-  readonly schema: z.ZodType;
-  /** True if the act changes something: it is then written to the audit table and the logger. */
-  readonly changes: boolean;
-  /** What it tells is for operators only, although it changes nothing. */
-  readonly isPrivate?: boolean;
-  /** Gets what the schema has read. */
-  handle(body: never, caller: ActCaller): unknown;
-}
-
-/** An act that tells something. */
-export const reads = <Body>(
-  schema: z.ZodType<Body>,
-  handle: (body: Body) => unknown,
-): AdminVerb => ({ schema, handle, changes: false });
-
-/** An act that does something. */
-export const changes = <Body>(
-  schema: z.ZodType<Body>,
-  handle: (body: Body, caller: ActCaller) => unknown,
-): AdminVerb => ({ schema, handle, changes: true });
-
-/** The body of an act that needs none. */
-export const NOTHING = z.strictObject({});
+import { operationsOf, type AdminOperation } from './admin-operation.js';
 
 /** Who asked for an act, as far as it is known. */
 export interface ActCaller {
@@ -51,9 +26,10 @@ export interface AdministrativeAct extends ActCaller {
 
 const NOBODY: ActCaller = { via: 'nats', actor: null, provedBy: null };
 
-/** Finds the verb for a subject. Each stage of the service registers its own verbs at start. */
+/** Validates, runs and audits administrative operations. `AdminOperationExplorer` registers them. */
+@Injectable()
 export class AdminRouter {
-  private readonly verbs = new Map<string, AdminVerb>();
+  private readonly operations = new Map<string, AdminOperation>();
   private listener: (act: AdministrativeAct) => void = () => undefined;
 
   /**
@@ -64,12 +40,12 @@ export class AdminRouter {
     this.listener = listener;
   }
 
-  /** The acts of one noun, by verb. */
-  register(noun: string, verbs: Readonly<Record<string, AdminVerb>>): void {
-    for (const [verb, act] of Object.entries(verbs)) {
-      const key = `${noun}.${verb}`;
-      invariant(!this.verbs.has(key), 'an administrative verb is registered once');
-      this.verbs.set(key, act);
+  /** Registers the methods of `provider` that have `@ReadOperation` or `@ChangeOperation`. */
+  register(provider: object): void {
+    for (const operation of operationsOf(provider)) {
+      const { name } = operation;
+      invariant(!this.operations.has(name), `the operation ${name} is registered only once`);
+      this.operations.set(name, operation);
     }
   }
 
@@ -78,26 +54,26 @@ export class AdminRouter {
     this.listener(act);
   }
 
-  /** Names of all verbs, sorted: `partition.describe`. */
+  /** Names of all operations, sorted: `partition.describe`. */
   names(): string[] {
-    return [...this.verbs.keys()].sort();
+    return [...this.operations.keys()].sort();
   }
 
   /** Whether a reader may have it: it is known, changes nothing and tells no operator's secret. */
   onlyReads(noun: string, verb: string): boolean {
-    const found = this.verbs.get(`${noun}.${verb}`);
-    return found !== undefined && !found.changes && found.isPrivate !== true;
+    const found = this.operations.get(`${noun}.${verb}`);
+    return found !== undefined && !found.changes && !found.isPrivate;
   }
 
-  /** Throws UNKNOWN_COMMAND, INVALID_ARGUMENT, or what the verb itself throws. */
+  /** Throws UNKNOWN_COMMAND, INVALID_ARGUMENT, or what the operation itself throws. */
   async execute(
     noun: string,
     verb: string,
     body: unknown,
     caller: ActCaller = NOBODY,
   ): Promise<unknown> {
-    const found = this.verbs.get(`${noun}.${verb}`);
-    if (!found) throw unknownName('UNKNOWN_COMMAND', `${noun}.${verb}`, this.verbs.keys());
+    const found = this.operations.get(`${noun}.${verb}`);
+    if (!found) throw unknownName('UNKNOWN_COMMAND', `${noun}.${verb}`, this.operations.keys());
     if (!found.changes || caller.via === 'node') return perform(found, body, caller);
     const act = { ...caller, noun, verb, body };
     try {
@@ -112,5 +88,8 @@ export class AdminRouter {
   }
 }
 
-const perform = async (act: AdminVerb, body: unknown, caller: ActCaller): Promise<unknown> =>
-  act.handle(readWith(act.schema, body) as never, caller);
+const perform = async (
+  operation: AdminOperation,
+  body: unknown,
+  caller: ActCaller,
+): Promise<unknown> => operation.handle(readWith(operation.schema, body), caller);

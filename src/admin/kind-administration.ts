@@ -1,3 +1,4 @@
+import { Inject, Injectable } from '@nestjs/common';
 import {
   invalidArgument,
   invalidField,
@@ -8,13 +9,15 @@ import {
 import { delay, type Clock } from '@metad/foundation';
 import { decideKinds, type KindCommand } from '@metad/state-machine';
 import type { ProgramKinds } from '@metad/kinds/custom';
-import { differences, type AppliedKind, type AppliedKinds } from '@metad/kinds/rules';
-import type { Consensus } from '../consensus/consensus.js';
-import type { PeerAdmin } from '../consensus/membership/peer-admin.js';
-import type { KindChanges } from '../consensus/kinds/kind-changes.js';
-import type { KnownKinds } from '../consensus/known-kinds.js';
-import type { PartitionDirectory } from '../consensus/partition-directory.js';
-import type { SystemLeader } from './system-leader.js';
+import { differences, type AppliedKind } from '@metad/kinds/rules';
+import { CLOCK, PROGRAM_KINDS } from '../common/tokens.js';
+import { Consensus } from '../consensus/consensus.js';
+import { PeerAdmin } from '../consensus/membership/peer-admin.js';
+import { KindChanges } from '../consensus/kinds/kind-changes.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { ProjectionService } from '../projection/projection.service.js';
+import { SystemLeader } from './system-leader.js';
 
 const pollMs = 20;
 /** A change whose records take longer to go through goes on by itself. */
@@ -39,45 +42,43 @@ interface Led {
   readonly generation: number;
 }
 
-export interface KindPorts {
-  readonly consensus: Consensus;
-  readonly kinds: KnownKinds;
-  readonly program: Pick<ProgramKinds, 'projections'>;
-  readonly changes: KindChanges;
-  readonly directory: PartitionDirectory;
-  readonly peers: PeerAdmin;
-  readonly leader: SystemLeader;
-  readonly clock: Clock;
-  /** Whether the tables of this node show the kinds that it knows. */
-  readonly shows: (kinds: AppliedKinds, timeoutMs: number) => Promise<boolean>;
-}
-
 /** The kinds of the cluster, and how applications bring, change and remove theirs. */
+@Injectable()
 export class KindAdministration {
-  constructor(private readonly ports: KindPorts) {}
+  constructor(
+    private readonly consensus: Consensus,
+    private readonly kinds: KnownKinds,
+    @Inject(PROGRAM_KINDS) private readonly application: Pick<ProgramKinds, 'projections'>,
+    private readonly changes: KindChanges,
+    private readonly directory: PartitionDirectory,
+    private readonly peers: PeerAdmin,
+    private readonly leader: SystemLeader,
+    @Inject(ProjectionService) private readonly projections: ProjectionService | null,
+    @Inject(CLOCK) private readonly clock: Clock,
+  ) {}
 
   list(): object {
-    const { generation } = this.ports.kinds.now;
-    const items = this.ports.kinds.declarations.map(({ kind, about, fields }) => ({
+    const { generation } = this.kinds.now;
+    const items = this.kinds.declarations.map(({ kind, about, fields }) => ({
       kind,
       about,
       fields: Object.keys(fields).length,
-      ...standing(this.ports.kinds.now.find(kind)),
+      ...standing(this.kinds.now.find(kind)),
     }));
     return { generation, items };
   }
 
   /** Throws UNKNOWN_KIND. */
   show(name: string): object {
-    const declaration = this.ports.kinds.declarations.find(
+    const declaration = this.kinds.declarations.find(
       ({ kind, plural }) => kind === name || plural === name,
     );
     if (declaration === undefined) {
-      const known = this.ports.kinds.declarations.map(({ kind }) => kind);
+      const known = this.kinds.declarations.map(({ kind }) => kind);
       throw unknownName('UNKNOWN_KIND', name, known);
     }
     const { kind } = declaration;
-    const applied = this.ports.kinds.now.find(kind);
+    const applied = this.kinds.now.find(kind);
     return {
       kind,
       declaration,
@@ -97,13 +98,13 @@ export class KindAdministration {
   }
 
   private async applied({ written, dryRun }: ApplyRequest): Promise<object> {
-    await this.ports.leader.caughtUp();
+    await this.leader.caughtUp();
     const command = { type: 'ApplyKind', written } as const;
-    const before = this.ports.kinds.now;
+    const before = this.kinds.now;
     const after = decideKinds(before, command);
     const kind = String(written['kind']);
     const table = kind.replaceAll('-', '_');
-    if (this.ports.program.projections.some(({ name }) => name === table)) {
+    if (this.application.projections.some(({ name }) => name === table)) {
       throw invalidField('kind', `would have the table of a projection of this program: ${table}`);
     }
     const known = before.find(kind);
@@ -118,7 +119,7 @@ export class KindAdministration {
 
   /** Resolves when the kind is gone, or goes on to be removed. */
   async remove(request: RemoveRequest): Promise<object> {
-    await this.ports.leader.caughtUp();
+    await this.leader.caughtUp();
     const { kind } = request;
     const isSettled = await this.settled(
       kind,
@@ -129,38 +130,41 @@ export class KindAdministration {
 
   /** For the leader of partition 0. */
   lead(command: KindCommand): Promise<Led> {
-    return this.ports.leader.here(() => this.decide(command));
+    return this.leader.here(() => this.decide(command));
   }
 
   /** The same, wherever the leader is. Returns the generation of the kinds after the command. */
   private async change(command: KindCommand): Promise<number> {
     const asked = ['kind', 'change', command] as const;
-    const { leader } = this.ports;
+    const { leader } = this;
     return (await leader.do(asked, leaderMs, () => this.decide(command))).generation;
   }
 
   private async decide(command: KindCommand): Promise<Led> {
-    return { generation: await this.ports.changes.change(command) };
+    return { generation: await this.changes.change(command) };
   }
 
   /** Waits until this node knows the kinds of a generation, in its tables too. */
   async known(generation: number): Promise<object> {
-    const endsAt = this.ports.clock.monotonic() + knownMs;
-    const isKnown = await this.until(() => this.ports.kinds.now.generation >= generation, endsAt);
-    const isShown =
-      isKnown &&
-      (await this.ports.shows(this.ports.kinds.now, endsAt - this.ports.clock.monotonic()));
-    return { generation: this.ports.kinds.now.generation, isShown };
+    const endsAt = this.clock.monotonic() + knownMs;
+    const isKnown = await this.until(() => this.kinds.now.generation >= generation, endsAt);
+    const isShown = isKnown && (await this.isProjected(endsAt));
+    return { generation: this.kinds.now.generation, isShown };
+  }
+
+  /** Waits until the tables reflect the known kinds. A node without a database does not wait. */
+  private async isProjected(endsAt: number): Promise<boolean> {
+    return this.projections?.shows(this.kinds.now, endsAt - this.clock.monotonic()) ?? true;
   }
 
   /** True once no change of the kind is under way. Throws when it was refused for its records. */
   private async settled(kind: string, generation: number): Promise<boolean> {
     const isDone = () => {
-      const { now } = this.ports.kinds;
+      const { now } = this.kinds;
       return now.generation >= generation && now.find(kind)?.next === undefined;
     };
-    if (!(await this.until(isDone, this.ports.clock.monotonic() + settleMs))) return false;
-    const refused = this.ports.kinds.now.find(kind)?.refused;
+    if (!(await this.until(isDone, this.clock.monotonic() + settleMs))) return false;
+    const refused = this.kinds.now.find(kind)?.refused;
     if (refused === undefined) return true;
     const { reason, records, count } = refused;
     const message = `${kind} stays as it is: ${reason}`;
@@ -169,14 +173,14 @@ export class KindAdministration {
 
   /** Waits for the other nodes; names those that have not said that they know the kinds. */
   private async spread(): Promise<{ generation: number; silent: string[] }> {
-    const { generation } = this.ports.kinds.now;
-    const members = this.ports.directory.members();
+    const { generation } = this.kinds.now;
+    const members = this.directory.members();
     const asked = members.map(async (node) => {
       const question = { generation };
       const reply =
-        node === this.ports.consensus.node.self
+        node === this.consensus.node.self
           ? await this.known(generation)
-          : await this.ports.peers.askOrNull(node, 'kind', 'known', question, knownMs + 1_000);
+          : await this.peers.askOrNull(node, 'kind', 'known', question, knownMs + 1_000);
       const isReady = (reply as { isShown?: boolean } | null)?.isShown === true;
       return isReady ? [] : [node];
     });
@@ -185,8 +189,8 @@ export class KindAdministration {
 
   private async until(isTrue: () => boolean, endsAt: number): Promise<boolean> {
     while (!isTrue()) {
-      if (this.ports.clock.monotonic() >= endsAt) return false;
-      await delay(this.ports.clock, pollMs);
+      if (this.clock.monotonic() >= endsAt) return false;
+      await delay(this.clock, pollMs);
     }
     return true;
   }

@@ -1,9 +1,11 @@
-import { readReply } from '@metad/client';
+import { Inject, Injectable } from '@nestjs/common';
+import { NatsRequester, readReply } from '@metad/client';
 import { invalidField, MetadError, type Subjects } from '@metad/contract';
 import { nodeName, partitionId, type NodeName } from '@metad/foundation';
 import { NoLeaderError, type RaftNode } from '@metad/raft';
-import type { NatsRequester } from '@metad/client';
-import type { LeaderSearches } from '../command/leader-search.js';
+import { LeaderSearches } from '../command/leader-search.js';
+import { SUBJECTS } from '../common/tokens.js';
+import { RAFT_NODE } from '../consensus/opened-raft.js';
 import { droppedError } from '../consensus/proposal-outcome.js';
 
 export interface TransferRequest {
@@ -19,11 +21,12 @@ const forwardMs = 10_000;
  * Leadership is given by the leader; any node may be asked, and passes the request on to the one
  * that it takes for the leader.
  */
+@Injectable()
 export class PartitionTransfer {
   constructor(
-    private readonly node: RaftNode,
+    @Inject(RAFT_NODE) private readonly node: RaftNode,
     private readonly requester: NatsRequester,
-    private readonly subjects: Subjects,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
     private readonly searches: LeaderSearches,
   ) {}
 

@@ -1,6 +1,7 @@
-import type { LeaderSearches } from '../command/leader-search.js';
-import type { Consensus } from '../consensus/consensus.js';
-import type { PeerAdmin } from '../consensus/membership/peer-admin.js';
+import { Injectable } from '@nestjs/common';
+import { LeaderSearches } from '../command/leader-search.js';
+import { Consensus } from '../consensus/consensus.js';
+import { PeerAdmin } from '../consensus/membership/peer-admin.js';
 import { SYSTEM_PARTITION } from '../consensus/partition-machines.js';
 import { droppedError } from '../consensus/proposal-outcome.js';
 
@@ -8,6 +9,7 @@ import { droppedError } from '../consensus/proposal-outcome.js';
 const catchUpMs = 2_000;
 
 /** What the leader of partition 0 does for the cluster, whichever node was asked. */
+@Injectable()
 export class SystemLeader {
   constructor(
     private readonly consensus: Consensus,

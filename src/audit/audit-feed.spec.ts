@@ -1,6 +1,9 @@
+import { subjectsUnder } from '@metad/contract';
 import { expect, it } from '@jest/globals';
 import type { StoredAuditEvent } from './audit-event.js';
-import { AuditFeed, type AuditBroker } from './audit-feed.js';
+import { AuditFeed } from './audit-feed.js';
+
+const subjects = subjectsUnder('metad.v1');
 
 const row = (place: number): StoredAuditEvent => ({
   id: place,
@@ -19,14 +22,20 @@ const row = (place: number): StoredAuditEvent => ({
 });
 
 /** Takes what is published, and has it all when it is told so. */
-class SlowBroker implements AuditBroker {
+class SlowBroker {
   isAway = false;
   readonly places: unknown[] = [];
   confirm: () => void = () => undefined;
-  isConnected = () => !this.isAway;
-  publish = (kind: string, text: string): void => {
-    const { node, at, place } = JSON.parse(text) as Record<string, unknown>;
-    expect([kind, node, at]).toEqual(['command', 'n1', '1970-01-01T00:00:00.000Z']);
+  get connected() {
+    return !this.isAway;
+  }
+  publish = (subject: string, text: unknown): void => {
+    const { node, at, place } = JSON.parse(text as string) as Record<string, unknown>;
+    expect([subject, node, at]).toEqual([
+      subjects.audit('n1', 'command'),
+      'n1',
+      '1970-01-01T00:00:00.000Z',
+    ]);
     if (place === 13) throw new Error('too large');
     this.places.push(place);
   };
@@ -35,7 +44,7 @@ class SlowBroker implements AuditBroker {
 
 it('what a slow or unreachable broker cannot take is skipped and counted, never kept', async () => {
   const broker = new SlowBroker();
-  const feed = new AuditFeed('n1', broker);
+  const feed = new AuditFeed('n1', broker, broker, subjects);
   const settled = () => new Promise((resolve) => setImmediate(resolve));
   feed.take([row(1), row(2)]);
   feed.take([row(3)]);

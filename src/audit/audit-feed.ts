@@ -1,12 +1,9 @@
-import { shown, type AuditKind, type StoredAuditEvent } from './audit-event.js';
-
-/** The broker, as far as the feed needs it. */
-export interface AuditBroker {
-  readonly isConnected: () => boolean;
-  readonly publish: (kind: AuditKind, text: string) => void;
-  /** Resolves once the broker has everything that was published before. */
-  readonly flush: () => Promise<void>;
-}
+import { Inject, Injectable } from '@nestjs/common';
+import type { NatsConnection } from '@nats-io/transport-node';
+import type { Subjects } from '@metad/contract';
+import { CONNECTION, NODE_NAME, SUBJECTS } from '../common/tokens.js';
+import { NatsHealth } from '../transport/nats/nats-connection.js';
+import { shown, type StoredAuditEvent } from './audit-event.js';
 
 /**
  * Publishes each row as JSON as soon as it is stored. One batch is under way at a time,
@@ -14,13 +11,16 @@ export interface AuditBroker {
  * unreachable, are not sent. They are counted, and the gap in their places tells the receiver which
  * rows to read from the node.
  */
+@Injectable()
 export class AuditFeed {
   private isSending = false;
   private counted = { sent: 0, skipped: 0 };
 
   constructor(
-    private readonly node: string,
-    private readonly broker: AuditBroker,
+    @Inject(NODE_NAME) private readonly node: string,
+    @Inject(CONNECTION) private readonly connection: Pick<NatsConnection, 'publish' | 'flush'>,
+    @Inject(NatsHealth) private readonly nats: Pick<NatsHealth, 'connected'>,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
   ) {}
 
   get counts(): Readonly<Record<'sent' | 'skipped', number>> {
@@ -30,7 +30,7 @@ export class AuditFeed {
   /** Never throws and never waits. */
   take(rows: readonly StoredAuditEvent[]): void {
     if (rows.length === 0) return;
-    if (this.isSending || !this.broker.isConnected()) {
+    if (this.isSending || !this.nats.connected) {
       this.counted.skipped += rows.length;
       return;
     }
@@ -44,10 +44,10 @@ export class AuditFeed {
   }
 
   private async send(rows: readonly StoredAuditEvent[]): Promise<void> {
-    const { node, broker } = this;
+    const { node, connection, subjects } = this;
     for (const row of rows) {
-      broker.publish(row.kind, JSON.stringify({ node, ...shown(row) }));
+      connection.publish(subjects.audit(node, row.kind), JSON.stringify({ node, ...shown(row) }));
     }
-    await broker.flush();
+    await connection.flush();
   }
 }

@@ -1,17 +1,12 @@
+import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { Clock } from '@metad/foundation';
+import type { Logger } from '../common/logger.js';
+import { CLOCK, LOGGER } from '../common/tokens.js';
 import { bounded, type AuditEvent, type AuditKind, type StoredAuditEvent } from './audit-event.js';
 import { AuditQueue, type DropCounts } from './audit-queue.js';
-import { Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
+import { AUDIT_STORE, Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
 
-export interface AuditLogOptions {
-  readonly clock: Clock;
-  readonly onTrouble: (reason: string, error: unknown) => void;
-  /** Rows that have just been stored, oldest first. Must not throw. */
-  readonly onStored?: (rows: readonly StoredAuditEvent[]) => void;
-  readonly queueMax?: number;
-}
-
-const queueMax = 4_096;
+const defaultQueueMax = 4_096;
 /** One batch at a time and a pause after each: at most a thousand rows a second reach the store. */
 const batchMax = 500;
 const pauseMs = 500;
@@ -23,6 +18,7 @@ const quietFailures = 2;
  * Who did what, when, with which outcome. Recording never waits and never fails; storing happens
  * behind, and what the queue cannot hold meanwhile is dropped, oldest first, and counted.
  */
+@Injectable()
 export class AuditLog {
   private readonly queue: AuditQueue;
   private readonly recorded: Record<AuditKind, number> = {
@@ -34,17 +30,25 @@ export class AuditLog {
   private isTimed = false;
   private failures = 0;
   private stopped = false;
+  private storedListener: ((rows: readonly StoredAuditEvent[]) => void) | null = null;
 
   constructor(
-    private readonly store: AuditStore,
-    private readonly options: AuditLogOptions,
+    @Inject(AUDIT_STORE) private readonly store: AuditStore,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
+    @Optional() queueMax: number = defaultQueueMax,
   ) {
-    this.queue = new AuditQueue(options.queueMax ?? queueMax);
+    this.queue = new AuditQueue(queueMax);
+  }
+
+  /** Sets the listener for rows that have just been stored, oldest first. It must not throw. */
+  onStored(listener: (rows: readonly StoredAuditEvent[]) => void): void {
+    this.storedListener = listener;
   }
 
   record(event: Omit<AuditEvent, 'at'>): void {
     this.recorded[event.kind] += 1;
-    this.queue.push(bounded({ ...event, at: this.options.clock.now() }));
+    this.queue.push(bounded({ ...event, at: this.clock.now() }));
     this.storeLater(pauseMs);
   }
 
@@ -80,7 +84,7 @@ export class AuditLog {
   private storeLater(delayMs: number): void {
     if (this.isTimed || this.stopped) return;
     this.isTimed = true;
-    this.options.clock.after(delayMs, () => {
+    this.clock.after(delayMs, () => {
       this.isTimed = false;
       void this.storeOnce().then(() => {
         if (this.queue.size > 0) this.storeLater(this.pause());
@@ -104,12 +108,13 @@ export class AuditLog {
     try {
       const rows = await this.store.append(batch);
       this.failures = 0;
-      this.options.onStored?.(rows);
+      this.storedListener?.(rows);
     } catch (error) {
       if (error instanceof Unstorable) this.queue.countDropped(batch);
       else this.queue.putBack(batch);
-      if (this.failures === quietFailures)
-        this.options.onTrouble('audited events cannot be stored', error);
+      if (this.failures === quietFailures) {
+        this.logger.warn({ stage: 'audit', err: error }, 'audited events cannot be stored');
+      }
       this.failures += 1;
     }
   }

@@ -21,6 +21,9 @@ export interface AuditStore {
   close(): Promise<void>;
 }
 
+/** Injection token for the `AuditStore`. */
+export const AUDIT_STORE = Symbol('AuditStore');
+
 /** They can never be stored: trying again would hold up everything behind them. */
 export class Unstorable extends Error {
   override readonly name = 'Unstorable';

@@ -7,7 +7,7 @@ import { AuditQueue } from './audit-queue.js';
 import { FileAuditStore } from './file-audit-store.js';
 import { Unstorable, type AuditStore } from './audit-store.js';
 import type { AuditEvent, StoredAuditEvent } from './audit-event.js';
-import { AdminRouter, changes, reads } from '../admin/admin-router.js';
+import { AdminRouter } from '../admin/admin-router.js';
 import { systemClock } from '@metad/client';
 import {
   act,
@@ -18,7 +18,9 @@ import {
   faultsIn,
   SOUND,
 } from '../../test/contract/audit-store.suite.js';
-import { registerAuditVerbs } from './audit-verbs.js';
+import { ChangeOperation, ReadOperation } from '../admin/admin-operation.js';
+import type { Logger } from '../common/logger.js';
+import { AuditOperations } from './audit.operations.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-audit-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -83,9 +85,9 @@ describe('the audit log', () => {
   }
   const logOn = (store: AuditStore, queueMax = 10) => {
     const troubles: string[] = [];
-    const onTrouble = (reason: string): number => troubles.push(reason);
+    const warn = (_about: object, reason: string) => troubles.push(reason);
     const clock = { ...systemClock, after: () => () => undefined };
-    return { log: new AuditLog(store, { clock, onTrouble, queueMax }), troubles };
+    return { log: new AuditLog(store, clock, { warn } as unknown as Logger, queueMax), troubles };
   };
 
   it('never waits for its store: it drops what is oldest and counts it', async () => {
@@ -132,7 +134,7 @@ describe('the audit log', () => {
     const store = fileStore();
     const router = new AdminRouter();
     const { log } = logOn(store, 1_000);
-    registerAuditVerbs(router, log);
+    router.register(new AuditOperations(log));
     const details = { text: 'x'.repeat(3_000) };
     for (let at = 0; at < 3; at += 1) log.record(event(`${at}`, { details }));
     type Page = { items: { action: string }[]; cursor?: string };
@@ -153,14 +155,19 @@ describe('acts of the administration', () => {
     const acts: unknown[] = [];
     router.onAct((one) => acts.push(one));
     const schema = z.strictObject({ name: z.string() });
-    const handle = async ({ name }: { name: string }) => {
-      if (name === 'bad') throw new Error('a fault');
-      return {};
-    };
-    router.register('projection', {
-      rebuild: changes(schema, handle),
-      show: reads(schema, handle),
-    });
+    class Operations {
+      @ChangeOperation('projection.rebuild', schema)
+      async rebuild({ name }: { name: string }) {
+        if (name === 'bad') throw new Error('a fault');
+        return {};
+      }
+
+      @ReadOperation('projection.show', schema)
+      show() {
+        return {};
+      }
+    }
+    router.register(new Operations());
     const caller = { via: 'http', actor: null, provedBy: 'token:ops' } as const;
     await router.execute('projection', 'show', { name: 'a' }, caller);
     await router.execute('projection', 'rebuild', { name: 'a' }, caller);

@@ -1,4 +1,7 @@
+import { Injectable } from '@nestjs/common';
+
 /** Where a part reports that the node cannot go on; the first listener decides how it ends. */
+@Injectable()
 export class Faults {
   private listener: ((error: Error) => void) | null = null;
   private first: Error | null = null;

@@ -1,15 +1,38 @@
 import type { InjectionToken, Provider } from '@nestjs/common';
+import type { NatsConnection } from '@nats-io/transport-node';
+import type { Subjects } from '@metad/contract';
+import type { ProgramKinds } from '@metad/kinds/custom';
+import type { Clock } from '@metad/foundation';
+import type { Configuration } from '../config/configuration.js';
+import type { Tracing } from '../telemetry/tracing/tracing.js';
+import type { Logger } from './logger.js';
+import type * as tokens from './tokens.js';
 
 declare const held: unique symbol;
 
 /** Where the application keeps what is not of a class of our own. */
 export type Token<T> = symbol & { readonly [held]: T };
 
-export const token = <T>(name: string): Token<T> => Symbol(name) as Token<T>;
+/** The type of the value that each plain symbol of `tokens.ts` provides. */
+interface Provided {
+  [tokens.CONFIGURATION]: Configuration;
+  [tokens.LOGGER]: Logger;
+  [tokens.CLOCK]: Clock;
+  [tokens.CONNECTION]: NatsConnection;
+  [tokens.SUBJECTS]: Subjects;
+  [tokens.PROGRAM_KINDS]: ProgramKinds;
+  [tokens.TRACING]: Tracing | null;
+}
 
 type Class<T = object> = abstract new (...parts: never[]) => T;
-type Tokens = Readonly<Record<string, Class | Token<unknown>>>;
-type Held<T> = T extends Token<infer V> ? V : T extends Class<infer V> ? V : never;
+type Tokens = Readonly<Record<string, Class | Token<unknown> | keyof Provided>>;
+type Held<T> = T extends keyof Provided
+  ? Provided[T]
+  : T extends Token<infer V>
+    ? V
+    : T extends Class<infer V>
+      ? V
+      : never;
 type Parts<T extends Tokens> = { readonly [Name in keyof T]: Held<T[Name]> };
 
 /** A class that may stand for nothing, such as what needs a database on a node without one. */

@@ -1,18 +1,16 @@
-import type { Subjects } from '@metad/contract';
-import type { Clock } from '@metad/foundation';
-import type { ProgramKinds } from '@metad/kinds/custom';
-import type { NatsConnection } from '@nats-io/transport-node';
-import type { Configuration } from '../config/configuration.js';
-import type { Logger } from './logger.js';
-import { token } from './made-from.js';
-import type { Tracing } from '../telemetry/tracing/tracing.js';
+// Injection tokens for values that have no class of their own. `CoreModule` provides all of them.
 
-export const CONFIGURATION = token<Configuration>('Configuration');
-export const LOGGER = token<Logger>('Logger');
-export const CLOCK = token<Clock>('Clock');
-export const CONNECTION = token<NatsConnection>('NatsConnection');
-export const SUBJECTS = token<Subjects>('Subjects');
-/** What this program knows before anybody has applied a kind. */
-export const PROGRAM_KINDS = token<ProgramKinds>('ProgramKinds');
-/** Null where it is off. */
-export const TRACING = token<Tracing | null>('Tracing');
+/** The `Configuration` of this node. */
+export const CONFIGURATION = Symbol('Configuration');
+/** The name of this node, a `NodeName`. */
+export const NODE_NAME = Symbol('NodeName');
+/** The version of the running binary, a string. */
+export const VERSION = Symbol('Version');
+export const LOGGER = Symbol('Logger');
+export const CLOCK = Symbol('Clock');
+export const CONNECTION = Symbol('NatsConnection');
+export const SUBJECTS = Symbol('Subjects');
+/** The `ProgramKinds`: the kinds and projections that are compiled into the application. */
+export const PROGRAM_KINDS = Symbol('ProgramKinds');
+/** The `Tracing` of this node, or null if tracing is disabled. */
+export const TRACING = Symbol('Tracing');

@@ -1,3 +1,4 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import {
   encodeEntry,
@@ -7,17 +8,19 @@ import {
 } from '@metad/state-machine';
 import type { LogIndex, NodeName, PartitionId, Term } from '@metad/foundation';
 import type { LeaderChange, RaftNode } from '@metad/raft';
+import { RAFT_NODE } from './opened-raft.js';
 import { SYSTEM_PARTITION } from './partition-machines.js';
 import { AwaitedProposal, droppedError } from './proposal-outcome.js';
 
 /**
  * Propose and await; read barriers; who leads. The only door between the service and the Raft node.
  */
+@Injectable()
 export class Consensus {
   /** Partitions that this node serves as leader, with the term it leads in. */
   private readonly led = new Map<PartitionId, Term>();
 
-  constructor(readonly node: RaftNode) {
+  constructor(@Inject(RAFT_NODE) readonly node: RaftNode) {
     node.onLeaderChange((change) => this.follow(change));
   }
 

@@ -19,3 +19,6 @@ export abstract class OpenedRaft {
   abstract readonly peerLog: PeerLog;
   abstract close(): Promise<void>;
 }
+
+/** Injection token for the `RaftNode` of `OpenedRaft`. */
+export const RAFT_NODE = Symbol('RaftNode');

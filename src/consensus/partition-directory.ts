@@ -1,3 +1,4 @@
+import { Injectable } from '@nestjs/common';
 import { getPartitionKey, getPrefixPartitionKey, MetadError, PartitionMap } from '@metad/contract';
 import { nodeName, type NodeName, type PartitionId } from '@metad/foundation';
 import type { SystemState } from '@metad/state-machine';
@@ -6,6 +7,7 @@ import type { SystemState } from '@metad/state-machine';
 export type ClusterState = Omit<SystemState, 'kinds'>;
 
 /** Where keys live. Empty until partition 0 has been applied up to the cluster's beginning. */
+@Injectable()
 export class PartitionDirectory {
   private state: ClusterState | null = null;
   private current: PartitionMap | null = null;

@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto';
+import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
@@ -19,9 +20,11 @@ import {
   type FeatureLevels,
   type SystemState,
 } from '@metad/state-machine';
+import { PROGRAM_KINDS } from '../common/tokens.js';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
+import { SYSTEM_PARTITION } from './system-partition.js';
 
-export const SYSTEM_PARTITION = 0 as PartitionId;
+export { SYSTEM_PARTITION };
 
 /** Where machines report what they did. */
 export interface MachineListener {
@@ -35,25 +38,32 @@ export interface MachineListener {
 }
 
 /** The state machines of this node's replicas, one a partition; partition 0 has its own kind. */
+@Injectable()
 export class PartitionMachines {
   private readonly users = new Map<PartitionId, PartitionMachine>();
   readonly system: SystemMachine;
   /** The members, as partition 0 says here. */
   private own: ToldMembers | null = null;
   private heard: ToldMembers | null = null;
+  private listener: MachineListener | null = null;
 
   constructor(
-    private readonly listener: MachineListener,
-    /** What it knows before partition 0 has said anything. */
-    readonly program: ProgramKinds = BUILT_IN,
-    /** Feature levels that the program knows. */
-    readonly levels: FeatureLevels = FEATURE_LEVELS,
+    /** The kinds that are compiled into the application. */
+    @Inject(PROGRAM_KINDS) readonly program: ProgramKinds = BUILT_IN,
+    /** The feature levels that this binary supports. */
+    @Optional() readonly levels: FeatureLevels = FEATURE_LEVELS,
   ) {
     this.system = new SystemMachine((state) => {
       const { incarnation, former = [] } = state;
       this.own = { disks: disksOf(state), asOf: this.system.appliedIndex(), incarnation, former };
-      listener.clusterChanged(state);
+      this.subscriber().clusterChanged(state);
     }, levels);
+  }
+
+  /** Sets the only listener. `create` fails until it is set, so it cannot miss a notification. */
+  subscribe(listener: MachineListener): void {
+    invariant(this.listener === null, 'the state machines have only one listener');
+    this.listener = listener;
   }
 
   /**
@@ -76,13 +86,9 @@ export class PartitionMachines {
 
   /** For the Raft node: the machine of a partition that it opens. */
   create(partition: PartitionId): StateMachine {
+    const listener = this.subscriber();
     if (partition === SYSTEM_PARTITION) return this.system;
-    const machine = new ListenedMachine(
-      partition,
-      this.listener,
-      this.program.registry,
-      this.levels,
-    );
+    const machine = new ListenedMachine(partition, listener, this.program.registry, this.levels);
     this.users.set(partition, machine);
     return machine;
   }
@@ -105,6 +111,11 @@ export class PartitionMachines {
   /** User partitions opened here, ascending. */
   partitions(): PartitionId[] {
     return [...this.users.keys()].sort((a, b) => a - b);
+  }
+
+  private subscriber(): MachineListener {
+    invariant(this.listener !== null, 'a listener subscribes before a partition is opened');
+    return this.listener;
   }
 }
 

@@ -1,11 +1,13 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { quotasIn, type NamespaceQuota } from '@metad/state-machine';
-import type { PartitionDirectory } from './partition-directory.js';
+import { PartitionDirectory } from './partition-directory.js';
 
 /** What namespaces may take, as far as this node has applied partition 0. */
+@Injectable()
 export class Quotas {
   private known = quotasIn({});
 
-  constructor(directory: Pick<PartitionDirectory, 'onChange'>) {
+  constructor(@Inject(PartitionDirectory) directory: Pick<PartitionDirectory, 'onChange'>) {
     directory.onChange((state) => void (this.known = quotasIn(state)));
   }
 

@@ -1,3 +1,4 @@
+import { Inject, Injectable, Optional } from '@nestjs/common';
 import { EntryRing, type EntryRingLimits } from './entry-ring.js';
 import { ReaderMarks } from './reader-marks.js';
 import type { AppliedEntry } from '@metad/eventsourcing';
@@ -5,7 +6,7 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { EventSource } from './event-source.js';
 import { lowestReplayed, Replay, type ReplayedState } from './replay.js';
 import { Replayer } from './replayer.js';
-import type { ReplayPorts } from './replay-ports.js';
+import { REPLAY_PORTS, type ReplayPorts } from './replay-ports.js';
 
 /** What an applied entry costs in memory when its size is not known. */
 const ENTRY_BYTES = 1_024;
@@ -14,6 +15,7 @@ const ENTRY_BYTES = 1_024;
  * The events of this node. State machines feed it as they apply, synchronously and cheaply;
  * subscribers pull. Whoever is behind the ring gets the same entries from a replay.
  */
+@Injectable()
 export class LiveEventSource implements EventSource {
   private readonly marks: ReaderMarks;
   private readonly ring: EntryRing;
@@ -23,8 +25,8 @@ export class LiveEventSource implements EventSource {
   private readonly advanced = new Set<PartitionId>();
 
   constructor(
-    private readonly ports: ReplayPorts,
-    limits?: EntryRingLimits,
+    @Inject(REPLAY_PORTS) private readonly ports: ReplayPorts,
+    @Optional() limits?: EntryRingLimits,
   ) {
     this.marks = new ReaderMarks(() => ports.monotonic());
     this.ring = new EntryRing(limits, (partition) => this.marks.lowest(partition));

@@ -41,3 +41,6 @@ export interface ReplayPorts {
   /** Monotonic milliseconds, for slices. */
   monotonic(): number;
 }
+
+/** Injection token for the `ReplayPorts`. */
+export const REPLAY_PORTS = Symbol('ReplayPorts');

@@ -1,16 +1,27 @@
+import { Inject, Injectable } from '@nestjs/common';
 import type { NamespaceQuota } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
+import { CLOCK } from '../common/tokens.js';
 import { Pace } from './pace.js';
 import { Shares } from './shares.js';
 import type { Readings } from '../telemetry/metrics.js';
 
+/** Looks up the quota that currently applies to a namespace. */
+export interface QuotaSource {
+  of(namespace: string): NamespaceQuota;
+}
+
+/** Injection token for the `QuotaSource`. */
+export const QUOTA_SOURCE = Symbol('QuotaSource');
+
 /** What this node has for all namespaces, and how much of it each may take at once. */
+@Injectable()
 export class NodeShares {
   private readonly opened: Shares[] = [];
 
   constructor(
-    private readonly quotas: { of(namespace: string): NamespaceQuota },
-    private readonly clock: Clock,
+    @Inject(QUOTA_SOURCE) private readonly quotas: QuotaSource,
+    @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
   /** `quota` limits each namespace, `max` all together. */

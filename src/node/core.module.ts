@@ -11,7 +11,6 @@ import type { CommandPipeline } from '../command/guarded-commands.module.js';
 import type { Configuration } from '../config/configuration.js';
 import { Door } from '../transport/door.js';
 import { Faults } from '../common/faults.js';
-import { HealthChecks } from './health/health-checks.js';
 import type { Logger } from '../common/logger.js';
 import { NodeFacts } from '../common/node-facts.js';
 import { NatsHealth } from '../transport/nats/nats-connection.js';
@@ -46,6 +45,8 @@ export class CoreModule {
     const inbox = randomBytes(16).toString('hex');
     const providers = [
       { provide: tokens.CONFIGURATION, useValue: configuration },
+      { provide: tokens.NODE_NAME, useValue: configuration.node },
+      { provide: tokens.VERSION, useValue: version },
       { provide: tokens.LOGGER, useValue: logger },
       { provide: tokens.CLOCK, useValue: systemClock },
       { provide: tokens.CONNECTION, useValue: connection },
@@ -58,24 +59,22 @@ export class CoreModule {
         useFactory: () =>
           new NatsRequester(connection, systemClock, inbox, { inboxPrefix: NODE_INBOXES }),
       },
-      { provide: NodeFacts, useValue: new NodeFacts(configuration, version) },
-      { provide: AdminRouter, useValue: new AdminRouter() },
-      { provide: Stages, useValue: new Stages() },
+      NodeFacts,
+      AdminRouter,
+      Stages,
       { provide: Door, useValue: new Door(configuration.limits.requestBytesMax, logger, tracing) },
-      { provide: Faults, useValue: new Faults() },
-      { provide: HealthChecks, useValue: new HealthChecks() },
-      { provide: MemoryGauge, useValue: memoryGauge(configuration, logger) },
+      Faults,
+      // Created here because it must measure its baseline before the log is recovered.
+      {
+        provide: ProcessMemory,
+        useValue: new ProcessMemory(configuration.memoryMax ?? memoryMax()),
+      },
+      MemoryGauge,
     ];
     return {
       module: CoreModule,
       providers,
-      exports: providers.map(({ provide }) => provide),
+      exports: providers,
     };
   }
 }
-
-const memoryGauge = ({ memoryMax: max }: Configuration, logger: Logger): MemoryGauge =>
-  new MemoryGauge(new ProcessMemory(max ?? memoryMax()), systemClock, (isFull, use) => {
-    if (isFull) logger.error({ use }, 'the memory is nearly full: no record may grow');
-    else logger.info({ use }, 'there is memory again: records may grow');
-  });

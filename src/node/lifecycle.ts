@@ -1,14 +1,16 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { delay, type PartitionId } from '@metad/foundation';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
-import type { NatsHealth } from '../transport/nats/nats-connection.js';
+import { NatsHealth } from '../transport/nats/nats-connection.js';
 import type { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
-import type { ConsensusStage } from '../consensus/consensus-stage.js';
-import type { NodeFacts, NodeState } from '../common/node-facts.js';
-import type { Stage, Stages } from '../common/stages.js';
+import { ConsensusStage } from '../consensus/consensus-stage.js';
+import { NodeFacts, type NodeState } from '../common/node-facts.js';
+import { Stages, type Stage } from '../common/stages.js';
 import { within } from '../common/within.js';
 import { systemClock } from '@metad/client';
+import { CONFIGURATION, LOGGER } from '../common/tokens.js';
 
 const drainTimeoutMs = 10_000;
 /** Whatever hangs: below what service managers wait before they kill. */
@@ -31,6 +33,7 @@ interface Listens {
  * Start: recover → join → serve. Drain: stop taking new work, give leadership away, finish what is
  * in flight, flush projections, leave. A second signal stops at once.
  */
+@Injectable()
 export class Lifecycle {
   private stopRequested!: (reason: string) => void;
   private readonly stopReason: Promise<string>;
@@ -40,10 +43,10 @@ export class Lifecycle {
   private readonly shutters: (() => void)[] = [];
 
   constructor(
-    private readonly configuration: Configuration,
+    @Inject(CONFIGURATION) private readonly configuration: Configuration,
     private readonly consensus: ConsensusStage,
     private readonly natsHealth: NatsHealth,
-    private readonly logger: Logger,
+    @Inject(LOGGER) private readonly logger: Logger,
     private readonly facts: NodeFacts,
     private readonly stages: Stages,
   ) {

@@ -1,3 +1,4 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { collectDefaultMetrics, Counter, Gauge, Registry, type Metric } from 'prom-client';
 import { FixedHistogram } from '@metad/foundation';
 import { OutcomeCounts } from './outcome-counts.js';
@@ -22,10 +23,20 @@ export const readingsOf = <Source>(
     Object.entries(rows).map(([name, [help, read]]) => [name, [help, () => read(source())]]),
   );
 
+/** The labels that every metric of this node carries. */
+export interface DefaultLabels {
+  readonly node: string;
+  readonly cluster: string;
+}
+
+/** Injection token for the `DefaultLabels`. */
+export const DEFAULT_LABELS = Symbol('DefaultLabels');
+
 /**
  * Everything `/metrics` shows. Names follow Prometheus: base units, `_total` for counters. What is
  * counted on the way of a command lies in plain fields; labels and text are made at the scrape.
  */
+@Injectable()
 export class Metrics {
   readonly registry = new Registry();
   private readonly commands = new OutcomeCounts();
@@ -39,7 +50,7 @@ export class Metrics {
     'From the arrival of a query at this node to its reply.',
   );
 
-  constructor({ node, cluster }: { readonly node: string; readonly cluster: string }) {
+  constructor(@Inject(DEFAULT_LABELS) { node, cluster }: DefaultLabels) {
     this.registry.setDefaultLabels({ node, cluster });
     collectDefaultMetrics({ register: this.registry });
     this.expose({

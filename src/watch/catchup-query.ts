@@ -1,3 +1,4 @@
+import { Inject, Injectable } from '@nestjs/common';
 import {
   invalidField,
   LIMITS,
@@ -7,9 +8,8 @@ import {
   type QueryRequest,
 } from '@metad/contract';
 import { logIndex, type PartitionId } from '@metad/foundation';
-import type { Shares } from '../limits/shares.js';
 import type { z } from 'zod';
-import type { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import { PositionCompacted, type EventSource } from '../events/event-source.js';
 import {
   catchupParams,
@@ -18,7 +18,10 @@ import {
   partitionsOf,
   type WatchFilter,
 } from '@metad/kinds/queries';
-import type { WatchMessages } from './watch-message.js';
+import { LiveEventSource } from '../events/live-event-source.js';
+import { LocalRecords } from './local-records.js';
+import { WatchShares } from './session/watch-shares.js';
+import { WatchMessages } from './watch-message.js';
 import type { WatchedPartitions } from './watch-ports.js';
 import { parseStart, startIn, type WatchStart } from './watch-request.js';
 
@@ -40,13 +43,14 @@ interface Page {
  * the plain event feed and has missed some. Ordered within each partition. While there is more the
  * reply has a `cursor`; its `position` is where to go on in any case.
  */
+@Injectable()
 export class CatchupQuery {
   constructor(
-    private readonly source: EventSource,
-    private readonly partitions: WatchedPartitions,
+    @Inject(LiveEventSource) private readonly source: EventSource,
+    @Inject(LocalRecords) private readonly partitions: WatchedPartitions,
     private readonly messages: WatchMessages,
-    private readonly kinds: Pick<KnownKinds, 'now'>,
-    private readonly replays: Pick<Shares, 'during'>,
+    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
+    private readonly shares: WatchShares,
   ) {}
 
   /** Throws INVALID_ARGUMENT, INCARNATION_CHANGED, POSITION_COMPACTED, OVERLOADED. */
@@ -69,7 +73,7 @@ export class CatchupQuery {
       const index = startIn(partition, start);
       return index !== null && this.source.isReplayed(partition, logIndex(index));
     });
-    const complete = await (replays ? this.replays.during(namespace, read) : read());
+    const complete = await (replays ? this.shares.replays.during(namespace, read) : read());
     const position = this.messages.positions(page.reached);
     return { items: page.items, position, lagMs: 0, ...(!complete && { cursor: position }) };
   }

@@ -1,7 +1,10 @@
 import { randomBytes } from 'node:crypto';
+import { Inject, Injectable } from '@nestjs/common';
 import type { Subjects } from '@metad/contract';
 import { newNodeInbox } from '../transport/nats/inboxes.js';
 import type { NatsConnection, Subscription } from '@nats-io/transport-node';
+import { CONNECTION, SUBJECTS } from '../common/tokens.js';
+import { WatchSessions } from './session/watch-sessions.js';
 import type { WatchSink } from './watch-ports.js';
 import type { Watcher } from './session/watcher.js';
 
@@ -20,15 +23,16 @@ interface InboxWatch {
  * Any node may get the request that closes a watch: what is not found here is passed on to all
  * nodes on a subject of the nodes' own subtree.
  */
+@Injectable()
 export class InboxDelivery {
   private readonly answers = `${newNodeInbox()}.`;
   private readonly byToken = new Map<string, InboxWatch>();
   private readonly subscriptions: Subscription[] = [];
 
   constructor(
-    private readonly connection: NatsConnection,
-    private readonly subjects: Subjects,
-    private readonly endWatch: (watcher: Watcher, reason: 'gone' | 'linkLost') => void,
+    @Inject(CONNECTION) private readonly connection: NatsConnection,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
+    private readonly sessions: WatchSessions,
   ) {}
 
   start(): void {
@@ -98,7 +102,7 @@ export class InboxDelivery {
     for await (const { type } of this.connection.status()) {
       if (type !== 'reconnect') continue;
       for (const { watcher } of [...this.byToken.values()]) {
-        if (watcher) this.endWatch(watcher, 'linkLost');
+        if (watcher) this.sessions.reset(watcher, 'CONNECTION_LOST');
       }
     }
   }
@@ -107,14 +111,14 @@ export class InboxDelivery {
     const [token = '', mark] = subject.slice(this.answers.length).split('.');
     const watcher = this.byToken.get(token)?.watcher;
     if (!watcher) return;
-    if (gone) this.endWatch(watcher, 'gone');
+    if (gone) this.sessions.close(watcher);
     else watcher.answered(Number(mark));
   }
 
   private closeHere(namespace: string, watchId: string): boolean {
     for (const { namespace: owner, watchId: id, watcher } of this.byToken.values()) {
       if (owner !== namespace || id !== watchId || watcher === null) continue;
-      this.endWatch(watcher, 'gone');
+      this.sessions.close(watcher);
       return true;
     }
     return false;

@@ -1,8 +1,9 @@
+import { Inject, Injectable } from '@nestjs/common';
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
-import type { PartitionDirectory } from '../consensus/partition-directory.js';
-import type { PartitionMachines } from '../consensus/partition-machines.js';
-import type { KnownKinds } from '../consensus/known-kinds.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionMachines } from '../consensus/partition-machines.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import { recordText } from '@metad/state-machine';
 import { wholeRecord } from '@metad/kinds/rules';
 
@@ -14,6 +15,7 @@ export interface RecordImage {
 }
 
 /** This node's replicas as watches see them. */
+@Injectable()
 export class LocalRecords {
   /** As clients see a record, in JSON. */
   readonly bodyText = (record: StoredRecord): string =>
@@ -22,7 +24,7 @@ export class LocalRecords {
   constructor(
     private readonly machines: PartitionMachines,
     private readonly directory: PartitionDirectory,
-    private readonly kinds: Pick<KnownKinds, 'now'>,
+    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
   ) {}
 
   /** Names the cluster's history. Throws NO_LEADER while partition 0 is not known yet. */

@@ -1,9 +1,10 @@
+import { Inject, Injectable, Optional } from '@nestjs/common';
 import { formatPosition, formatPositions } from '@metad/contract';
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { ChangeText } from './change-text.js';
+import { LocalRecords } from './local-records.js';
 import { KeptTexts, type KeptTextsLimits } from './session/kept-texts.js';
-import type { WatchedRecords } from './watch-ports.js';
 
 /**
  * The messages of a watch. `previous` is the position of the event before it in the same partition
@@ -12,23 +13,23 @@ import type { WatchedRecords } from './watch-ports.js';
  * but the last of them that pass carry `more: true`, since the entry's position is complete only
  * with the last.
  */
+@Injectable()
 export class WatchMessages {
   private readonly kept: KeptTexts;
 
   constructor(
-    private readonly records: WatchedRecords,
-    private readonly incarnation: () => string,
-    limits?: KeptTextsLimits,
+    @Inject(LocalRecords) private readonly records: Pick<LocalRecords, 'bodyText' | 'incarnation'>,
+    @Optional() limits?: KeptTextsLimits,
   ) {
     this.kept = new KeptTexts(limits);
   }
 
   position(partition: PartitionId, index: number): string {
-    return formatPosition(this.incarnation(), partition, index);
+    return formatPosition(this.records.incarnation(), partition, index);
   }
 
   positions(indexes: Iterable<readonly [PartitionId, number]>): string {
-    return formatPositions(this.incarnation(), indexes);
+    return formatPositions(this.records.incarnation(), indexes);
   }
 
   /** For those who follow the head: whoever needs the change gets it in this turn. */

@@ -1,38 +1,51 @@
+import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { mustBeName, namespaceOf } from '@metad/contract';
 import { Rounds, type Clock } from '@metad/foundation';
 import { Inboxes } from '../transport/nats/inboxes.js';
-import type { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
+import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
 import type { Configuration } from '../config/configuration.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import type { InboxDelivery } from './inbox-delivery.js';
+import { InboxDelivery } from './inbox-delivery.js';
 import { parseFilter } from '@metad/kinds/queries';
+import { Stages } from '../common/stages.js';
+import { CLOCK, CONFIGURATION } from '../common/tokens.js';
+import { Metrics } from '../telemetry/metrics.js';
+import { LocalRecords } from './local-records.js';
+import { watchReadings } from './session/watch-readings.js';
 import type { WatchedPartitions, WatchSink } from './watch-ports.js';
 import { parseClose, parseOpen, parseStart } from './watch-request.js';
-import type { WatchSessions } from './session/watch-sessions.js';
+import { WatchSessions } from './session/watch-sessions.js';
 import type { Watcher } from './session/watcher.js';
 
 const sweepMs = 1_000;
 
 /** What opens, answers and ends watches, whether they came over NATS or HTTP. */
-export class WatchService {
+@Injectable()
+export class WatchService implements OnModuleInit {
   private readonly sweeps: Rounds;
   private readonly places: Inboxes;
 
   constructor(
     private readonly sessions: WatchSessions,
     private readonly inboxes: InboxDelivery,
-    private readonly partitions: WatchedPartitions,
-    private readonly kinds: Pick<KindsBarrier, 'through' | 'known'>,
-    clock: Clock,
-    private readonly configuration: Pick<Configuration, 'node' | 'nats'>,
+    @Inject(LocalRecords) private readonly partitions: WatchedPartitions,
+    @Inject(KindsBarrier) private readonly kinds: Pick<KindsBarrier, 'through' | 'known'>,
+    @Inject(CLOCK) clock: Clock,
+    @Inject(CONFIGURATION) private readonly configuration: Pick<Configuration, 'node' | 'nats'>,
+    private readonly stages: Stages,
+    @Inject(Metrics) private readonly metrics: Pick<Metrics, 'expose'>,
   ) {
     this.places = new Inboxes(configuration.nats.inboxPrefix);
     this.sweeps = new Rounds(clock, sweepMs, () => sessions.sweep());
   }
 
-  /** Open watches, and how many were ended by reason; for metrics. */
-  get statistics(): { readonly open: number; readonly resets: ReadonlyMap<string, number> } {
-    return { open: this.sessions.size, resets: this.sessions.resets };
+  onModuleInit(): void {
+    this.metrics.expose(watchReadings(() => this.sessions.size, this.sessions.resets));
+    this.stages.add({
+      name: 'watch',
+      start: async () => this.start(),
+      stop: async () => this.stop(),
+    });
   }
 
   start(): void {

@@ -4,6 +4,7 @@ import { MetadClient, systemClock } from '@metad/client';
 import { subjectsUnder } from '@metad/contract';
 import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import { connect as connectOld } from 'nats';
+import { Stages } from '../../src/common/stages.js';
 import type { Configuration } from '../../src/config/configuration.js';
 import { AskedRequest } from '../../src/transport/testing/asked-request.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
@@ -28,14 +29,11 @@ class WatchingNode {
   static async start(url: string, name: string, log: WatchedLog): Promise<WatchingNode> {
     const connection = await connect({ servers: url, name, reconnectTimeWait: 20 });
     const stage = new WatchedNode(log);
-    const inboxes = new InboxDelivery(connection, subjects, (watcher, reason) => {
-      if (reason === 'gone') stage.sessions.close(watcher);
-      else stage.sessions.reset(watcher, 'CONNECTION_LOST');
-    });
+    const inboxes = new InboxDelivery(connection, subjects, stage.sessions);
     const configuration = { node: name, nats: { inboxPrefix: null } } as Configuration;
     const kinds = informed(stage.kinds);
     const parts = [stage.sessions, inboxes, log, kinds, systemClock, configuration] as const;
-    const service = new WatchService(...parts);
+    const service = new WatchService(...parts, new Stages(), { expose: () => undefined });
     service.start();
     connection.subscribe(subjects.watches, {
       queue: 'metad',

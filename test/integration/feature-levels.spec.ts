@@ -14,6 +14,7 @@ import { entryStamp } from '../../src/consensus/entry-stamp.js';
 import { LevelRaises } from '../../src/consensus/membership/level-raises.js';
 import { PartitionMachines, SYSTEM_PARTITION } from '../../src/consensus/partition-machines.js';
 import type { Logger } from '../../src/common/logger.js';
+import type { PeerAdmin } from '../../src/consensus/membership/peer-admin.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import type { VirtualTime } from './raft/test-time.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
@@ -53,10 +54,12 @@ describe('an upgrade of three nodes', () => {
       limits: { snapshotEntries: 20, trailingEntries: 5 },
       machine: (self, partition) => {
         const program = { ...BUILT_IN, registry: NEXT_KINDS };
-        const own =
-          machines.get(self) ??
-          new PartitionMachines(listener, program, programs.get(self) ?? LAST_LEVELS);
-        machines.set(self, own);
+        let own = machines.get(self);
+        if (own === undefined) {
+          own = new PartitionMachines(program, programs.get(self) ?? LAST_LEVELS);
+          own.subscribe(listener);
+          machines.set(self, own);
+        }
         return own.create(partition);
       },
     });
@@ -75,15 +78,11 @@ describe('an upgrade of three nodes', () => {
     await node.openPartition(SYSTEM_PARTITION, cluster.conf);
     const own = machines.get(name) as PartitionMachines;
     const consensus = new Consensus(node);
-    const levels = new LevelRaises({
-      self: name,
-      version: `0.${own.levels.length}.0`,
-      consensus,
-      machines: own,
-      logger,
-      ask: async (peer) => nodes.get(peer as NodeName)?.levels.own() ?? null,
-      clock: time.clock,
-    });
+    const peers = {
+      askOrNull: async (peer: NodeName) => nodes.get(peer)?.levels.own() ?? null,
+    } as unknown as PeerAdmin;
+    const version = `0.${own.levels.length}.0`;
+    const levels = new LevelRaises(name, version, consensus, own, peers, time.clock, logger);
     nodes.set(name, { machines: own, consensus, levels });
   }
 

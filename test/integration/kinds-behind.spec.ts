@@ -9,8 +9,8 @@ import { LeaderSearches } from '../../src/command/leader-search.js';
 import { Consensus } from '../../src/consensus/consensus.js';
 import { entryStamp } from '../../src/consensus/entry-stamp.js';
 import type { PeerAdmin } from '../../src/consensus/membership/peer-admin.js';
-import { KindChanges, type AskLeader } from '../../src/consensus/kinds/kind-changes.js';
-import { KindCheck } from '../../src/consensus/kinds/kind-check.js';
+import { KindChanges } from '../../src/consensus/kinds/kind-changes.js';
+import { KindCheck, type KindQuestion } from '../../src/consensus/kinds/kind-check.js';
 import { KindsUptake } from '../../src/consensus/kinds/kinds-uptake.js';
 import { GPU_POOL } from '../../src/consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
@@ -36,18 +36,22 @@ const narrow = poolOf(100);
 class Knowing {
   readonly kinds = new KnownKinds();
   readonly directory = new PartitionDirectory();
-  readonly machines = new PartitionMachines({
-    applied: () => undefined,
-    restored: () => undefined,
-    kindsTakenUp: (taken) => this.kinds.learn({ kinds: taken }),
-    clusterChanged: (state) => {
-      this.kinds.learn(state);
-      this.directory.update(state);
-    },
-  });
+  readonly machines = new PartitionMachines();
   consensus!: Consensus;
   check!: KindCheck;
   administration!: KindAdministration;
+
+  constructor() {
+    this.machines.subscribe({
+      applied: () => undefined,
+      restored: () => undefined,
+      kindsTakenUp: (taken) => this.kinds.learn({ kinds: taken }),
+      clusterChanged: (state) => {
+        this.kinds.learn(state);
+        this.directory.update(state);
+      },
+    });
+  }
 }
 
 describe('a node that stood still while a kind changed', () => {
@@ -98,22 +102,30 @@ describe('a node that stood still while a kind changed', () => {
     const { clock } = loops.get(name) as BusyLoop;
     const consensus = new Consensus(cluster.member(name).node);
     const uptake = new KindsUptake(consensus, machines, kinds, directory, clock);
-    const askLeader: AskLeader = async (peer, question) =>
+    const checkOn = async (peer: NodeName, question: KindQuestion) =>
       isChecking ? of(peer).check.answer(question) : null;
-    const changes = new KindChanges(consensus, kinds, directory, askLeader, clock, silent);
+    const ownCheck = { answer: (question: KindQuestion) => checkOn(name, question) } as KindCheck;
     const peers = {
       ask: (peer: NodeName, _noun: string, _verb: string, command: never) =>
         of(peer).administration.lead(command),
-      askOrNull: (peer: NodeName, _noun: string, _verb: string, body: { generation: number }) =>
-        of(peer).administration.known(body.generation),
+      askOrNull: (peer: NodeName, _noun: string, verb: string, body: KindQuestion) =>
+        verb === 'check' ? checkOn(peer, body) : of(peer).administration.known(body.generation),
     } as unknown as PeerAdmin;
     const leader = new SystemLeader(consensus, peers, new LeaderSearches(clock));
-    const shows = async (): Promise<boolean> => true;
-    const known = { kinds, program: BUILT_IN, changes, directory };
-    const ports = { ...known, consensus, peers, leader, clock, shows };
+    const changes = new KindChanges(consensus, kinds, directory, ownCheck, peers, clock, silent);
     node.consensus = consensus;
     node.check = new KindCheck(consensus, machines, uptake, directory, clock);
-    node.administration = new KindAdministration(ports);
+    node.administration = new KindAdministration(
+      consensus,
+      kinds,
+      BUILT_IN,
+      changes,
+      directory,
+      peers,
+      leader,
+      null,
+      clock,
+    );
     changes.rounds.start();
   }
 

@@ -7,6 +7,7 @@ import { Consensus } from '../../src/consensus/consensus.js';
 import type { PartitionDirectory } from '../../src/consensus/partition-directory.js';
 import { PartitionMachines } from '../../src/consensus/partition-machines.js';
 import { encodeCommand, type ApplyResult } from '@metad/state-machine';
+import type { PeerAdmin } from '../../src/consensus/membership/peer-admin.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 
@@ -33,9 +34,12 @@ describe('three nodes that compare their states', () => {
     const machine = (self: NodeName, partition: PartitionId) => {
       const nobody = (): void => undefined;
       const listener = { applied: nobody, restored: nobody, kindsTakenUp: nobody };
-      const own =
-        machines.get(self) ?? new PartitionMachines({ ...listener, clusterChanged: nobody });
-      machines.set(self, own);
+      let own = machines.get(self);
+      if (own === undefined) {
+        own = new PartitionMachines();
+        own.subscribe({ ...listener, clusterChanged: nobody });
+        machines.set(self, own);
+      }
       return own.create(partition);
     };
     const started = await startVirtualCluster({ partitions: 1, machine });
@@ -44,10 +48,17 @@ describe('three nodes that compare their states', () => {
     for (const name of cluster.names) {
       const consensus = new Consensus(cluster.member(name).node);
       const own = machines.get(name) as PartitionMachines;
-      const ask = async (peer: NodeName, partitions: readonly PartitionId[]) => ({
-        marks: partitions.map((id) => machines.get(peer)?.user(id).mark ?? null),
-      });
-      const rest = [directory, ask, started.time.clock, silent] as const;
+      const peers = {
+        askOrNull: async (
+          peer: NodeName,
+          _noun: string,
+          _verb: string,
+          body: { partitions: PartitionId[] },
+        ) => ({
+          marks: body.partitions.map((id) => machines.get(peer)?.user(id).mark ?? null),
+        }),
+      } as unknown as PeerAdmin;
+      const rest = [directory, peers, started.time.clock, silent] as const;
       const comparison = new StateComparison(consensus, own, ...rest);
       comparison.start();
       parts.set(name, { machines: own, consensus, comparison });

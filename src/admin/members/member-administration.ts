@@ -1,3 +1,4 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import {
   decideSystem,
@@ -11,10 +12,12 @@ import {
   type SystemState,
 } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
-import type { Hello, RaftNode } from '@metad/raft';
-import type { Membership } from '../../consensus/membership/membership.js';
-import type { PartitionMachines } from '../../consensus/partition-machines.js';
-import type { SystemLeader } from '../system-leader.js';
+import type { RaftNode } from '@metad/raft';
+import { Membership } from '../../consensus/membership/membership.js';
+import { PeerHandshake } from '../../consensus/membership/peer-handshake.js';
+import { RAFT_NODE } from '../../consensus/opened-raft.js';
+import { PartitionMachines } from '../../consensus/partition-machines.js';
+import { SystemLeader } from '../system-leader.js';
 
 const changeMs = 5_000;
 /** Of partitions in the text of a refusal. */
@@ -25,24 +28,22 @@ export type MemberChange = Extract<
   { type: 'ExpectMember' | 'DismissMember' | 'PinVoters' }
 >;
 
-export interface MemberPorts {
-  readonly node: RaftNode;
-  readonly machines: PartitionMachines;
-  readonly membership: Membership;
-  readonly leader: SystemLeader;
-  /** This node and all others that answer. */
-  readonly greet: () => Promise<readonly Hello[]>;
-}
-
 /** Nodes that come, go and are replaced, and who votes where. */
+@Injectable()
 export class MemberAdministration {
-  constructor(private readonly ports: MemberPorts) {}
+  constructor(
+    @Inject(RAFT_NODE) private readonly node: RaftNode,
+    private readonly machines: PartitionMachines,
+    private readonly membership: Membership,
+    private readonly leader: SystemLeader,
+    private readonly handshake: PeerHandshake,
+  ) {}
 
   async list(): Promise<object> {
-    await this.ports.leader.caughtUp();
+    await this.leader.caughtUp();
     const state = this.state();
     const known = new Set(state.members.map(({ node }) => node));
-    const asking = this.ports.membership.asking().filter(({ node }) => !known.has(node));
+    const asking = this.membership.asking().filter(({ node }) => !known.has(node));
     return {
       items: [
         ...this.describe(state.members),
@@ -53,8 +54,8 @@ export class MemberAdministration {
 
   /** Who holds a partition, as its log says, and who should. */
   async replicas(partition: PartitionId): Promise<object> {
-    await this.ports.leader.caughtUp();
-    const status = this.ports.node.status(partition);
+    await this.leader.caughtUp();
+    const status = this.node.status(partition);
     if (status === null) {
       throw new MetadError('NOT_FOUND', `there is no partition ${partition}`, { partition });
     }
@@ -68,7 +69,7 @@ export class MemberAdministration {
 
   /** What any node is asked for; it answers the row of the member. */
   async change(command: MemberChange): Promise<object> {
-    const { leader } = this.ports;
+    const { leader } = this;
     await leader.do(['member', 'change', command], changeMs, () => this.lead(command));
     await leader.caughtUp();
     if (command.type === 'PinVoters') return this.replicas(command.partition as PartitionId);
@@ -79,9 +80,9 @@ export class MemberAdministration {
 
   /** For the leader of partition 0. Throws RULE_VIOLATED. */
   async lead(command: MemberChange): Promise<object> {
-    return this.ports.leader.here(async () => {
+    return this.leader.here(async () => {
       if (command.type === 'DismissMember') await this.mayGo(command);
-      const result = await this.ports.membership.propose(command);
+      const result = await this.membership.propose(command);
       if (result.accepted) return {};
       if (result.rule === 'member-exists') throw new MetadError('NOT_FOUND', result.message);
       throw violated(result.rule, result.message);
@@ -94,7 +95,7 @@ export class MemberAdministration {
     const { state: after } = decideSystem(state, command);
     if (after === null) return; // The rules refuse it, with their own words.
     const { node } = command;
-    const alive = await this.ports.greet();
+    const alive = [this.handshake.hello(), ...(await this.handshake.greetAll())];
     const disks = disksOf(state);
     const isAlive = (name: string): boolean =>
       alive.some((one) => one.node === name && one.identity === disks[name]);
@@ -102,8 +103,8 @@ export class MemberAdministration {
       const message = `${node} answers, with the disk that it has: there is nothing to replace`;
       throw violated('disk-still-there', message, { node });
     }
-    const lost = this.ports.node.partitions().filter((partition) => {
-      const conf = this.ports.node.status(partition)?.conf;
+    const lost = this.node.partitions().filter((partition) => {
+      const conf = this.node.status(partition)?.conf;
       return conf !== undefined && lacksMajority(after, partition, conf, isAlive);
     });
     if (lost.length === 0) return;
@@ -116,7 +117,7 @@ export class MemberAdministration {
   }
 
   private describe(members: readonly Member[]): object[] {
-    const { node, membership } = this.ports;
+    const { node, membership } = this;
     const standings = node
       .partitions()
       .map((id) => standingIn(this.state(), id, node.status(id)?.conf ?? null));
@@ -128,7 +129,7 @@ export class MemberAdministration {
   }
 
   private state(): SystemState {
-    const state = this.ports.machines.system.state();
+    const state = this.machines.system.state();
     if (state !== null) return state;
     throw new MetadError('NO_LEADER', 'the cluster is starting', { partition: 0 });
   }

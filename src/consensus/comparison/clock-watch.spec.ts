@@ -28,18 +28,20 @@ function nodeOfThree() {
   const clock = { now: () => 1e12 + node.ahead, monotonic: () => 7, after: () => () => undefined };
   const log = (_about: object, text: string): void => void said.push(text);
   const raft = {
+    self: nodeName('n1'),
     drain: async () => void (node.leaders = node.successor ? 0 : node.leaders),
     undrain: () => void said.push('leads again'),
     stats: () => ({ leaders: node.leaders }) as never,
   };
-  const ports = {
-    others: () => ['n2', 'n3'].map(nodeName),
-    ask: async () => (node.silent ? null : { now: 1e12 }),
-    raft,
-    isServing: () => node.serving,
-  };
+  const directory = { known: true, members: () => ['n1', 'n2', 'n3'].map(nodeName) };
+  const peers = { askOrNull: async () => (node.silent ? null : { now: 1e12 }) as never };
+  const facts = {
+    get state() {
+      return node.serving ? 'serving' : 'drained';
+    },
+  } as const;
   const logger = { error: log, info: log } as unknown as Logger;
-  return { node, said, watch: new ClockWatch(ports, clock, logger) };
+  return { node, said, watch: new ClockWatch(raft, directory, peers, facts, clock, logger) };
 }
 
 describe('a node whose clock is off', () => {

@@ -1,10 +1,13 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { Rounds, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import { encodeEntry, type StateMark } from '@metad/state-machine';
-import type { Consensus } from '../consensus.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import type { PartitionDirectory } from '../partition-directory.js';
-import type { PartitionMachines } from '../partition-machines.js';
+import { PeerAdmin } from '../membership/peer-admin.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionMachines } from '../partition-machines.js';
 import { verdictOf } from './majority.js';
 
 /** Shorter than a partition takes to come to rest: only one that is awake is given an entry. */
@@ -20,13 +23,6 @@ export const comparedMax = 1_000;
 export interface ToldMarks {
   readonly marks: readonly (StateMark | null)[];
 }
-
-/** Asks a node for its marks; null when it does not answer. */
-export type AskMarks = (
-  node: NodeName,
-  partitions: readonly PartitionId[],
-  timeoutMs: number,
-) => Promise<ToldMarks | null>;
 
 /** What this node knows of a partition that it leads. */
 interface Comparison {
@@ -46,6 +42,7 @@ interface Comparison {
  * whoever differs stops when it applies that entry, be it the leader itself. So a majority of equal
  * replicas always serves on; without one, nobody stops, and this node says so.
  */
+@Injectable()
 export class StateComparison {
   /** Partitions led here whose replicas differ without a majority. */
   readonly undecided = new Set<PartitionId>();
@@ -56,9 +53,9 @@ export class StateComparison {
     private readonly consensus: Consensus,
     private readonly machines: PartitionMachines,
     private readonly directory: PartitionDirectory,
-    private readonly ask: AskMarks,
-    private readonly clock: Clock,
-    private readonly logger: Logger,
+    @Inject(PeerAdmin) private readonly peers: Pick<PeerAdmin, 'askOrNull'>,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
   ) {
     const onTrouble = (error: unknown): void =>
       logger.error({ err: error }, 'the states of replicas could not be compared');
@@ -106,7 +103,7 @@ export class StateComparison {
     voters.delete(this.consensus.node.self);
     await Promise.all(
       [...voters].map(async (node) =>
-        told.set(node, (await this.ask(node, asked, askMs))?.marks ?? []),
+        told.set(node, (await this.askForMarks(node, asked))?.marks ?? []),
       ),
     );
     for (const [at, partition] of asked.entries()) {
@@ -116,6 +113,14 @@ export class StateComparison {
       );
       this.judge(partition, mark.index, marks);
     }
+  }
+
+  /** Returns null if the node does not answer. */
+  private askForMarks(
+    node: NodeName,
+    partitions: readonly PartitionId[],
+  ): Promise<ToldMarks | null> {
+    return this.peers.askOrNull(node, 'partition', 'marks', { partitions }, askMs);
   }
 
   private judge(partition: PartitionId, index: number, marks: readonly (StateMark | null)[]): void {

@@ -1,21 +1,21 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { Rounds, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
 import { decideKinds, type KindCommand } from '@metad/state-machine';
 import { changeSince, type AppliedKind, type OffendingRecord } from '@metad/kinds/rules';
 import type { Logger } from '../../common/logger.js';
-import type { Consensus } from '../consensus.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import type { KnownKinds } from '../known-kinds.js';
-import type { PartitionDirectory } from '../partition-directory.js';
+import { KnownKinds } from '../known-kinds.js';
+import { PeerAdmin } from '../membership/peer-admin.js';
+import { PartitionDirectory } from '../partition-directory.js';
 import { SYSTEM_PARTITION } from '../partition-machines.js';
 import { droppedError } from '../proposal-outcome.js';
-import type { KindFindings, KindQuestion } from './kind-check.js';
+import { KindCheck, type KindFindings, type KindQuestion } from './kind-check.js';
 
 const roundMs = 50;
 const recordsToldMax = 10;
 const attemptsMax = 10;
-
-/** Asks the node that leads some partitions; null when it does not answer. */
-export type AskLeader = (node: NodeName, question: KindQuestion) => Promise<KindFindings | null>;
 
 /** How far a change has come: forgotten with the leadership of partition 0, and then begun anew. */
 interface Progress {
@@ -28,6 +28,7 @@ interface Progress {
  * records of a kind fit what it is to become. If all do, that comes about; the first that does not
  * ends it.
  */
+@Injectable()
 export class KindChanges {
   readonly rounds: Rounds;
   private readonly progress = new Map<string, Progress>();
@@ -36,9 +37,10 @@ export class KindChanges {
     private readonly consensus: Consensus,
     private readonly kinds: KnownKinds,
     private readonly directory: PartitionDirectory,
-    private readonly ask: AskLeader,
-    private readonly clock: Clock,
-    logger: Logger,
+    @Inject(KindCheck) private readonly check: Pick<KindCheck, 'answer'>,
+    @Inject(PeerAdmin) private readonly peers: Pick<PeerAdmin, 'askOrNull'>,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) logger: Logger,
   ) {
     const onTrouble = (error: unknown): void =>
       logger.warn({ err: error }, 'a change of a kind has to wait');
@@ -102,6 +104,12 @@ export class KindChanges {
       count === 0 ? null : { reason, records: records.slice(0, recordsToldMax), count };
     await this.change({ type: 'SettleKind', kind, generation, refused });
     this.progress.delete(kind);
+  }
+
+  /** Asks the leader of some partitions to check their records. Returns null without an answer. */
+  private ask(leader: NodeName, question: KindQuestion): Promise<KindFindings | null> {
+    if (leader === this.consensus.node.self) return this.check.answer(question);
+    return this.peers.askOrNull(leader, 'kind', 'check', question);
   }
 
   private progressOf(kind: string, generation: number): Progress {

@@ -1,15 +1,17 @@
 import { randomUUID } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { partitionId, type Clock, type PartitionId } from '@metad/foundation';
 import { encodeCommand, misfitsOf } from '@metad/state-machine';
 import { keyFieldsOf } from '@metad/kinds';
 import type { KindDefinition, OffendingRecord } from '@metad/kinds/rules';
-import type { Consensus } from '../consensus.js';
+import { CLOCK } from '../../common/tokens.js';
+import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import type { PartitionDirectory } from '../partition-directory.js';
-import type { PartitionMachines } from '../partition-machines.js';
-import type { KindsUptake } from './kinds-uptake.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionMachines } from '../partition-machines.js';
+import { KindsUptake } from './kinds-uptake.js';
 
 /** After so many records the node does other things before it goes on. */
 const recordsPerTurn = 500;
@@ -35,13 +37,14 @@ export interface KindFindings {
 }
 
 /** Goes through the records of a kind that is changing, in the partitions that this node leads. */
+@Injectable()
 export class KindCheck {
   constructor(
     private readonly consensus: Consensus,
     private readonly machines: PartitionMachines,
     private readonly uptake: KindsUptake,
     private readonly directory: PartitionDirectory,
-    private readonly clock: Clock,
+    @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
   /** Leaves out partitions that it cannot speak for now; whoever asks asks again. */

@@ -1,6 +1,7 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type ErrorCode } from '@metad/contract';
-import type { Consensus } from '../consensus.js';
-import type { KnownKinds } from '../known-kinds.js';
+import { Consensus } from '../consensus.js';
+import { KnownKinds } from '../known-kinds.js';
 import { SYSTEM_PARTITION } from '../partition-machines.js';
 
 /** For the leader of partition 0 to answer, and again for what it said to be applied here. */
@@ -19,6 +20,7 @@ export const mayBeForKinds = (refusal: unknown): boolean =>
  * names may have been applied a moment ago, through another node. However many requests are
  * refused, there is one read of partition 0 at a time.
  */
+@Injectable()
 export class KindsBarrier {
   /** Ends with the read that was asked for last. */
   private last: Promise<void> = Promise.resolve();
@@ -26,8 +28,8 @@ export class KindsBarrier {
   private next: Promise<void> | null = null;
 
   constructor(
-    private readonly consensus: Pick<Consensus, 'linearize'>,
-    readonly known: Pick<KnownKinds, 'now'>,
+    @Inject(Consensus) private readonly consensus: Pick<Consensus, 'linearize'>,
+    @Inject(KnownKinds) readonly known: Pick<KnownKinds, 'now'>,
   ) {}
 
   /**

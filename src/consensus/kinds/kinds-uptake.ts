@@ -1,11 +1,13 @@
+import { Inject, Injectable } from '@nestjs/common';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { encodeEntry } from '@metad/state-machine';
 import { changeSince } from '@metad/kinds/rules';
-import type { Consensus } from '../consensus.js';
+import { CLOCK } from '../../common/tokens.js';
+import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import type { KnownKinds } from '../known-kinds.js';
-import type { PartitionDirectory } from '../partition-directory.js';
-import type { PartitionMachines } from '../partition-machines.js';
+import { KnownKinds } from '../known-kinds.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionMachines } from '../partition-machines.js';
 
 interface Step {
   readonly generation: number;
@@ -17,6 +19,7 @@ interface Step {
  * force in a partition from an entry of its own log on, so on all replicas at one index; taken from
  * partition 0 at apply, it would be so at another one on each.
  */
+@Injectable()
 export class KindsUptake {
   private readonly underWay = new Map<PartitionId, Step>();
 
@@ -25,7 +28,7 @@ export class KindsUptake {
     private readonly machines: PartitionMachines,
     private readonly kinds: KnownKinds,
     private readonly directory: PartitionDirectory,
-    private readonly clock: Clock,
+    @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
   /**

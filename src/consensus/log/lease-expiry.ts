@@ -1,10 +1,12 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { Rounds, type Clock, type PartitionId, type Term } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import { encodeEntry, type EntryStamp, type ExpiringRecord } from '@metad/state-machine';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { entryStamp } from '../entry-stamp.js';
-import type { PartitionDirectory } from '../partition-directory.js';
-import type { PartitionMachines } from '../partition-machines.js';
-import type { Consensus } from '../consensus.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionMachines } from '../partition-machines.js';
+import { Consensus } from '../consensus.js';
 
 const roundMs = 100;
 /** Records named in one entry; more wait for the next round. */
@@ -15,6 +17,7 @@ const expiriesPerEntryMax = 256;
  * over; every replica checks it again when it is applied. Only an entry ends a lease, so that all
  * nodes agree, and a leader without a quorum ends none.
  */
+@Injectable()
 export class LeaseExpiry {
   /** Committed so far, for metrics. */
   expired = 0;
@@ -26,8 +29,8 @@ export class LeaseExpiry {
     private readonly consensus: Consensus,
     private readonly machines: PartitionMachines,
     private readonly directory: PartitionDirectory,
-    private readonly clock: Clock,
-    private readonly logger: Logger,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
   ) {
     this.rounds = new Rounds(clock, roundMs, () => this.round());
   }

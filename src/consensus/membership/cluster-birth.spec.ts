@@ -34,7 +34,7 @@ function newBirth(isLeader: boolean) {
       program: { fingerprint: { pool: 'rules 1' } },
       system: { state: () => (state.isBorn ? {} : null) },
     } as unknown as PartitionMachines,
-    { members: { disks: { n1: 'a', n2: 'b' } } } as unknown as DiskIdentity,
+    { disk: { members: { disks: { n1: 'a', n2: 'b' } } } as unknown as DiskIdentity },
     clock,
     { debug: () => undefined, info: () => undefined } as unknown as Logger,
   );

@@ -1,12 +1,14 @@
 import { randomBytes } from 'node:crypto';
+import { Inject, Injectable } from '@nestjs/common';
 import { Rounds, type Clock } from '@metad/foundation';
 import type { Configuration } from '../../config/configuration.js';
 import type { Logger } from '../../common/logger.js';
 import { FEATURE_LEVELS, type SystemCommand } from '@metad/state-machine';
-import type { Consensus } from '../consensus.js';
+import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import { SYSTEM_PARTITION, type PartitionMachines } from '../partition-machines.js';
-import type { DiskIdentity } from '@metad/raft';
+import { PartitionMachines, SYSTEM_PARTITION } from '../partition-machines.js';
+import { CLOCK, CONFIGURATION, LOGGER } from '../../common/tokens.js';
+import { OpenedRaft } from '../opened-raft.js';
 
 const roundMs = 200;
 
@@ -14,18 +16,19 @@ const roundMs = 200;
  * Tells partition 0 that the cluster exists, once. Whoever leads it proposes, and it is decided at
  * apply, so that proposing twice does no harm.
  */
+@Injectable()
 export class ClusterBirth {
   /** Watch over partition 0 until it knows. */
   readonly rounds: Rounds;
   private isProposing = false;
 
   constructor(
-    private readonly configuration: Configuration,
+    @Inject(CONFIGURATION) private readonly configuration: Configuration,
     private readonly consensus: Consensus,
     private readonly machines: PartitionMachines,
-    private readonly disk: DiskIdentity,
-    private readonly clock: Clock,
-    private readonly logger: Logger,
+    @Inject(OpenedRaft) private readonly raft: Pick<OpenedRaft, 'disk'>,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
   ) {
     this.rounds = new Rounds(clock, roundMs, () => this.round());
   }
@@ -36,7 +39,7 @@ export class ClusterBirth {
   }
 
   private async propose(): Promise<void> {
-    const disks = this.disk.members?.disks;
+    const disks = this.raft.disk.members?.disks;
     if (this.isProposing || disks === undefined || !this.consensus.serves(SYSTEM_PARTITION)) return;
     this.isProposing = true;
     try {

@@ -5,6 +5,7 @@ import type { Logger } from '../../common/logger.js';
 import type { Consensus } from '../consensus.js';
 import type { PartitionMachines } from '../partition-machines.js';
 import { LevelRaises } from './level-raises.js';
+import type { PeerAdmin } from './peer-admin.js';
 
 const hour = 3_600_000;
 
@@ -23,32 +24,35 @@ beforeEach(() => {
   [featureLevel, isLeader, time, proposed] = [1, true, 0, []];
   const members = Object.keys(known).map((node) => ({ node }));
   const levels = ['what there always was', 'colours'];
-  raises = new LevelRaises({
-    self: nodeName('n1'),
-    version: '0.2.0',
-    machines: {
-      system: { levels, state: () => ({ featureLevel, members }) },
-    } as unknown as PartitionMachines,
-    consensus: {
-      serves: () => isLeader,
-      proposeSystem: async (_stamp: object, command: SystemCommand) => {
-        proposed.push(command);
-        featureLevel = (command as { level: number }).level;
-        return { accepted: true, changed: true };
-      },
-    } as unknown as Consensus,
-    ask: async (node) => {
+  const machines = { system: { levels, state: () => ({ featureLevel, members }) } };
+  const consensus = {
+    serves: () => isLeader,
+    proposeSystem: async (_stamp: object, command: SystemCommand) => {
+      proposed.push(command);
+      featureLevel = (command as { level: number }).level;
+      return { accepted: true, changed: true };
+    },
+  };
+  const peers = {
+    askOrNull: async (node: string) => {
       const knownLevel = known[node] ?? null;
       if (knownLevel === null) return null;
       return { version: `0.${knownLevel}.0`, knownLevel, featureLevel };
     },
-    clock: {
+  };
+  raises = new LevelRaises(
+    nodeName('n1'),
+    '0.2.0',
+    consensus as unknown as Consensus,
+    machines as unknown as PartitionMachines,
+    peers as unknown as PeerAdmin,
+    {
       now: () => time,
       monotonic: () => time,
       after: (_ms, round) => ((next = round), () => undefined),
     },
-    logger: { info: () => undefined } as unknown as Logger,
-  });
+    { info: () => undefined } as unknown as Logger,
+  );
 });
 
 describe('the feature level', () => {

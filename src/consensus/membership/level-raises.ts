@@ -1,10 +1,13 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { newestBackup } from '@metad/state-machine';
 import { invariant, Rounds, type Clock, type NodeName } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import type { Consensus } from '../consensus.js';
+import { CLOCK, LOGGER, NODE_NAME, VERSION } from '../../common/tokens.js';
+import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import { SYSTEM_PARTITION, type PartitionMachines } from '../partition-machines.js';
+import { PartitionMachines, SYSTEM_PARTITION } from '../partition-machines.js';
+import { PeerAdmin } from './peer-admin.js';
 
 const roundMs = 60_000;
 const askMs = 1_000;
@@ -37,17 +40,8 @@ export interface RaisedLevel {
   readonly brings: readonly string[];
 }
 
-export interface LevelPorts {
-  readonly self: NodeName;
-  readonly version: string;
-  readonly consensus: Pick<Consensus, 'serves' | 'proposeSystem'>;
-  readonly machines: Pick<PartitionMachines, 'system'>;
-  readonly ask: (node: string, timeoutMs: number) => Promise<ToldProgram | null>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
-
 /** Raises the feature level, once the programs of all members know the new one. */
+@Injectable()
 export class LevelRaises {
   /** For clusters that raise it by themselves. */
   readonly rounds: Rounds;
@@ -56,8 +50,15 @@ export class LevelRaises {
   /** End of the newest backup that this leader was told of: below level 2 nobody else remembers. */
   private backedUpUntil = 0;
 
-  constructor(private readonly ports: LevelPorts) {
-    const { clock, logger } = ports;
+  constructor(
+    @Inject(NODE_NAME) private readonly self: NodeName,
+    @Inject(VERSION) private readonly version: string,
+    @Inject(Consensus) private readonly consensus: Pick<Consensus, 'serves' | 'proposeSystem'>,
+    @Inject(PartitionMachines) private readonly machines: Pick<PartitionMachines, 'system'>,
+    @Inject(PeerAdmin) private readonly peers: Pick<PeerAdmin, 'askOrNull'>,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
+  ) {
     this.rounds = new Rounds(
       clock,
       roundMs,
@@ -67,7 +68,7 @@ export class LevelRaises {
   }
 
   own(): ToldProgram {
-    const { version, machines } = this.ports;
+    const { version, machines } = this;
     const { system } = machines;
     const featureLevel = system.state()?.featureLevel ?? null;
     return { version, knownLevel: system.levels.length, featureLevel };
@@ -88,8 +89,7 @@ export class LevelRaises {
   }
 
   private async round(): Promise<void> {
-    const { consensus, clock } = this.ports;
-    const { knownSince } = this;
+    const { consensus, clock, knownSince } = this;
     if (!consensus.serves(SYSTEM_PARTITION)) {
       knownSince.clear();
       return;
@@ -110,7 +110,7 @@ export class LevelRaises {
   }
 
   private mustBeBackedUp(level: number): void {
-    const { machines, clock } = this.ports;
+    const { machines, clock } = this;
     const until = Math.max(this.backedUpUntil, newestBackup(machines.system.state()) ?? 0);
     if (clock.now() - until <= backupMsMax) return;
     const message = `feature level ${level} waits for a backup of the last 24 hours`;
@@ -122,7 +122,7 @@ export class LevelRaises {
     members: readonly AskedMember[],
     dryRun: boolean,
   ): Promise<RaisedLevel> {
-    const { consensus, machines, clock, logger, version } = this.ports;
+    const { consensus, machines, clock, logger, version } = this;
     const before = machines.system.state()?.featureLevel;
     invariant(before !== undefined, 'the leader of partition 0 knows its cluster');
     if (level <= before) return { outcome: 'unchanged', before, featureLevel: before, brings: [] };
@@ -140,13 +140,16 @@ export class LevelRaises {
   }
 
   private askAll(): Promise<readonly AskedMember[]> {
-    const { self, machines, ask } = this.ports;
+    const { self, machines, peers } = this;
     const members = machines.system.state()?.members ?? [];
     // Who has not come yet is told at the door.
     const present = members.filter(({ disk }) => disk !== null);
     const asked = present.map(async ({ node }) => ({
       node,
-      told: node === self ? this.own() : await ask(node, askMs),
+      told:
+        node === self
+          ? this.own()
+          : await peers.askOrNull<ToldProgram>(node, 'node', 'describe', {}, askMs),
     }));
     return Promise.all(asked);
   }

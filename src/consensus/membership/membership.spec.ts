@@ -3,7 +3,9 @@ import { decideSystem, disksOf, type SystemCommand, type SystemState } from '@me
 import { partitionId, term, type PartitionId } from '@metad/foundation';
 import type { Hello, WantedReplicas } from '@metad/raft';
 import type { Logger } from '../../common/logger.js';
-import { Membership, type MembershipPorts } from './membership.js';
+import type { Consensus } from '../consensus.js';
+import type { PartitionMachines } from '../partition-machines.js';
+import { Membership } from './membership.js';
 
 const disks = { n1: 'a', n2: 'b', n3: 'c' };
 const one = partitionId(1);
@@ -80,14 +82,23 @@ describe('the members, as a leader sees to them', () => {
           throw err;
         },
       } as unknown as Logger,
-      hello: () => hello('n1', Object.values(state.forgotten ?? {})),
-      ask: async () => {
-        asked += 1;
-        return peers;
+      handshake: {
+        hello: () => hello('n1', Object.values(state.forgotten ?? {})),
+        greetAll: async () => {
+          asked += 1;
+          return peers;
+        },
       },
-      onFatal: (error: Error) => fatal.push(error),
+      faults: { report: (error: Error) => void fatal.push(error) },
     };
-    membership = new Membership(ports as unknown as MembershipPorts);
+    membership = new Membership(
+      ports.consensus as unknown as Consensus,
+      ports.machines as unknown as PartitionMachines,
+      ports.handshake,
+      ports.faults,
+      ports.clock,
+      ports.logger,
+    );
     membership.rounds.start(0);
     round = async () => {
       next();

@@ -1,3 +1,4 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { Rounds, type Clock, type NodeName, type PartitionId, type Term } from '@metad/foundation';
 import {
   wantedReplicas,
@@ -7,10 +8,13 @@ import {
   type SystemState,
 } from '@metad/state-machine';
 import { judge, NotAdmitted, type Hello } from '@metad/raft';
+import { Faults } from '../../common/faults.js';
 import type { Logger } from '../../common/logger.js';
-import type { Consensus } from '../consensus.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import { SYSTEM_PARTITION, type PartitionMachines } from '../partition-machines.js';
+import { PartitionMachines, SYSTEM_PARTITION } from '../partition-machines.js';
+import { PeerHandshake } from './peer-handshake.js';
 
 const roundMs = 200;
 /** Changes begun in one round: each lets a partition's leader send a replica all it has. */
@@ -28,23 +32,12 @@ const doubtRounds = 10;
 /** A node that has asked whether the cluster exists. */
 export type Asker = Pick<Hello, 'node' | 'identity' | 'hasLog' | 'former'>;
 
-export interface MembershipPorts {
-  readonly consensus: Consensus;
-  readonly machines: PartitionMachines;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** What this node says of itself. */
-  readonly hello: () => Hello;
-  /** Asks the others; without those that do not answer. */
-  readonly ask: () => Promise<readonly Hello[]>;
-  readonly onFatal: (error: Error) => void;
-}
-
 /**
  * Brings the replicas of each partition to where partition 0 wants them. Each partition's leader
  * takes its own steps; the leader of partition 0 lets disks in, and forgets them once no partition
  * counts on them. All of it is computed from what is, so that nothing is left over after a crash.
  */
+@Injectable()
 export class Membership {
   readonly rounds: Rounds;
   private readonly askers = new Map<string, { readonly asker: Asker; readonly at: number }>();
@@ -62,10 +55,17 @@ export class Membership {
   private currentIn: ReadonlyMap<PartitionId, Term | null> = new Map();
   private leave: () => void = () => undefined;
 
-  constructor(private readonly ports: MembershipPorts) {
+  constructor(
+    private readonly consensus: Consensus,
+    private readonly machines: PartitionMachines,
+    @Inject(PeerHandshake) private readonly handshake: Pick<PeerHandshake, 'hello' | 'greetAll'>,
+    @Inject(Faults) private readonly faults: Pick<Faults, 'report'>,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) logger: Logger,
+  ) {
     const onTrouble = (error: unknown): void =>
-      ports.logger.debug({ err: error }, 'a change of members has to wait');
-    this.rounds = new Rounds(ports.clock, roundMs, () => this.round(), onTrouble);
+      logger.debug({ err: error }, 'a change of members has to wait');
+    this.rounds = new Rounds(clock, roundMs, () => this.round(), onTrouble);
   }
 
   /** `leave` is called now and then while this node is being taken out of the cluster. */
@@ -75,30 +75,30 @@ export class Membership {
 
   /** Another node has asked whether the cluster exists. */
   heard(asker: Asker): void {
-    const { incarnation } = this.ports.machines.system.state() ?? {};
+    const { incarnation } = this.machines.system.state() ?? {};
     if (incarnation !== undefined && asker.former?.includes(incarnation)) this.isLeftBehind = true;
     if (asker.hasLog || (this.askers.size >= askersMax && !this.askers.has(asker.node))) return;
-    this.askers.set(asker.node, { asker, at: this.ports.clock.monotonic() });
+    this.askers.set(asker.node, { asker, at: this.clock.monotonic() });
   }
 
   /** Nodes with an empty disk that want to join, by name. */
   asking(): readonly Asker[] {
-    const since = this.ports.clock.monotonic() - askerMs;
+    const since = this.clock.monotonic() - askerMs;
     for (const [node, { at }] of this.askers) if (at < since) this.askers.delete(node);
-    const disks = this.ports.machines.members?.disks;
+    const disks = this.machines.members?.disks;
     const askers = [...this.askers.values()].map(({ asker }) => asker);
     return askers.filter(({ node, identity }) => disks?.[node] !== identity);
   }
 
   /** For the leader of partition 0. */
   async propose(command: SystemCommand): Promise<SystemResult> {
-    const { consensus, machines, clock } = this.ports;
+    const { consensus, machines, clock } = this;
     const stamp = entryStamp(clock, machines.system.state()?.featureLevel ?? 1);
     return consensus.proposeSystem(stamp, command);
   }
 
   private async round(): Promise<void> {
-    const { machines, consensus } = this.ports;
+    const { machines, consensus } = this;
     const known = machines.system.state();
     if (known === null) return;
     await this.doubt(known);
@@ -118,12 +118,12 @@ export class Membership {
    */
   private async callLeftBehind({ former = [] }: SystemState): Promise<void> {
     this.calls = former.length === 0 ? 0 : this.calls + 1;
-    if (this.calls % doubtRounds === 1) await this.ports.ask();
+    if (this.calls % doubtRounds === 1) await this.handshake.greetAll();
   }
 
   /** A new leader may know of members that are gone by now: it must not bring them back. */
   private async beCurrent(): Promise<void> {
-    const { consensus } = this.ports;
+    const { consensus } = this;
     const led = consensus.ledPartitions().map((id) => [id, consensus.termOf(id)] as const);
     const isNew = led.filter(([id, term]) => this.currentIn.get(id) !== term);
     if (isNew.length === 0) return;
@@ -135,7 +135,7 @@ export class Membership {
 
   /** Takes the next step of every partition that this node leads. */
   private async move(state: SystemState): Promise<void> {
-    const { consensus } = this.ports;
+    const { consensus } = this;
     if (this.settled?.members !== state.members || this.pinned !== state.pinned) {
       this.settled = { members: state.members, done: new Set() };
       this.pinned = state.pinned;
@@ -170,7 +170,7 @@ export class Membership {
   private async haveForgotten({ members, forgotten }: SystemState, node: string): Promise<boolean> {
     const before = forgotten?.[node];
     if (before === undefined) return true;
-    const heard = [this.ports.hello(), ...(await this.ports.ask())];
+    const heard = [this.handshake.hello(), ...(await this.handshake.greetAll())];
     const recorded = heard.filter((one) => one.forgotten.includes(before)).map((one) => one.node);
     const counting = members.filter(({ disk }) => disk !== null);
     return counting.every((member) => recorded.includes(member.node));
@@ -178,7 +178,7 @@ export class Membership {
 
   /** Forgets the disks of those that leave, once no partition has them any more. */
   private async forget(state: SystemState): Promise<void> {
-    const { consensus } = this.ports;
+    const { consensus } = this;
     for (const { node, disk, leaving } of state.members) {
       if (leaving === undefined || disk === null) continue;
       let isGone = true;
@@ -193,7 +193,7 @@ export class Membership {
   }
 
   private counts(partition: PartitionId, node: string): boolean {
-    const status = this.ports.consensus.node.status(partition);
+    const status = this.consensus.node.status(partition);
     if (status === null || (status.state !== 'running' && status.state !== 'quiet')) return true;
     // A change that is not committed yet may come to be.
     return [status.conf, status.confInForce].some(
@@ -206,7 +206,7 @@ export class Membership {
 
   /** A node that nobody speaks to any more may have been removed, or replaced. */
   private async doubt({ members }: SystemState): Promise<void> {
-    const { consensus, hello, ask, onFatal } = this.ports;
+    const { consensus, handshake, faults } = this;
     const own = members.find(({ node }) => node === consensus.node.self);
     const isLed = consensus.leaderOf(SYSTEM_PARTITION) !== null;
     const isSure = own?.leaving === undefined && isLed && !this.isLeftBehind;
@@ -214,13 +214,13 @@ export class Membership {
     if (isSure || this.doubts % doubtRounds !== 1) return;
     if (own?.leaving !== undefined) this.leave();
     this.isLeftBehind = false;
-    const self = hello();
-    const heard = await ask();
+    const self = handshake.hello();
+    const heard = await handshake.greetAll();
     try {
       judge(self, heard, self.disks);
     } catch (error) {
       if (!(error instanceof NotAdmitted)) throw error;
-      onFatal(error);
+      faults.report(error);
     }
   }
 }

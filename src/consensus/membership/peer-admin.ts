@@ -1,12 +1,15 @@
+import { Inject, Injectable } from '@nestjs/common';
 import type { Subjects } from '@metad/contract';
 import { MetadError, type ErrorBody } from '@metad/contract';
-import type { NatsRequester } from '@metad/client';
+import { NatsRequester } from '@metad/client';
+import { SUBJECTS } from '../../common/tokens.js';
 
 /** Asks another node's administration. Throws what it answers, NO_LEADER when nobody is there. */
+@Injectable()
 export class PeerAdmin {
   constructor(
     private readonly requester: NatsRequester,
-    private readonly subjects: Subjects,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
   ) {}
 
   async ask<Reply>(

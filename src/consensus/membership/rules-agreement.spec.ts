@@ -8,7 +8,8 @@ import {
 } from '@metad/state-machine';
 import { logIndex, logTime, nodeName, term } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import { RulesAgreement } from './rules-agreement.js';
+import type { PeerAdmin } from './peer-admin.js';
+import { RulesAgreement, type ToldRules } from './rules-agreement.js';
 
 const names = ['n1', 'n2', 'n3'];
 const first = { pool: 'rules 1' };
@@ -38,30 +39,33 @@ class Cluster {
   start(node: string, rules: RulesFingerprint): void {
     const heard: Started['heard'] = { opened: 0, errors: [], fatal: null };
     const waiting: (() => void)[] = [];
-    const agreement = new RulesAgreement({
-      node,
-      rules,
-      zone: null,
-      consensus: {
+    const peers = {
+      ask: async (leader: string, _noun: string, _verb: string, body: ToldRules) =>
+        this.nodes.get(leader)?.agreement.register(body),
+    };
+    const agreement = new RulesAgreement(
+      { node: nodeName(node), zone: null },
+      { fingerprint: rules },
+      {
         linearize: async () => logIndex(1),
         leaderOf: () => nodeName('n1'),
         serves: () => node === 'n1',
         proposeSystem: async (_stamp, command) => this.commit(command),
       },
-      clock: {
+      peers as unknown as PeerAdmin,
+      { report: ({ message }) => void (heard.fatal = message) },
+      {
         now: () => 1,
         monotonic: () => 1,
         after: (_ms, round) => (waiting.push(round), () => undefined),
       },
-      logger: {
+      {
         error: (_about: object, text: string) => heard.errors.push(text),
         debug: ({ err }: { err: Error }) => {
           throw err;
         },
       } as unknown as Logger,
-      tell: async (leader, told) => this.nodes.get(leader)?.agreement.register(told),
-      onFatal: ({ message }) => (heard.fatal = message),
-    });
+    );
     this.nodes.set(node, { agreement, heard, waiting });
     agreement.start(() => (heard.opened += 1));
     const state = this.machine.state();

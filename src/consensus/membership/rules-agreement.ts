@@ -1,4 +1,6 @@
-import { Rounds, type Clock, type NodeName } from '@metad/foundation';
+import { Inject, Injectable } from '@nestjs/common';
+import type { ProgramKinds } from '@metad/kinds/custom';
+import { Rounds, type Clock } from '@metad/foundation';
 import { sameContent } from '@metad/eventsourcing';
 import {
   BUILT_IN_RULES,
@@ -6,10 +8,14 @@ import {
   type RulesFingerprint,
   type SystemState,
 } from '@metad/state-machine';
+import { Faults } from '../../common/faults.js';
 import type { Logger } from '../../common/logger.js';
-import type { Consensus } from '../consensus.js';
+import { CLOCK, CONFIGURATION, LOGGER, PROGRAM_KINDS } from '../../common/tokens.js';
+import type { Configuration } from '../../config/configuration.js';
+import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
 import { SYSTEM_PARTITION } from '../partition-machines.js';
+import { PeerAdmin } from './peer-admin.js';
 
 const roundMs = 200;
 const catchUpTimeoutMs = 1_000;
@@ -22,20 +28,12 @@ export interface ToldRules {
   readonly zone: string | null;
 }
 
-export interface AgreementPorts extends ToldRules {
-  readonly consensus: Pick<Consensus, 'linearize' | 'leaderOf' | 'serves' | 'proposeSystem'>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Tells another node, which leads partition 0. */
-  readonly tell: (leader: NodeName, told: ToldRules) => Promise<unknown>;
-  readonly onFatal: (error: Error) => void;
-}
-
 /**
  * Keeps nodes with different rules from deciding together: their replicas would differ. Every node
  * tells partition 0 which rules its program has. Until the cluster agrees on these, the node holds
  * no partition of users; when it agrees on others, the node stops.
  */
+@Injectable()
 export class RulesAgreement {
   readonly rounds: Rounds;
   /** The cluster decides by the rules that this program has. */
@@ -46,10 +44,22 @@ export class RulesAgreement {
   private told: AgreedRules['others'] = {};
   private onAgreed: () => void = () => undefined;
 
-  constructor(private readonly ports: AgreementPorts) {
+  constructor(
+    @Inject(CONFIGURATION) private readonly configuration: Pick<Configuration, 'node' | 'zone'>,
+    @Inject(PROGRAM_KINDS) private readonly application: Pick<ProgramKinds, 'fingerprint'>,
+    @Inject(Consensus)
+    private readonly consensus: Pick<
+      Consensus,
+      'linearize' | 'leaderOf' | 'serves' | 'proposeSystem'
+    >,
+    @Inject(PeerAdmin) private readonly peers: Pick<PeerAdmin, 'ask'>,
+    @Inject(Faults) private readonly faults: Pick<Faults, 'report'>,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
+  ) {
     const onTrouble = (error: unknown): void =>
-      ports.logger.debug({ err: error }, 'partition 0 has not taken the rules of this node yet');
-    this.rounds = new Rounds(ports.clock, roundMs, () => this.round(), onTrouble);
+      logger.debug({ err: error }, 'partition 0 has not taken the rules of this node yet');
+    this.rounds = new Rounds(clock, roundMs, () => this.round(), onTrouble);
   }
 
   /** `onAgreed` is called when this node may decide, which it could not before. */
@@ -66,14 +76,16 @@ export class RulesAgreement {
 
   /** For the leader of partition 0: a node says which rules it has. */
   async register({ node, rules, zone }: ToldRules): Promise<void> {
-    const { consensus, clock } = this.ports;
+    const { consensus, clock } = this;
     const stamp = entryStamp(clock, this.state?.featureLevel ?? 1);
     const command = { type: 'SetRules', node, rules, ...(zone !== null && { zone }) } as const;
     await consensus.proposeSystem(stamp, command);
   }
 
   private async round(): Promise<void> {
-    const { consensus, node, rules, zone, tell } = this.ports;
+    const { consensus, peers } = this;
+    const { node, zone } = this.configuration;
+    const rules = this.application.fingerprint;
     if (this.state === null) return;
     if (!this.isCurrent) {
       await consensus.linearize(SYSTEM_PARTITION, catchUpTimeoutMs);
@@ -86,18 +98,20 @@ export class RulesAgreement {
     if (own === undefined || isKnown) return;
     const leader = consensus.leaderOf(SYSTEM_PARTITION);
     if (consensus.serves(SYSTEM_PARTITION)) await this.register({ node, rules, zone });
-    else if (leader !== null) await tell(leader, { node, rules, zone });
+    else if (leader !== null) await peers.ask(leader, 'node', 'rules', { node, rules, zone });
   }
 
   private judge({ rules, members }: SystemState): void {
-    const { node: self, rules: own, logger, onFatal } = this.ports;
+    const { logger, faults } = this;
+    const self = this.configuration.node;
+    const own = this.application.fingerprint;
     // Where nobody has ever had rules of their own, a node need not wait for partition 0.
     const isUsual = rules === undefined && Object.keys(own).length === 0;
     if (!this.isCurrent && !isUsual) return;
     const { agreed, others } = rules ?? BUILT_IN_RULES;
     const agreeing = members.map(({ node }) => node).filter((node) => !Object.hasOwn(others, node));
     if (!sameContent(agreed, own)) {
-      if (this.mayDecide) onFatal(new Error(refusalOf(self, own, agreed, agreeing)));
+      if (this.mayDecide) faults.report(new Error(refusalOf(self, own, agreed, agreeing)));
     } else if (!this.mayDecide) {
       this.mayDecide = true;
       this.onAgreed();

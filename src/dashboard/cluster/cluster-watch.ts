@@ -1,4 +1,4 @@
-import { Inject } from '@nestjs/common';
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import type { Member } from '@metad/state-machine';
@@ -23,6 +23,7 @@ const reportTimeoutMs = 800;
 const ageMsMax = 400;
 
 /** Puts the cluster together from what its nodes tell, and remembers since when who is away. */
+@Injectable()
 export class ClusterWatch {
   /** Which state each node is in, and since when. */
   private readonly known = new Map<string, Pick<NodeView, 'state' | 'since'>>();

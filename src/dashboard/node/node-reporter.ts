@@ -1,10 +1,8 @@
 import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
-import { Inject, type OnModuleInit } from '@nestjs/common';
+import { Inject, Injectable } from '@nestjs/common';
 import { newestBackup } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
-import { z } from 'zod';
-import { AdminRouter, reads } from '../../admin/admin-router.js';
 import type { Configuration } from '../../config/configuration.js';
 import { NatsHealth } from '../../transport/nats/nats-connection.js';
 import { NodeFacts } from '../../common/node-facts.js';
@@ -29,25 +27,11 @@ import { commandsMax, isOfInterest, recentCommands } from './recent-commands.js'
 
 /** Jobs in one report, newest first. */
 const jobsMax = 20;
-const question = z.strictObject({
-  /** An earlier report will do that is no older: several dashboards ask about at once. */
-  ageMsMax: z.int().min(0).max(10_000).default(0),
-});
 const slowlyAgeMsMax = 2_000;
 
 /** Tells how this node stands. Nothing is gathered while nobody asks. */
-export class NodeReporter implements OnModuleInit {
-  @Inject(AdminRouter) private readonly router!: AdminRouter;
-  @Inject(CONFIGURATION) private readonly configuration!: Configuration;
-  @Inject(NodeFacts) private readonly facts!: NodeFacts;
-  @Inject(NatsHealth) private readonly nats!: NatsHealth;
-  @Inject(OpenedRaft) private readonly raft!: OpenedRaft;
-  @Inject(PartitionMachines) private readonly machines!: PartitionMachines;
-  @Inject(LiveEventSource) private readonly events!: LiveEventSource;
-  @Inject(RefusedCommands) private readonly refused!: RefusedCommands;
-  @Inject(KnownKinds) private readonly kinds!: KnownKinds;
-  @Inject(ProjectionService) private readonly projections!: ProjectionService | null;
-  @Inject(CLOCK) private readonly clock!: Clock;
+@Injectable()
+export class NodeReporter {
   private last: { readonly report: NodeReport; readonly at: number } | null = null;
   private disk: NodeFigures['disk'] = null;
   private jobs: readonly Job[] = [];
@@ -55,11 +39,18 @@ export class NodeReporter implements OnModuleInit {
   private reading = false;
   private readAt = -Infinity;
 
-  onModuleInit(): void {
-    this.router.register('node', {
-      report: reads(question, ({ ageMsMax }) => this.report(ageMsMax)),
-    });
-  }
+  constructor(
+    @Inject(CONFIGURATION) private readonly configuration: Configuration,
+    private readonly facts: NodeFacts,
+    private readonly nats: NatsHealth,
+    private readonly raft: OpenedRaft,
+    private readonly machines: PartitionMachines,
+    private readonly events: LiveEventSource,
+    private readonly refused: RefusedCommands,
+    private readonly kinds: KnownKinds,
+    @Inject(ProjectionService) private readonly projections: ProjectionService | null,
+    @Inject(CLOCK) private readonly clock: Clock,
+  ) {}
 
   report(ageMsMax: number): NodeReport {
     const now = this.clock.monotonic();

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
+import type { Logger } from '../../common/logger.js';
 import { MemoryGauge, type MeasuredMemory, type MemoryReading } from './memory-gauge.js';
 
 const MIB = 1_024 ** 2;
@@ -13,9 +14,10 @@ class Process implements MeasuredMemory {
   collections = 0;
   collectMs = 10;
   readonly changes: boolean[] = [];
-  readonly gauge = new MemoryGauge(this, { monotonic: () => this.now }, (isFull) =>
-    this.changes.push(isFull),
-  );
+  readonly gauge = new MemoryGauge(this, { monotonic: () => this.now }, {
+    error: () => this.changes.push(true),
+    info: () => this.changes.push(false),
+  } as unknown as Logger);
 
   read(): MemoryReading {
     const usedBytes = (this.records + this.garbage) * MIB;

@@ -1,5 +1,9 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { byteSizeText, type Clock } from '@metad/foundation';
+import type { Logger } from '../../common/logger.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { ProcessMemory } from './process-memory.js';
 
 /** What a process has of its memory, in bytes. */
 export interface MemoryReading {
@@ -32,6 +36,7 @@ const RELIEF = 0.08;
 const retryAfterMs = 5_000;
 
 /** Says when a process has used so much of its memory that nothing in it must grow. */
+@Injectable()
 export class MemoryGauge {
   private full = false;
   private reading: MemoryReading;
@@ -40,10 +45,9 @@ export class MemoryGauge {
   private collectFrom = -Infinity;
 
   constructor(
-    private readonly memory: MeasuredMemory,
-    private readonly clock: Pick<Clock, 'monotonic'>,
-    /** Called when the memory becomes full, and when it no longer is. */
-    private readonly onChange: (isFull: boolean, use: string) => void,
+    @Inject(ProcessMemory) private readonly memory: MeasuredMemory,
+    @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
+    @Inject(LOGGER) private readonly logger: Logger,
   ) {
     this.reading = memory.read();
   }
@@ -65,7 +69,9 @@ export class MemoryGauge {
     const isFull = this.isShort();
     if (isFull !== this.full) {
       this.full = isFull;
-      this.onChange(isFull, this.use);
+      const { use } = this;
+      if (isFull) this.logger.error({ use }, 'the memory is nearly full: no record may grow');
+      else this.logger.info({ use }, 'there is memory again: records may grow');
     }
     return isFull;
   }

@@ -1,3 +1,4 @@
+import { Injectable } from '@nestjs/common';
 import { invariant } from '@metad/foundation';
 
 export interface CheckResult {
@@ -20,6 +21,7 @@ export interface ProbeReport {
 }
 
 /** Each part registers what it knows of its own health; a probe asks the parts it concerns. */
+@Injectable()
 export class HealthChecks {
   private readonly checks: Check[] = [];
 

@@ -1,11 +1,11 @@
-import { Controller, Get, Inject, Query, Res } from '@nestjs/common';
+import { Controller, Get, Query, Res } from '@nestjs/common';
 import type { Response } from 'express';
 import { HealthChecks, type Probe } from './health-checks.js';
 
 /** `/livez` speaks of this process alone: losing quorum must not get a healthy process killed. */
 @Controller()
 export class HealthController {
-  constructor(@Inject(HealthChecks) private readonly checks: HealthChecks) {}
+  constructor(private readonly checks: HealthChecks) {}
 
   @Get('livez')
   live(@Query('verbose') verbose: string | undefined, @Res() response: Response): void {

@@ -1,26 +1,14 @@
+import { Inject, Injectable } from '@nestjs/common';
 import type { Subjects } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import type { PartitionId } from '@metad/foundation';
 import type { NatsConnection } from '@nats-io/transport-node';
+import type { Logger } from '../../common/logger.js';
+import { CONNECTION, LOGGER, SUBJECTS } from '../../common/tokens.js';
+import { Consensus } from '../../consensus/consensus.js';
 import { oneHeader } from '../../transport/nats/lean-wire.js';
 import type { EventSource } from '../../events/event-source.js';
-import type { WatchMessages } from '../watch-message.js';
-
-export interface FeedPorts {
-  /** This node leads the partition. */
-  serves(partition: PartitionId): boolean;
-  publish(subject: string, payload: string, position: string): void;
-  /** An event could not be published; the next ones may be. */
-  onUnexpected(error: unknown): void;
-}
-
-/** Publishes with the header that tells where an event stands. */
-export const publisherWithPosition =
-  (connection: NatsConnection): FeedPorts['publish'] =>
-  (subject, payload, position) => {
-    if (connection.isClosed()) return;
-    connection.publish(subject, payload, { headers: oneHeader('Metad-Position', position) });
-  };
+import { LiveEventSource } from '../../events/live-event-source.js';
+import { WatchMessages } from '../watch-message.js';
 
 /**
  * Every committed event as a plain message on `evt.<namespace>.<kind>.<id>`, published by the
@@ -32,14 +20,17 @@ export const publisherWithPosition =
  * entry: its texts have just been written for the outcome or will be for the answer, which leaves
  * in the same write to the broker.
  */
+@Injectable()
 export class EventFeed {
   private stopListening: (() => void) | null = null;
 
   constructor(
-    private readonly source: EventSource,
-    private readonly subjects: Subjects,
+    @Inject(LiveEventSource) private readonly source: EventSource,
+    @Inject(Consensus) private readonly consensus: Pick<Consensus, 'serves'>,
     private readonly messages: WatchMessages,
-    private readonly ports: FeedPorts,
+    @Inject(CONNECTION) private readonly connection: Pick<NatsConnection, 'isClosed' | 'publish'>,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
+    @Inject(LOGGER) private readonly logger: Logger,
   ) {}
 
   start(): void {
@@ -53,19 +44,21 @@ export class EventFeed {
 
   /** Never throws: the caller is the node that has just applied the entry. */
   private take(entry: AppliedEntry): void {
-    if (entry.changes.length === 0 || !this.ports.serves(entry.partition)) return;
+    if (entry.changes.length === 0 || !this.consensus.serves(entry.partition)) return;
     try {
       this.publish(entry);
     } catch (error) {
-      this.ports.onUnexpected(error);
+      this.logger.error({ err: error }, 'an event could not be published');
     }
   }
 
   private publish(entry: AppliedEntry): void {
+    if (this.connection.isClosed()) return;
     for (const change of entry.changes) {
       const text = this.messages.liveText(entry, change);
       const subject = this.subjects.event(change.namespace, change.kind, change.key);
-      this.ports.publish(subject, text.plain, text.position);
+      const headers = oneHeader('Metad-Position', text.position);
+      this.connection.publish(subject, text.plain, { headers });
     }
   }
 }

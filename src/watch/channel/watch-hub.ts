@@ -1,3 +1,4 @@
+import { Inject, Injectable } from '@nestjs/common';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
@@ -5,8 +6,11 @@ import { PositionCompacted, type EventSource } from '../../events/event-source.j
 import { ChannelIndex } from './channel-index.js';
 import { WatchChannel } from './watch-channel.js';
 import { partitionsOf, type WatchFilter } from '@metad/kinds/queries';
+import { LOGGER } from '../../common/tokens.js';
+import { LiveEventSource } from '../../events/live-event-source.js';
 import type { ChangeText } from '../change-text.js';
-import type { WatchMessages } from '../watch-message.js';
+import { LocalRecords } from '../local-records.js';
+import { WatchMessages } from '../watch-message.js';
 import type { WatchedPartitions } from '../watch-ports.js';
 import type { Watcher } from '../session/watcher.js';
 
@@ -16,6 +20,7 @@ const entriesPerRead = 256;
  * Follows the head of every partition and hands each event to the channels that it passes. One
  * cursor per partition serves all live watchers; without watchers it moves on without reading.
  */
+@Injectable()
 export class WatchHub {
   private readonly cursors = new Map<PartitionId, number>();
   private readonly pumping = new Set<PartitionId>();
@@ -27,10 +32,10 @@ export class WatchHub {
   onBehind: (watcher: Watcher) => void = () => {};
 
   constructor(
-    private readonly source: EventSource,
-    private readonly partitions: WatchedPartitions,
+    @Inject(LiveEventSource) private readonly source: EventSource,
+    @Inject(LocalRecords) private readonly partitions: WatchedPartitions,
     private readonly messages: WatchMessages,
-    private readonly diagnostics: Logger,
+    @Inject(LOGGER) private readonly logger: Logger,
   ) {}
 
   start(): void {
@@ -177,7 +182,7 @@ export class WatchHub {
 
   private loseTrack(partition: PartitionId, after: LogIndex, error: unknown): void {
     if (!(error instanceof PositionCompacted)) {
-      this.diagnostics.error({ err: error, partition }, 'watches could not read applied entries');
+      this.logger.error({ err: error, partition }, 'watches could not read applied entries');
     }
     for (const channel of this.channels.values()) {
       const followed = partitionsOf(channel.filter, this.partitions);

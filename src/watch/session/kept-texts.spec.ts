@@ -14,7 +14,7 @@ async function messagesOver(changes: number, valueBytes: number) {
   const note = 'x'.repeat(valueBytes);
   for (let at = 0; at < changes; at += 1) log.append(1, { key: 'a', value: { note } });
   const entries = await log.read(one, logIndex(0), changes);
-  const messages = new WatchMessages(log, () => 'aa', limits);
+  const messages = new WatchMessages(log, limits);
   const keptText = (at: number): ChangeText => {
     const entry = entries[at] as AppliedEntry;
     return messages.keptText(entry, entry.changes[0] as RecordChange);

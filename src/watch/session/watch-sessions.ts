@@ -1,12 +1,18 @@
+import { Inject, Injectable, Optional } from '@nestjs/common';
+import type { Clock } from '@metad/foundation';
 import { MetadError } from '@metad/contract';
 import { PositionCompacted, type EventSource } from '../../events/event-source.js';
 import { CatchUp } from './catch-up.js';
 import { partitionsOf, type WatchFilter } from '@metad/kinds/queries';
-import type { WatchHub } from '../channel/watch-hub.js';
-import type { ResetReason, WatchMessages } from '../watch-message.js';
+import type { Logger } from '../../common/logger.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { LiveEventSource } from '../../events/live-event-source.js';
+import { WatchHub } from '../channel/watch-hub.js';
+import { LocalRecords } from '../local-records.js';
+import { WatchMessages, type ResetReason } from '../watch-message.js';
 import type { WatchedPartitions, WatchedRecords, WatchSink } from '../watch-ports.js';
 import { startIn, type WatchStart } from '../watch-request.js';
-import type { WatchShares } from './watch-shares.js';
+import { WatchShares } from './watch-shares.js';
 import { sendSnapshot } from './watch-snapshot.js';
 import { Watcher } from './watcher.js';
 import { defaultWindowLimits } from './watch-window.js';
@@ -21,20 +27,8 @@ export const defaultSessionLimits = {
 
 export type SessionLimits = Readonly<typeof defaultSessionLimits>;
 
-/** What the sessions work with. */
-export interface SessionParts {
-  readonly hub: WatchHub;
-  readonly source: EventSource;
-  readonly partitions: WatchedPartitions;
-  readonly records: WatchedRecords;
-  readonly messages: WatchMessages;
-  readonly shares: WatchShares;
-  /** Monotonic milliseconds. */
-  now(): number;
-  onUnexpected(error: unknown): void;
-}
-
 /** All open watches of this node: begins them, keeps them alive, and ends them. */
+@Injectable()
 export class WatchSessions {
   /** How many watches were ended, by the reason that they were told. */
   readonly resets = new Map<ResetReason, number>();
@@ -43,11 +37,17 @@ export class WatchSessions {
   private incarnation: string | null = null;
 
   constructor(
-    private readonly parts: SessionParts,
-    private readonly limits: SessionLimits = defaultSessionLimits,
+    private readonly hub: WatchHub,
+    @Inject(LiveEventSource) source: EventSource,
+    @Inject(LocalRecords) private readonly partitions: WatchedPartitions,
+    @Inject(LocalRecords) private readonly records: WatchedRecords,
+    private readonly messages: WatchMessages,
+    private readonly shares: WatchShares,
+    @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
+    @Inject(LOGGER) private readonly logger: Logger,
+    @Optional() private readonly limits: SessionLimits = defaultSessionLimits,
   ) {
-    const { hub, source, messages, partitions, shares } = parts;
-    const now = (): number => parts.now();
+    const now = (): number => clock.monotonic();
     this.catchUp = new CatchUp(hub, source, messages, now, shares.replays, (watcher, error) =>
       this.fail(watcher, error),
     );
@@ -63,10 +63,10 @@ export class WatchSessions {
    * does not hold what is to be watched.
    */
   open(filter: WatchFilter, from: WatchStart, sink: WatchSink): Watcher {
-    const { parts, limits } = this;
-    if (partitionsOf(filter, parts.partitions).length === 0) throw starting();
-    const watcher = new Watcher(filter, sink, () => parts.now(), limits.window);
-    const { watches, snapshots } = parts.shares;
+    const { partitions, shares, clock, limits } = this;
+    if (partitionsOf(filter, partitions).length === 0) throw starting();
+    const watcher = new Watcher(filter, sink, () => clock.monotonic(), limits.window);
+    const { watches, snapshots } = shares;
     watches.take(watcher.namespace);
     this.watchers.add(watcher);
     if (from !== 'snapshot') this.begin(watcher, from);
@@ -87,8 +87,8 @@ export class WatchSessions {
    * all the time needs it: they tell nothing of the partitions in which nothing happens.
    */
   sweep(): void {
-    const { hub, messages } = this.parts;
-    const now = this.parts.now();
+    const { hub, messages } = this;
+    const now = this.clock.monotonic();
     this.catchUp.sweep();
     let shared: string | null = null;
     for (const watcher of this.watchers) {
@@ -106,7 +106,7 @@ export class WatchSessions {
 
   /** Where a watch stands; null while its snapshot is being sent. */
   positionOf(watcher: Watcher): string | null {
-    return this.parts.hub.follows(watcher) ? this.parts.hub.positionOf(watcher) : null;
+    return this.hub.follows(watcher) ? this.hub.positionOf(watcher) : null;
   }
 
   /** Sends every watcher to another node; nothing is lost, since each is told where to go on. */
@@ -115,7 +115,7 @@ export class WatchSessions {
   }
 
   private begin(watcher: Watcher, from: WatchStart): void {
-    const { hub, partitions } = this.parts;
+    const { hub, partitions } = this;
     for (const partition of partitionsOf(watcher.filter, partitions)) {
       const index = startIn(partition, from);
       if (index === null) hub.cursorOf(partition);
@@ -126,7 +126,7 @@ export class WatchSessions {
   }
 
   private async beginWithSnapshot(watcher: Watcher): Promise<void> {
-    const { hub, partitions, records, messages, shares } = this.parts;
+    const { hub, partitions, records, messages, shares } = this;
     try {
       await sendSnapshot(watcher, partitions, records, messages);
       if (watcher.ended) return;
@@ -140,7 +140,9 @@ export class WatchSessions {
   }
 
   private fail(watcher: Watcher, error: unknown): void {
-    if (!(error instanceof PositionCompacted)) this.parts.onUnexpected(error);
+    if (!(error instanceof PositionCompacted)) {
+      this.logger.error({ err: error }, 'a watch failed unexpectedly');
+    }
     const reason = error instanceof PositionCompacted ? 'POSITION_COMPACTED' : 'SLOW_CONSUMER';
     this.reset(watcher, reason);
   }
@@ -151,19 +153,19 @@ export class WatchSessions {
     this.resets.set(reason, (this.resets.get(reason) ?? 0) + 1);
     const resumable = reason === 'SLOW_CONSUMER' || reason === 'NODE_STOPPING';
     const available = resumable ? this.positionOf(watcher) : null;
-    this.finish(watcher, this.parts.messages.reset(reason, available));
+    this.finish(watcher, this.messages.reset(reason, available));
   }
 
   private finish(watcher: Watcher, last: Uint8Array | null): void {
     if (!this.watchers.delete(watcher)) return;
-    this.parts.shares.watches.release(watcher.namespace);
+    this.shares.watches.release(watcher.namespace);
     watcher.leaveQueue();
-    this.parts.hub.leave(watcher);
+    this.hub.leave(watcher);
     watcher.end(last);
   }
 
   private onPartitions(): void {
-    const { partitions, hub } = this.parts;
+    const { partitions, hub } = this;
     const before = this.incarnation;
     this.incarnation = partitions.incarnation();
     if (before === null || before === this.incarnation) hub.trackAll();

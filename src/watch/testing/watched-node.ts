@@ -1,3 +1,4 @@
+import type { NatsConnection } from '@nats-io/transport-node';
 import { subjectsUnder } from '@metad/contract';
 import { DEFAULT_QUOTA, type NamespaceQuota } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
@@ -12,7 +13,7 @@ import {
   WatchSessions,
   type SessionLimits,
 } from '../session/watch-sessions.js';
-import { watchShares } from '../session/watch-shares.js';
+import { WatchShares } from '../session/watch-shares.js';
 import type { Watcher } from '../session/watcher.js';
 import { parseFilter } from '@metad/kinds/queries';
 import { WatchMessages } from '../watch-message.js';
@@ -69,33 +70,29 @@ export class WatchedNode {
     quota: Partial<NamespaceQuota> = {},
   ) {
     const own = { ...DEFAULT_QUOTA, ...quota };
-    const shares = watchShares(new NodeShares({ of: () => own }, systemClock));
-    const messages = new WatchMessages(log, () => log.incarnation());
-    const feed = new EventFeed(log, subjectsUnder('metad.v1'), messages, {
-      serves: () => this.leads,
-      publish: (subject, payload, position) => {
+    const shares = new WatchShares(new NodeShares({ of: () => own }, systemClock));
+    const messages = new WatchMessages(log);
+    const logger = { error: (about: unknown) => this.unexpected.push(about) } as unknown as Logger;
+    const connection: Pick<NatsConnection, 'isClosed' | 'publish'> = {
+      isClosed: () => false,
+      publish: (subject, payload, options) => {
         if (this.isCutOff) throw new Error('cut off');
-        const body = JSON.parse(payload) as Received;
+        const body = JSON.parse(payload as string) as Received;
+        const headers = (options?.headers as { toString(): string }).toString();
+        const [, position = ''] = /^Metad-Position: (.*)$/m.exec(headers) ?? [];
         this.published.push({ subject, body, position });
       },
-      onUnexpected: (error) => this.unexpected.push(error),
+    };
+    const consensus = { serves: () => this.leads };
+    const subjects = subjectsUnder('metad.v1');
+    const feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
+    this.catchup = new CatchupQuery(log, log, messages, this.kinds, shares);
+    this.hub = new WatchHub(log, log, messages, logger);
+    const clock = { monotonic: () => this.now };
+    this.sessions = new WatchSessions(this.hub, log, log, log, messages, shares, clock, logger, {
+      ...defaultSessionLimits,
+      ...limits,
     });
-    this.catchup = new CatchupQuery(log, log, messages, this.kinds, shares.replays);
-    const diagnostics = { error: (about: unknown) => this.unexpected.push(about) };
-    this.hub = new WatchHub(log, log, messages, diagnostics as unknown as Logger);
-    this.sessions = new WatchSessions(
-      {
-        hub: this.hub,
-        source: log,
-        partitions: log,
-        records: log,
-        messages,
-        shares,
-        now: () => this.now,
-        onUnexpected: (error) => this.unexpected.push(error),
-      },
-      { ...defaultSessionLimits, ...limits },
-    );
     this.hub.start();
     feed.start();
   }

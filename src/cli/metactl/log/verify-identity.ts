@@ -5,7 +5,7 @@ import {
   type DirectoryVerdict,
   type StoredPartition,
 } from '@metad/raft';
-import { SYSTEM_PARTITION } from '../../../consensus/partition-machines.js';
+import { SYSTEM_PARTITION } from '../../../consensus/system-partition.js';
 import { SystemMachine, UnreadableEntry } from '@metad/state-machine';
 
 /** What the log says of a directory, and what its identity adds. */

@@ -1,13 +1,14 @@
+import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { shown, type StoredAuditEvent } from './audit-event.js';
-import type { AuditLog } from './audit-log.js';
+import { AuditLog } from './audit-log.js';
 import { MetadError } from '@metad/contract';
-import { reads, type AdminRouter } from '../admin/admin-router.js';
+import { ReadOperation } from '../admin/admin-operation.js';
 
 /** A reply stays under the broker's usual payload of 1 MiB. */
 const pageCharsMax = 256 * 1024;
 
-const query = z.strictObject({
+const listBody = z.strictObject({
   kind: z.enum(['administration', 'command', 'access']).optional(),
   actor: z.string().min(1).max(256).optional(),
   cursor: z
@@ -17,15 +18,19 @@ const query = z.strictObject({
   limit: z.int().min(1).max(1_000).default(100),
 });
 
-/** `audit.list`: newest first; `cursor` of a page leads to the one behind it. */
-export function registerAuditVerbs(router: AdminRouter, audit: AuditLog): void {
-  const list = reads(query, async ({ kind, actor, cursor, limit }) => {
+/** Reads the audit log of this node. */
+@Injectable()
+export class AuditOperations {
+  constructor(private readonly audit: AuditLog) {}
+
+  /** Returns one page, newest first. Its `cursor` selects the next page. */
+  @ReadOperation('audit.list', listBody, { isPrivate: true })
+  async list({ kind, actor, cursor, limit }: z.infer<typeof listBody>): Promise<object> {
     const before = cursor === undefined ? null : Number(cursor);
-    // One more than asked for tells whether there is a next page.
+    // The extra row shows whether there is a next page.
     const wanted = { before, limit: limit + 1, kind: kind ?? null, actor: actor ?? null };
-    return pageOf(await read(() => audit.list(wanted)), limit);
-  });
-  router.register('audit', { list: { ...list, isPrivate: true } });
+    return pageOf(await read(() => this.audit.list(wanted)), limit);
+  }
 }
 
 function pageOf(events: readonly StoredAuditEvent[], limit: number) {

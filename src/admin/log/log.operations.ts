@@ -1,10 +1,13 @@
+import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { formatPosition, MetadError } from '@metad/contract';
 import { logIndex, partitionId } from '@metad/foundation';
 import { tellEntry, type Entry } from '@metad/raft';
-import type { OpenedRaft } from '../../consensus/opened-raft.js';
+import { OpenedRaft } from '../../consensus/opened-raft.js';
 import { decodeEntry } from '@metad/state-machine';
-import { reads, type AdminRouter } from '../admin-router.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { ReadOperation } from '../admin-operation.js';
+import { partition } from '../schemas.js';
 
 const readBytesMax = 256 * 1024;
 const entriesBytesMax = 256 * 1024;
@@ -12,46 +15,51 @@ const entriesBytesMax = 256 * 1024;
 const replyBytesMax = 384 * 1024;
 const entryOverheadBytes = 64;
 
-const place = { partition: z.int().min(0).max(1_000_000), from: z.int().min(1) };
+const from = z.int().min(1);
+const readBody = z.strictObject({ partition, from, limit: z.int().min(1).max(1_000).default(100) });
+const entriesBody = z.strictObject({
+  partition,
+  from,
+  /** Includes entries that may never have been committed. Recovery uses this. */
+  unconfirmed: z.boolean().default(false),
+});
 
-/** `unconfirmed`: also those that may never have been committed, for recovery. */
-const whole = z.strictObject({ ...place, unconfirmed: z.boolean().default(false) });
+/** Reads the Raft log of a partition on this node. */
+@Injectable()
+export class LogOperations {
+  constructor(
+    private readonly raft: OpenedRaft,
+    private readonly directory: PartitionDirectory,
+  ) {}
 
-/** What stands in a partition's log on this node, committed entries only. */
-export function registerLogVerbs(
-  router: AdminRouter,
-  raft: OpenedRaft,
-  incarnation: () => string,
-): void {
-  const { node, readArchived } = raft;
-  const entries = reads(whole, async ({ partition, from, unconfirmed }) => {
+  /** Summarizes committed entries, without their data. */
+  @ReadOperation('log.read', readBody)
+  read({ partition, from, limit }: z.infer<typeof readBody>): object {
+    const { node } = this.raft;
+    const id = partitionId(partition);
+    const entries = node.readCommitted(id, logIndex(from), readBytesMax);
+    if (entries !== null) return { items: entries.slice(0, limit).map(describe) };
+    const first = node.status(id)?.firstIndex ?? logIndex(1);
+    const gone = `index ${from} of partition ${partition} was compacted`;
+    const message = `${gone}; the log begins at ${first}`;
+    const available = formatPosition(this.directory.cluster().incarnation, partition, first);
+    throw new MetadError('POSITION_COMPACTED', message, { available });
+  }
+
+  /** Returns complete entries, for backups and for a peer that received a snapshot instead. */
+  @ReadOperation('log.entries', entriesBody, { isPrivate: true })
+  async entries({ partition, from, unconfirmed }: z.infer<typeof entriesBody>): Promise<object> {
+    const { node, readArchived } = this.raft;
     const id = partitionId(partition);
     const first = logIndex(from);
     const kept = unconfirmed
       ? node.readStored(id, first, entriesBytesMax)
       : node.readCommitted(id, first, entriesBytesMax);
-    // Not "gone": this replica is starting, or has not heard yet that the entry is committed.
+    // The entry is not lost: this replica is starting, or does not yet know that it is committed.
     if (node.status(id) === null || kept?.length === 0) throw notYet(partition, from);
     const found = kept ?? (await readArchived(id, first)) ?? [];
     return { entries: withinReply(found).map(tellEntry) };
-  });
-  router.register('log', {
-    read: reads(
-      z.strictObject({ ...place, limit: z.int().min(1).max(1_000).default(100) }),
-      ({ partition, from, limit }) => {
-        const id = partitionId(partition);
-        const entries = node.readCommitted(id, logIndex(from), readBytesMax);
-        if (entries !== null) return { items: entries.slice(0, limit).map(describe) };
-        const first = node.status(id)?.firstIndex ?? logIndex(1);
-        const gone = `index ${from} of partition ${partition} was compacted`;
-        const message = `${gone}; the log begins at ${first}`;
-        const available = formatPosition(incarnation(), partition, first);
-        throw new MetadError('POSITION_COMPACTED', message, { available });
-      },
-    ),
-    // For backups, and for a node that was given a snapshot in their place.
-    entries: { ...entries, isPrivate: true },
-  });
+  }
 }
 
 const notYet = (partition: number, from: number): MetadError =>

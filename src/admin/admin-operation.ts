@@ -1,0 +1,68 @@
+import { SetMetadata } from '@nestjs/common';
+import { MetadataScanner, Reflector } from '@nestjs/core';
+import { z } from 'zod';
+import type { ActCaller } from './admin-router.js';
+
+/** `<noun>.<verb>`, the end of the subject `metad.v1.admin.<node>.<noun>.<verb>`. */
+type OperationName = `${string}.${string}`;
+
+interface OperationMetadata {
+  readonly name: OperationName;
+  /** Validates the request body. */
+  readonly schema: z.ZodType;
+  /** True if the operation changes something. Each call is then audited. */
+  readonly changes: boolean;
+  /** True if only operators may call the operation, although it changes nothing. */
+  readonly isPrivate: boolean;
+}
+
+/** An administrative operation, bound to the provider that implements it. */
+export interface AdminOperation extends OperationMetadata {
+  /** Receives the body as parsed by `schema`. */
+  handle(body: unknown, caller: ActCaller): unknown;
+}
+
+/** A method decorator that compiles only if the method accepts the output of the schema. */
+type OperationDecorator<Body> = <Method extends (body: Body, caller: ActCaller) => unknown>(
+  target: object,
+  key: string,
+  descriptor: TypedPropertyDescriptor<Method>,
+) => void;
+
+const OPERATION = Symbol('AdminOperation');
+
+/** The schema of an operation that takes no arguments. */
+export const EMPTY_BODY = z.strictObject({});
+
+/**
+ * Marks a provider's method as an administrative operation that is not audited. Readers may call it
+ * unless it is private.
+ */
+export function ReadOperation<Body>(
+  name: OperationName,
+  schema: z.ZodType<Body>,
+  { isPrivate = false }: { readonly isPrivate?: boolean } = {},
+): OperationDecorator<Body> {
+  const metadata: OperationMetadata = { name, schema, changes: false, isPrivate };
+  return SetMetadata(OPERATION, metadata);
+}
+
+/** Marks a provider's method as an administrative operation that is audited and for operators. */
+export function ChangeOperation<Body>(
+  name: OperationName,
+  schema: z.ZodType<Body>,
+): OperationDecorator<Body> {
+  const metadata: OperationMetadata = { name, schema, changes: true, isPrivate: false };
+  return SetMetadata(OPERATION, metadata);
+}
+
+/** Returns the operations that the decorated methods of `provider` implement. */
+export function operationsOf(provider: object): AdminOperation[] {
+  const reflector = new Reflector();
+  const prototype = Object.getPrototypeOf(provider) as Record<string, AdminOperation['handle']>;
+  return new MetadataScanner().getAllMethodNames(prototype).flatMap((key) => {
+    const method = prototype[key] as AdminOperation['handle'];
+    const metadata = reflector.get<OperationMetadata | undefined>(OPERATION, method);
+    return metadata === undefined ? [] : [{ ...metadata, handle: method.bind(provider) }];
+  });
+}

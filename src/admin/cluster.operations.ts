@@ -1,0 +1,44 @@
+import { Inject, Injectable } from '@nestjs/common';
+import type { RaftNode } from '@metad/raft';
+import { z } from 'zod';
+import { LevelRaises } from '../consensus/membership/level-raises.js';
+import { RAFT_NODE } from '../consensus/opened-raft.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
+import { SystemLeader } from './system-leader.js';
+
+const raiseBody = z.strictObject({ dryRun: z.boolean().default(false) });
+/** Time for the leader to ask all members and commit the new level. */
+const raiseMs = 5_000;
+
+/** Reports the partition map and raises the feature level. */
+@Injectable()
+export class ClusterOperations {
+  constructor(
+    private readonly directory: PartitionDirectory,
+    @Inject(RAFT_NODE) private readonly node: RaftNode,
+    private readonly leader: SystemLeader,
+    private readonly levels: LevelRaises,
+  ) {}
+
+  /** Returns the partition map and the leaders, by which clients route their requests. */
+  @ReadOperation('cluster.map', EMPTY_BODY)
+  map(): object {
+    const { clusterId, incarnation, featureLevel } = this.directory.cluster();
+    const map = this.directory.map();
+    const leaders = map.partitions().map((partition) => this.node.leaderOf(partition));
+    return { clusterId, incarnation, featureLevel, map: map.data, leaders };
+  }
+
+  @ChangeOperation('cluster.raise', raiseBody)
+  raise(body: z.infer<typeof raiseBody>): Promise<object> {
+    const raise = (): Promise<object> => this.levels.raise(body.dryRun);
+    return this.leader.do(['cluster', 'raise-here', body], raiseMs, raise);
+  }
+
+  /** Handles a `cluster.raise` that another node forwarded to the leader of partition 0. */
+  @ChangeOperation('cluster.raise-here', raiseBody)
+  raiseHere(body: z.infer<typeof raiseBody>): Promise<object> {
+    return this.leader.here(() => this.levels.raise(body.dryRun));
+  }
+}

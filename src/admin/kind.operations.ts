@@ -1,0 +1,69 @@
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { KindCheck } from '../consensus/kinds/kind-check.js';
+import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
+import { KindAdministration } from './kind-administration.js';
+
+const kind = z.string().min(1).max(64);
+const written = z.record(z.string(), z.unknown());
+const showBody = z.strictObject({ kind });
+const applyBody = z.strictObject({ written, dryRun: z.boolean().default(false) });
+const removeBody = z.strictObject({ kind, withRecords: z.boolean().default(false) });
+const changeBody = z.discriminatedUnion('type', [
+  z.strictObject({ type: z.literal('ApplyKind'), written }),
+  z.strictObject({ type: z.literal('RemoveKind'), kind, withRecords: z.boolean() }),
+]);
+const generation = z.int().min(0);
+const knownBody = z.strictObject({ generation });
+const checkBody = z.strictObject({
+  kind,
+  generation,
+  partitions: z.array(z.int().min(1)),
+});
+
+/** Lists the kinds, and applies and removes dynamic kinds. */
+@Injectable()
+export class KindOperations {
+  constructor(
+    private readonly kinds: KindAdministration,
+    private readonly kindCheck: KindCheck,
+  ) {}
+
+  @ReadOperation('kind.list', EMPTY_BODY)
+  list(): object {
+    return this.kinds.list();
+  }
+
+  @ReadOperation('kind.show', showBody)
+  show(body: z.infer<typeof showBody>): object {
+    return this.kinds.show(body.kind);
+  }
+
+  @ChangeOperation('kind.apply', applyBody)
+  apply(body: z.infer<typeof applyBody>): Promise<object> {
+    return this.kinds.apply(body);
+  }
+
+  @ChangeOperation('kind.remove', removeBody)
+  remove(body: z.infer<typeof removeBody>): Promise<object> {
+    return this.kinds.remove(body);
+  }
+
+  /** Handles a change that another node forwarded to the leader of partition 0. */
+  @ChangeOperation('kind.change', changeBody)
+  change(body: z.infer<typeof changeBody>): Promise<object> {
+    return this.kinds.lead(body);
+  }
+
+  /** Waits until this node and its tables have the given generation of the kinds. */
+  @ReadOperation('kind.known', knownBody)
+  known(body: z.infer<typeof knownBody>): Promise<object> {
+    return this.kinds.known(body.generation);
+  }
+
+  /** Checks the records in partitions that this node leads against a pending change. */
+  @ChangeOperation('kind.check', checkBody)
+  check(body: z.infer<typeof checkBody>): Promise<object> {
+    return this.kindCheck.answer(body);
+  }
+}

@@ -1,0 +1,26 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { LOG_LEVELS } from '../config/configuration.js';
+import type { Logger } from '../common/logger.js';
+import { LOGGER } from '../common/tokens.js';
+import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
+
+const setBody = z.strictObject({ level: z.enum(LOG_LEVELS) });
+
+/** Shows and sets the log level of this node. The next start reads METAD_LOG_LEVEL again. */
+@Injectable()
+export class LogLevelOperations {
+  constructor(@Inject(LOGGER) private readonly logger: Pick<Logger, 'level'>) {}
+
+  @ReadOperation('log-level.show', EMPTY_BODY)
+  show(): object {
+    return { level: this.logger.level };
+  }
+
+  @ChangeOperation('log-level.set', setBody)
+  set({ level }: z.infer<typeof setBody>): object {
+    const before = this.logger.level;
+    this.logger.level = level;
+    return { level, before };
+  }
+}

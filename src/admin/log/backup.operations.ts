@@ -1,0 +1,129 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { logIndex, partitionId, type Clock } from '@metad/foundation';
+import { disksOf, newestBackup } from '@metad/state-machine';
+import { PartitionMap } from '@metad/contract';
+import { Consensus } from '../../consensus/consensus.js';
+import { entryStamp } from '../../consensus/entry-stamp.js';
+import { LevelRaises } from '../../consensus/membership/level-raises.js';
+import { OpenedRaft } from '../../consensus/opened-raft.js';
+import { PartitionDirectory, type ClusterState } from '../../consensus/partition-directory.js';
+import { PartitionMachines, SYSTEM_PARTITION } from '../../consensus/partition-machines.js';
+import { NodeFacts } from '../../common/node-facts.js';
+import { CLOCK } from '../../common/tokens.js';
+import { ReadOperation } from '../admin-operation.js';
+import { partition } from '../schemas.js';
+import { SystemLeader } from '../system-leader.js';
+
+const count = z.int().min(0);
+/** Reads to the end of this node's log, committed or not, when no quorum is available. */
+const unconfirmed = z.boolean().default(false);
+/** `until` is in milliseconds since the Unix epoch. */
+const noteBody = z.strictObject({ until: count });
+type NoteBody = z.infer<typeof noteBody>;
+const clusterBody = z.strictObject({ unconfirmed });
+const markBody = z.strictObject({ partition: partition.transform(partitionId), unconfirmed });
+const chunksBody = z.strictObject({
+  partition: partition.transform(partitionId),
+  index: count.transform(logIndex),
+  first: count,
+});
+
+/** An encoded snapshot chunk has up to 700,000 characters, and a message about one million. */
+const replyCharsWanted = 300_000;
+const readBytesMax = 1024 * 1024;
+const noteMs = 5_000;
+const noteEveryMs = 60_000;
+/** Time for this node to apply everything that was acknowledged before the request. */
+const confirmMs = 5_000;
+
+/**
+ * Supplies the contents of a backup, together with `log.entries`. All operations are private
+ * because a backup exposes every record. None counts as a change, because a continuous backup
+ * would fill the audit log.
+ */
+@Injectable()
+export class BackupOperations {
+  constructor(
+    private readonly raft: OpenedRaft,
+    private readonly consensus: Consensus,
+    private readonly directory: PartitionDirectory,
+    private readonly machines: PartitionMachines,
+    private readonly levels: LevelRaises,
+    private readonly leader: SystemLeader,
+    private readonly facts: NodeFacts,
+    @Inject(CLOCK) private readonly clock: Clock,
+  ) {}
+
+  /** Records that a backup covers everything up to the given time. */
+  @ReadOperation('backup.note', noteBody, { isPrivate: true })
+  note(body: NoteBody): Promise<object> {
+    return this.leader.do(['backup', 'note-here', body], noteMs, () => this.noteHere(body));
+  }
+
+  /** Carries out a `backup.note` on the leader of partition 0. */
+  @ReadOperation('backup.note-here', noteBody, { isPrivate: true })
+  noteHere(body: NoteBody): Promise<object> {
+    return this.leader.here(async () => {
+      // A time in the future would suppress the alert for a missing backup.
+      const until = Math.min(body.until, Math.floor(this.clock.now()));
+      this.levels.noteBackup(until);
+      const state = this.machines.system.state();
+      const newest = newestBackup(state);
+      if (state === null || newest === null || until - newest < noteEveryMs) return {};
+      const stamp = entryStamp(this.clock, state.featureLevel);
+      await this.consensus.proposeSystem(stamp, { type: 'NoteBackup', until });
+      return {};
+    });
+  }
+
+  /** Describes the cluster and the commit index of each partition on this node. */
+  @ReadOperation('backup.cluster', clusterBody, { isPrivate: true })
+  cluster(body: z.infer<typeof clusterBody>): object {
+    const state = body.unconfirmed ? this.unconfirmedState() : this.directory.cluster();
+    const { clusterId, incarnation, featureLevel, began } = state;
+    const { node, cluster, version: program } = this.facts;
+    const users = PartitionMap.ofEqualShares(began.partitions).partitions();
+    const partitions = [SYSTEM_PARTITION, ...users].map((id) => {
+      return { partition: id, last: this.raft.node.status(id)?.commit ?? 0 };
+    });
+    const members = Object.keys(disksOf(state)).sort();
+    return { cluster, clusterId, incarnation, featureLevel, program, node, members, partitions };
+  }
+
+  /** Returns the index up to which a partition is to be backed up, and its latest snapshot. */
+  @ReadOperation('backup.mark', markBody, { isPrivate: true })
+  async mark({ partition: id, unconfirmed }: z.infer<typeof markBody>): Promise<object> {
+    const time = Math.floor(this.clock.now());
+    const snapshot = this.raft.snapshots.latest(id);
+    const last = this.raft.node.status(id)?.lastIndex ?? 0;
+    const index = unconfirmed ? last : await this.consensus.linearize(id, confirmMs);
+    return { index, time, snapshot };
+  }
+
+  /** Returns consecutive chunks of a snapshot, as many as fit into one reply. */
+  @ReadOperation('backup.chunks', chunksBody, { isPrivate: true })
+  async chunks({ partition: id, index, first }: z.infer<typeof chunksBody>): Promise<object> {
+    const found: string[] = [];
+    for (let chars = 0; chars < replyCharsWanted; chars += found.at(-1)?.length ?? 0) {
+      const bytes = await this.raft.snapshots.readChunk(id, index, first + found.length);
+      if (bytes === null) break;
+      found.push(Buffer.from(bytes).toString('base64'));
+    }
+    return { chunks: found };
+  }
+
+  /**
+   * Applies all locally stored entries of partition 0, committed or not, to a copy of its state. A
+   * node that starts without a quorum cannot learn which entries were committed.
+   */
+  private unconfirmedState(): ClusterState {
+    const machine = this.machines.system.copy();
+    for (;;) {
+      const next = logIndex(machine.appliedIndex() + 1);
+      const entries = this.raft.node.readStored(SYSTEM_PARTITION, next, readBytesMax) ?? [];
+      if (entries.length === 0) return machine.state() ?? this.directory.cluster();
+      for (const entry of entries) machine.apply(entry, undefined);
+    }
+  }
+}

@@ -1,0 +1,44 @@
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { ChangeOperation, EMPTY_BODY, ReadOperation } from '../admin-operation.js';
+import { memberName, partition, voters } from '../schemas.js';
+import { MemberAdministration } from './member-administration.js';
+
+const memberBody = z.strictObject({ node: memberName });
+const changeBody = z.discriminatedUnion('type', [
+  z.strictObject({ type: z.literal('ExpectMember'), node: memberName }),
+  z.strictObject({ type: z.literal('DismissMember'), node: memberName, returns: z.boolean() }),
+  z.strictObject({ type: z.literal('PinVoters'), partition, voters }),
+]);
+
+/** Lists, adds, removes and replaces the members of the cluster. */
+@Injectable()
+export class MemberOperations {
+  constructor(private readonly members: MemberAdministration) {}
+
+  @ReadOperation('member.list', EMPTY_BODY)
+  list(): Promise<object> {
+    return this.members.list();
+  }
+
+  @ChangeOperation('member.add', memberBody)
+  add({ node }: z.infer<typeof memberBody>): Promise<object> {
+    return this.members.change({ type: 'ExpectMember', node });
+  }
+
+  @ChangeOperation('member.remove', memberBody)
+  remove({ node }: z.infer<typeof memberBody>): Promise<object> {
+    return this.members.change({ type: 'DismissMember', node, returns: false });
+  }
+
+  @ChangeOperation('member.replace', memberBody)
+  replace({ node }: z.infer<typeof memberBody>): Promise<object> {
+    return this.members.change({ type: 'DismissMember', node, returns: true });
+  }
+
+  /** Handles a change that another node forwarded to the leader of partition 0. */
+  @ChangeOperation('member.change', changeBody)
+  change(body: z.infer<typeof changeBody>): Promise<object> {
+    return this.members.lead(body);
+  }
+}

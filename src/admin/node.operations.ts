@@ -1,0 +1,65 @@
+import { Inject, Injectable } from '@nestjs/common';
+import type { Clock } from '@metad/foundation';
+import { z } from 'zod';
+import type { Hello } from '@metad/raft';
+import { NodeFacts } from '../common/node-facts.js';
+import { CLOCK } from '../common/tokens.js';
+import { LevelRaises } from '../consensus/membership/level-raises.js';
+import { RulesAgreement } from '../consensus/membership/rules-agreement.js';
+import { Membership } from '../consensus/membership/membership.js';
+import { PeerHandshake } from '../consensus/membership/peer-handshake.js';
+import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
+
+const name = z.string().regex(/^[A-Za-z0-9_-]{1,64}$/);
+const helloBody = z.looseObject({
+  node: name,
+  identity: z.string().regex(/^[0-9a-f]{24}$/),
+  hasLog: z.boolean(),
+  former: z.array(z.string()).max(64).default([]),
+});
+const rulesBody = z.strictObject({
+  node: name,
+  zone: name.nullable(),
+  rules: z.record(z.string(), z.string()),
+});
+
+/**
+ * Describes this node to operators and peers. `DrainOperations` and `NodeReportOperations`, which
+ * belong to higher layers, implement the other `node.*` operations.
+ */
+@Injectable()
+export class NodeOperations {
+  constructor(
+    private readonly facts: NodeFacts,
+    private readonly levels: LevelRaises,
+    private readonly handshake: PeerHandshake,
+    private readonly membership: Membership,
+    private readonly agreement: RulesAgreement,
+    @Inject(CLOCK) private readonly clock: Clock,
+  ) {}
+
+  /** Answers a peer's handshake. A peer with an empty disk asks to join the cluster this way. */
+  @ReadOperation('node.hello', helloBody)
+  hello(peer: z.infer<typeof helloBody>): Hello {
+    this.membership.heard(peer);
+    return this.handshake.hello();
+  }
+
+  @ReadOperation('node.describe', EMPTY_BODY)
+  describe(): object {
+    return { ...this.facts, ...this.levels.own() };
+  }
+
+  /** Returns the wall-clock time of this node. */
+  @ReadOperation('node.clock', EMPTY_BODY)
+  time(): object {
+    return { now: this.clock.now() };
+  }
+
+  /** Records, on the leader of partition 0, which rules a peer's binary has. */
+  @ChangeOperation('node.rules', rulesBody)
+  async rules(body: z.infer<typeof rulesBody>): Promise<object> {
+    await this.agreement.register(body);
+    return {};
+  }
+}

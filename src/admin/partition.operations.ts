@@ -1,0 +1,101 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { MetadError } from '@metad/contract';
+import { partitionId, type PartitionId } from '@metad/foundation';
+import type { PartitionStatus, RaftNode } from '@metad/raft';
+import { comparedMax } from '../consensus/comparison/state-comparison.js';
+import { RAFT_NODE } from '../consensus/opened-raft.js';
+import { PartitionMachines } from '../consensus/partition-machines.js';
+import { ChangeOperation, ReadOperation } from './admin-operation.js';
+import { MemberAdministration } from './members/member-administration.js';
+import { PartitionTransfer } from './partition-transfer.js';
+import { partition, voters } from './schemas.js';
+
+const replicasBody = z.strictObject({ partition });
+const pinBody = z.strictObject({ partition, voters });
+const describeBody = z.strictObject({ partition: partition.optional() });
+const marksBody = z.strictObject({ partitions: z.array(partition).max(comparedMax) });
+const transferBody = z.strictObject({
+  partition,
+  to: z.string().min(1).max(64),
+  forwarded: z.boolean().optional(),
+});
+
+/** Reports the Raft status of partitions, and moves their voters and leaders. */
+@Injectable()
+export class PartitionOperations {
+  constructor(
+    @Inject(RAFT_NODE) private readonly node: RaftNode,
+    private readonly machines: PartitionMachines,
+    private readonly members: MemberAdministration,
+    private readonly transfers: PartitionTransfer,
+  ) {}
+
+  @ReadOperation('partition.replicas', replicasBody)
+  replicas(body: z.infer<typeof replicasBody>): Promise<object> {
+    return this.members.replicas(partitionId(body.partition));
+  }
+
+  @ChangeOperation('partition.pin', pinBody)
+  pin(body: z.infer<typeof pinBody>): Promise<object> {
+    return this.members.change({ type: 'PinVoters', ...body });
+  }
+
+  /** Describes this node's replica of one partition, or of all partitions. */
+  @ReadOperation('partition.describe', describeBody)
+  describe(body: z.infer<typeof describeBody>): object {
+    const { node, machines } = this;
+    const wanted = body.partition === undefined ? node.partitions() : [partitionId(body.partition)];
+    const statuses = wanted.map((id) => node.status(id));
+    if (statuses.includes(null)) throw notHere(body.partition);
+    return {
+      items: statuses.map((status) => describeReplica(status as PartitionStatus, machines)),
+    };
+  }
+
+  /** Returns the latest state digests of this node's replicas, for `StateComparison` on a leader. */
+  @ReadOperation('partition.marks', marksBody)
+  marks({ partitions }: z.infer<typeof marksBody>): object {
+    const { machines } = this;
+    const isHere = (id: PartitionId): boolean => id === 0 || machines.has(id);
+    const ids = partitions.map(partitionId);
+    return { marks: ids.map((id) => (isHere(id) ? machines.compared(id).mark : null)) };
+  }
+
+  @ChangeOperation('partition.transfer', transferBody)
+  transfer(body: z.infer<typeof transferBody>): Promise<object> {
+    return this.transfers.run(body);
+  }
+}
+
+/** The contract's row of `partition.describe`. */
+function describeReplica(
+  status: PartitionStatus,
+  machines: PartitionMachines,
+): Record<string, unknown> {
+  const { partition: id, role, term, leader, commit, applied, lastIndex, firstIndex } = status;
+  const { conf, state, reason, lastTerm } = status;
+  return {
+    partition: id,
+    role,
+    term,
+    leader,
+    commitIndex: commit,
+    appliedIndex: applied,
+    firstIndex,
+    lastIndex,
+    lastTerm,
+    voters: conf.voters,
+    learners: conf.learners,
+    digest: digestOf(id, machines),
+    state,
+    ...(reason !== null && { reason }),
+  };
+}
+
+function digestOf(id: PartitionId, machines: PartitionMachines): string | null {
+  return machines.has(id) ? machines.user(id).digest() : null;
+}
+
+const notHere = (id: number | undefined): MetadError =>
+  new MetadError('NOT_FOUND', `this node has no replica of partition ${id}`, { partition: id });

@@ -1,0 +1,58 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { MetadError } from '@metad/contract';
+import type { DeadLetters, StoredLetter } from '@metad/projection';
+import { ProjectionService } from '../../projection/projection.service.js';
+import { ChangeOperation, ReadOperation } from '../admin-operation.js';
+import { requireProjections } from './require-projections.js';
+
+const id = z.coerce.number().int().min(1);
+const actor = z.string().min(1).max(256).default('operator');
+const listBody = z.strictObject({ state: z.enum(['waiting', 'retried', 'skipped']).optional() });
+const showBody = z.strictObject({ id });
+const decisionBody = z.strictObject({ id, actor });
+const listMax = 1_000;
+
+/** Lists, retries and skips the changes that a projection's handler failed to process. */
+@Injectable()
+export class DeadLetterOperations {
+  constructor(@Inject(ProjectionService) private readonly projections: ProjectionService | null) {}
+
+  @ReadOperation('dead-letter.list', listBody)
+  async list({ state }: z.infer<typeof listBody>): Promise<object> {
+    return { items: await requireProjections(this.projections).letters.list(listMax, state) };
+  }
+
+  @ReadOperation('dead-letter.show', showBody)
+  show(body: z.infer<typeof showBody>): Promise<StoredLetter> {
+    return found(requireProjections(this.projections).letters, body.id);
+  }
+
+  @ChangeOperation('dead-letter.retry', decisionBody)
+  async retry(body: z.infer<typeof decisionBody>): Promise<object> {
+    const { letters } = requireProjections(this.projections);
+    return { retried: await letters.retry(await waiting(letters, body.id), body.actor) };
+  }
+
+  @ChangeOperation('dead-letter.skip', decisionBody)
+  async skip(body: z.infer<typeof decisionBody>): Promise<object> {
+    const { letters } = requireProjections(this.projections);
+    if (await letters.skip(await waiting(letters, body.id), body.actor)) return { skipped: 1 };
+    await waiting(letters, body.id); // Another node may have retried or skipped it meanwhile.
+    const message = 'earlier changes of the same record wait before this one: decide on them first';
+    throw new MetadError('RULE_VIOLATED', message, { rule: 'dead-letters-in-order' });
+  }
+}
+
+async function found(letters: DeadLetters, letter: number): Promise<StoredLetter> {
+  const stored = await letters.show(letter);
+  if (stored) return stored;
+  throw new MetadError('NOT_FOUND', `no dead letter ${letter} on this node`);
+}
+
+async function waiting(letters: DeadLetters, letter: number): Promise<StoredLetter> {
+  const stored = await found(letters, letter);
+  if (stored.state === 'waiting') return stored;
+  const message = `dead letter ${letter} was ${stored.state} already`;
+  throw new MetadError('RULE_VIOLATED', message, { rule: 'dead-letter-waiting' });
+}

@@ -1,0 +1,68 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import type { JobOptions } from '../../projection/jobs/job-store.js';
+import { ProjectionService } from '../../projection/projection.service.js';
+import { ChangeOperation, EMPTY_BODY, ReadOperation } from '../admin-operation.js';
+import { requireProjections } from './require-projections.js';
+
+const name = z.string().min(1).max(64);
+const nameBody = z.strictObject({ name });
+type NameBody = z.infer<typeof nameBody>;
+const rebuildBody = z.strictObject({
+  name,
+  source: z.enum(['log', 'snapshot']).default('log'),
+  throttle: z.int().min(1).nullable().default(null),
+  activate: z.boolean().default(true),
+  /** Rebuilds on every node in turn. The job that coordinates this runs on this node. */
+  allNodes: z.boolean().default(false),
+});
+
+/** Lists, pauses and resumes the projections of this node, and starts jobs on them. */
+@Injectable()
+export class ProjectionOperations {
+  constructor(@Inject(ProjectionService) private readonly projections: ProjectionService | null) {}
+
+  @ReadOperation('projection.list', EMPTY_BODY)
+  list(): object {
+    return { items: this.projections?.list() ?? [] };
+  }
+
+  @ChangeOperation('projection.rebuild', rebuildBody)
+  async rebuild({ name, allNodes, ...rest }: z.infer<typeof rebuildBody>): Promise<object> {
+    const { jobs } = requireProjections(this.projections);
+    const options: JobOptions = { ...rest, compareWithLive: true };
+    const { jobId } = await (allNodes
+      ? jobs.rebuildAll(name, options)
+      : jobs.rebuild(name, options));
+    return { jobId };
+  }
+
+  @ChangeOperation('projection.activate', nameBody)
+  async activate({ name }: NameBody): Promise<object> {
+    const { jobId } = await requireProjections(this.projections).jobs.activate(name);
+    return { jobId };
+  }
+
+  @ChangeOperation('projection.rollback', nameBody)
+  async rollback({ name }: NameBody): Promise<object> {
+    const { jobId } = await requireProjections(this.projections).jobs.rollback(name);
+    return { jobId };
+  }
+
+  @ChangeOperation('projection.verify', nameBody)
+  async verify({ name }: NameBody): Promise<object> {
+    const { jobId } = await requireProjections(this.projections).jobs.verify(name);
+    return { jobId };
+  }
+
+  @ChangeOperation('projection.pause', nameBody)
+  async pause({ name }: NameBody): Promise<object> {
+    await requireProjections(this.projections).pause(name);
+    return { name, changed: true };
+  }
+
+  @ChangeOperation('projection.resume', nameBody)
+  async resume({ name }: NameBody): Promise<object> {
+    return { name, changed: await requireProjections(this.projections).resume(name) };
+  }
+}

@@ -1,0 +1,30 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { ProjectionService } from '../../projection/projection.service.js';
+import { ChangeOperation, EMPTY_BODY, ReadOperation } from '../admin-operation.js';
+import { requireProjections } from './require-projections.js';
+
+const printBody = z.strictObject({ role: z.string().min(1).max(63).optional() });
+
+/** Reports and adopts the database schema that this node projects into. */
+@Injectable()
+export class SchemaOperations {
+  constructor(@Inject(ProjectionService) private readonly projections: ProjectionService | null) {}
+
+  @ReadOperation('schema.show', EMPTY_BODY)
+  show(): object {
+    return requireProjections(this.projections).schema();
+  }
+
+  @ReadOperation('schema.print', printBody)
+  async print({ role }: z.infer<typeof printBody>): Promise<object> {
+    return { script: await requireProjections(this.projections).script(role ?? null) };
+  }
+
+  @ChangeOperation('schema.adopt', EMPTY_BODY)
+  async adopt(): Promise<object> {
+    const projections = requireProjections(this.projections);
+    await projections.adopt();
+    return { schema: projections.schema().schema, adopted: true };
+  }
+}

@@ -1,0 +1,73 @@
+import { Injectable } from '@nestjs/common';
+import { MetadError, NAME_RULE, NAME_TOKEN } from '@metad/contract';
+import {
+  decideSystem,
+  DEFAULT_QUOTA,
+  EVERY_NAMESPACE,
+  namespaceUses,
+  type NamespaceQuota,
+  type SystemCommand,
+} from '@metad/state-machine';
+import { z } from 'zod';
+import { Membership } from '../consensus/membership/membership.js';
+import { PartitionMachines } from '../consensus/partition-machines.js';
+import { Quotas } from '../consensus/quotas.js';
+import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
+import { SystemLeader } from './system-leader.js';
+
+const changeMs = 5_000;
+/** A reply stays under the broker's usual payload of 1 MiB. */
+const listedMax = 2_000;
+const limitMax = 1_000_000_000_000;
+
+const limit = z.enum(Object.keys(DEFAULT_QUOTA) as (keyof NamespaceQuota)[]);
+const setBody = z.strictObject({
+  namespace: z
+    .string()
+    .refine((text) => text === EVERY_NAMESPACE || NAME_TOKEN.test(text), `${NAME_RULE}, or *`),
+  /** What is left out stays as it is; null takes back all that was set. */
+  quota: z.partialRecord(limit, z.int().min(0).max(limitMax)).nullable(),
+});
+type SetBody = z.infer<typeof setBody>;
+
+/** Reports the usage of namespaces and sets their quotas. */
+@Injectable()
+export class QuotaOperations {
+  constructor(
+    private readonly machines: PartitionMachines,
+    private readonly quotas: Quotas,
+    private readonly membership: Membership,
+    private readonly leader: SystemLeader,
+  ) {}
+
+  /** The list is private because a tenant must not learn the names of other tenants. */
+  @ReadOperation('quota.list', EMPTY_BODY, { isPrivate: true })
+  async list(): Promise<object> {
+    const { machines, quotas } = this;
+    await this.leader.caughtUp();
+    const stores = machines.partitions().map((id) => machines.user(id).records);
+    const uses = [{ namespace: EVERY_NAMESPACE }, ...namespaceUses(stores, quotas.named())];
+    const left = uses.splice(listedMax).length;
+    return { items: uses.map((use) => ({ ...use, quota: quotas.of(use.namespace) })), left };
+  }
+
+  @ChangeOperation('quota.set', setBody)
+  async set(body: SetBody): Promise<object> {
+    await this.leader.do(['quota', 'change', body], changeMs, () => this.change(body));
+    await this.leader.caughtUp();
+    return { namespace: body.namespace, quota: this.quotas.of(body.namespace) };
+  }
+
+  /** Carries out a `quota.set` on the leader of partition 0. */
+  @ChangeOperation('quota.change', setBody)
+  change(body: SetBody): Promise<object> {
+    return this.leader.here(async () => {
+      const command: SystemCommand = { type: 'SetQuota', ...body };
+      // Check before proposing: below the required feature level, older nodes cannot decode it.
+      const { refusal } = decideSystem(this.machines.system.state(), command);
+      const result = refusal ?? (await this.membership.propose(command));
+      if (result.accepted) return {};
+      throw new MetadError('RULE_VIOLATED', result.message, { rule: result.rule });
+    });
+  }
+}

@@ -1,0 +1,22 @@
+import { describe, expect, it } from '@jest/globals';
+import { Stages } from './stages.js';
+
+const stop = async () => undefined;
+
+describe('Stages', () => {
+  it('lists the stages in start order, whatever the order in which they were added', () => {
+    const stages = new Stages();
+    for (const name of ['http', 'watch', 'projection', 'events', 'memory', 'audit'] as const) {
+      stages.add({ name, stop });
+    }
+    const names = stages.all.map(({ name }) => name);
+    expect(names).toEqual(['events', 'audit', 'watch', 'memory', 'projection', 'http']);
+  });
+
+  it('omits a stage that was not added, and rejects one that is added twice', () => {
+    const stages = new Stages();
+    stages.add({ name: 'watch', stop });
+    expect(() => stages.add({ name: 'watch', stop })).toThrow('a stage is added only once');
+    expect(stages.all).toEqual([{ name: 'watch', stop }]);
+  });
+});

@@ -1,0 +1,40 @@
+import { describe, expect, it } from '@jest/globals';
+import { logIndex, logTime, partitionId, term } from '@metad/foundation';
+import { encodeEntry } from '@metad/state-machine';
+import { MachineNotifier } from './machine-notifier.js';
+import { PartitionMachines, SYSTEM_PARTITION } from './partition-machines.js';
+
+describe('MachineNotifier', () => {
+  it('passes a change of the cluster to the kinds, the rules and the directory, in order', () => {
+    const calls: string[] = [];
+    const machines = new PartitionMachines();
+    const kinds = { learn: () => calls.push('kinds') } as never;
+    const rules = { learn: () => calls.push('rules') } as never;
+    const directory = { update: () => calls.push('directory') } as never;
+    new MachineNotifier(machines, {} as never, kinds, rules, directory, null).onModuleInit();
+    const data = encodeEntry(
+      'system',
+      { time: logTime(1), monotonic: 1, level: 1 },
+      {
+        type: 'InitCluster',
+        clusterId: 'c',
+        incarnation: 'i',
+        began: { disks: { n1: 'a' }, partitions: 1 },
+      },
+    );
+    const entry = {
+      index: logIndex(1),
+      term: term(1),
+      kind: 'command',
+      change: null,
+      data,
+    } as const;
+    machines.create(SYSTEM_PARTITION).apply(entry, undefined);
+    expect(calls).toEqual(['kinds', 'rules', 'directory']);
+  });
+
+  it.each([0, 1])('must have subscribed before partition %i is opened', (partition) => {
+    const open = () => new PartitionMachines().create(partitionId(partition));
+    expect(open).toThrow('a listener subscribes before a partition is opened');
+  });
+});

@@ -1,0 +1,63 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { nodeName, type NodeName } from '@metad/foundation';
+import type { Hello } from '@metad/raft';
+import { CONFIGURATION } from '../../common/tokens.js';
+import type { Configuration } from '../../config/configuration.js';
+import { OpenedRaft } from '../opened-raft.js';
+import { PartitionMachines, SYSTEM_PARTITION } from '../partition-machines.js';
+import { PeerAdmin } from './peer-admin.js';
+
+const helloTimeoutMs = 1_000;
+
+/** Exchanges `node.hello` messages, from which nodes learn whether and how the cluster exists. */
+@Injectable()
+export class PeerHandshake {
+  constructor(
+    @Inject(CONFIGURATION) private readonly configuration: Configuration,
+    private readonly raft: OpenedRaft,
+    private readonly machines: PartitionMachines,
+    private readonly peers: PeerAdmin,
+  ) {}
+
+  /** Describes this node and its view of the cluster. */
+  hello(): Hello {
+    const { node, cluster, members, partitions } = this.configuration;
+    const { machines } = this;
+    const { disk, log, node: raft } = this.raft;
+    const found = log.recovered();
+    const system = found.find(({ partition }) => partition === SYSTEM_PARTITION);
+    const commit = raft.status(SYSTEM_PARTITION)?.commit ?? system?.hardState.commit ?? 0;
+    // Until the first commit, the bootstrap members are known only from the data directory.
+    const disks = commit === 0 ? disk.members?.disks : undefined;
+    return {
+      node,
+      cluster,
+      members,
+      partitions,
+      ...(machines.members ?? { disks: null, asOf: 0 }),
+      identity: disk.own,
+      hasLog: found.length > 0 || raft.partitions().length > 0,
+      forgotten: [...disk.forgotten],
+      began: machines.system.state()?.began ?? (disks ? { disks, partitions } : null),
+    };
+  }
+
+  /** Greets one peer and records the members that it reports. Returns null without an answer. */
+  async greet(peer: NodeName): Promise<Hello | null> {
+    const own = this.hello();
+    const reply = await this.peers.askOrNull<Hello>(peer, 'node', 'hello', own, helloTimeoutMs);
+    if (reply !== null && reply.disks !== null) this.machines.hear(reply);
+    return reply;
+  }
+
+  /** Greets all other current, expected and former members, and returns the replies received. */
+  async greetAll(): Promise<readonly Hello[]> {
+    const { system, members } = this.machines;
+    const { members: expected = [], forgotten } = system.state() ?? {};
+    const known = [...expected.map(({ node }) => node), ...Object.keys(forgotten ?? {})];
+    const names = [...new Set([...Object.keys(members?.disks ?? {}), ...known])].map(nodeName);
+    const others = names.filter((name) => name !== this.configuration.node);
+    const replies = await Promise.all(others.map((peer) => this.greet(peer)));
+    return replies.filter((reply): reply is Hello => reply !== null);
+  }
+}

@@ -1,0 +1,21 @@
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { ReadOperation } from '../../admin/admin-operation.js';
+import type { NodeReport } from './node-report.js';
+import { NodeReporter } from './node-reporter.js';
+
+const reportBody = z.strictObject({
+  /** Maximum age of a cached report. It lets several dashboards share one report. */
+  ageMsMax: z.int().min(0).max(10_000).default(0),
+});
+
+/** Reports the status of this node to the dashboards of all nodes. */
+@Injectable()
+export class NodeReportOperations {
+  constructor(private readonly reporter: NodeReporter) {}
+
+  @ReadOperation('node.report', reportBody)
+  report({ ageMsMax }: z.infer<typeof reportBody>): NodeReport {
+    return this.reporter.report(ageMsMax);
+  }
+}

@@ -1,0 +1,26 @@
+import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
+import { Rounds, type Clock } from '@metad/foundation';
+import { Stages } from '../../common/stages.js';
+import { CLOCK } from '../../common/tokens.js';
+import { MemoryGauge } from './memory-gauge.js';
+
+const intervalMs = 250;
+
+/**
+ * Measures memory use periodically. Commands trigger a measurement too, but memory also grows
+ * without them: on followers, and while a node replays its log at startup.
+ */
+@Injectable()
+export class MemoryMonitor implements OnModuleInit {
+  constructor(
+    private readonly memory: MemoryGauge,
+    private readonly stages: Stages,
+    @Inject(CLOCK) private readonly clock: Clock,
+  ) {}
+
+  onModuleInit(): void {
+    const task = new Rounds(this.clock, intervalMs, () => void this.memory.isFull());
+    task.start(0);
+    this.stages.add({ name: 'memory', stop: () => task.stop() });
+  }
+}

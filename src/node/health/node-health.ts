@@ -1,0 +1,101 @@
+import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
+import { ClockWatch } from '../../consensus/comparison/clock-watch.js';
+import { Consensus } from '../../consensus/consensus.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { MemoryGauge } from '../../limits/memory/memory-gauge.js';
+import { ProjectionService } from '../../projection/projection.service.js';
+import { NatsHealth } from '../../transport/nats/nats-connection.js';
+import { Lifecycle } from '../lifecycle.js';
+import { HealthChecks, type CheckResult } from './health-checks.js';
+
+const loopDelayMsMax = 5_000;
+
+/**
+ * Defines the checks behind each probe. Liveness depends only on this process, never on the quorum
+ * or the database.
+ */
+@Injectable()
+export class NodeHealth implements OnModuleInit {
+  constructor(
+    private readonly checks: HealthChecks,
+    private readonly lifecycle: Lifecycle,
+    private readonly nats: NatsHealth,
+    private readonly consensus: Consensus,
+    private readonly directory: PartitionDirectory,
+    private readonly clocks: ClockWatch,
+    private readonly memory: MemoryGauge,
+    @Inject(ProjectionService) private readonly projections: ProjectionService | null,
+  ) {}
+
+  onModuleInit(): void {
+    const { checks, lifecycle, nats, projections } = this;
+    checks.register('loop', ['live', 'ready'], () => this.checkEventLoop());
+    checks.register('started', ['startup'], () => ({
+      ok: lifecycle.state !== 'starting',
+      detail: lifecycle.state,
+    }));
+    checks.register('serving', ['ready'], () => ({
+      ok: lifecycle.state === 'serving',
+      detail: lifecycle.state,
+    }));
+    checks.register('broker', ['ready'], () => ({
+      ok: nats.connected,
+      detail: nats.connected ? 'connected' : 'disconnected; reconnecting',
+    }));
+    checks.register('clock', ['ready'], () => this.checkClock());
+    checks.register('memory', ['ready'], () => this.checkMemory());
+    checks.register('partitions', ['ready'], () => this.checkPartitions());
+    checks.register('leaders', ['ready'], () => this.checkLeaders());
+    if (projections !== null) {
+      checks.register('projection', ['ready'], () => this.checkProjections(projections));
+    }
+  }
+
+  private checkEventLoop(): CheckResult {
+    const late = this.consensus.node.stats().loopDelayMsMax;
+    return { ok: late < loopDelayMsMax, detail: `latest tick came ${Math.round(late)} ms late` };
+  }
+
+  private checkClock(): CheckResult {
+    const { isOff, offsetMs } = this.clocks;
+    const detail = `${offsetMs} ms from the median of all nodes`;
+    return { ok: !isOff, detail: offsetMs === null ? 'too few nodes to compare with' : detail };
+  }
+
+  /** Always passes: a node that is short of memory must still receive commands that delete. */
+  private checkMemory(): CheckResult {
+    const state = this.memory.isFull() ? '; nearly full: no record may grow' : '';
+    return { ok: true, detail: `${this.memory.use}${state}` };
+  }
+
+  private checkPartitions(): CheckResult {
+    if (!this.directory.known) return { ok: false, detail: 'the partition map is not known yet' };
+    const { node } = this.consensus;
+    const stopped = node
+      .partitions()
+      .map((id) => node.status(id))
+      .filter((status) => status?.state === 'stopped' || status?.state === 'corrupt');
+    const names = stopped.map((status) => `${status?.partition} (${status?.reason ?? 'stopped'})`);
+    return {
+      ok: names.length === 0,
+      detail: names.length === 0 ? 'all replicas run' : `stopped: ${names.join(', ')}`,
+    };
+  }
+
+  private checkLeaders(): CheckResult {
+    const { consensus } = this;
+    const leaderless = consensus.node.partitions().filter((id) => consensus.leaderOf(id) === null);
+    const listed = `${leaderless.slice(0, 10).join(', ')}${leaderless.length > 10 ? ', …' : ''}`;
+    return {
+      ok: leaderless.length === 0,
+      detail: leaderless.length === 0 ? 'all partitions are led' : `no leader known: ${listed}`,
+    };
+  }
+
+  /** Always passes: commands and lookups by key do not need the tables. */
+  private checkProjections(projections: ProjectionService): CheckResult {
+    const notLive = projections.list().filter((status) => status.state !== 'live');
+    const names = notLive.map(({ name, state, reason }) => `${name} ${state}: ${reason ?? ''}`);
+    return { ok: true, detail: names.length === 0 ? 'all live' : names.join('; ') };
+  }
+}
