@@ -27,10 +27,10 @@ async function begin() {
   const owner = `INSERT INTO schema_owner (cluster, incarnation) VALUES ('test', 'abc')`;
   await database.run({ text: owner });
   await database.close();
-  return (node = 'n1') => {
+  return (node = 'n1', incarnation: string | null = 'abc') => {
     const limits = { connectionsMax: 1, statementTimeoutMs: patienceMs };
     const opened = { url: server.url, schema, applicationName: 'metad test', ...limits };
-    return new SqlAuditStore(new PgDatabase(opened), node, () => 'abc', 100);
+    return new SqlAuditStore(new PgDatabase(opened), node, () => incarnation, 100);
   };
 }
 
@@ -62,5 +62,12 @@ it('an audit table keeps so many rows of each kind, and a tenth', async () => {
   const commands = await store.list({ ...ALL, kind: 'command' });
   expect(commands.length).toBeLessThanOrEqual(110);
   expect(actionsOf(commands.slice(0, 2))).toEqual(['audit.trim', '19-49']);
+  await store.close();
+});
+
+it.each(['other', null])('a node of incarnation %s writes nothing to the table', async (own) => {
+  const store = (await begin())('n1', own);
+  await expect(store.append([event('a')])).rejects.toThrow('not known to belong to this cluster');
+  expect(await store.list(ALL)).toEqual([]);
   await store.close();
 });

@@ -1,10 +1,12 @@
 import {
   cataloguedVersions,
   dropVersion,
+  repositoryOf,
   type SqlDatabase,
   type SqlSession,
+  VersionEntity,
 } from '@metad/projection';
-import { newestBuilder, versionsInHand, type Job } from './job-store.js';
+import { latestRebuildId, versionsWithOpenJobs, type Job } from './job-store.js';
 
 type Made = Pick<Job, 'kind' | 'projection' | 'version'>;
 
@@ -38,7 +40,7 @@ export class BuiltVersions {
   dropFailed({ jobId, projection, version }: Job): Promise<void> {
     return this.durably(async (session) => {
       if (version === null || !(await isBuilding(session, projection, version))) return;
-      const builder = await newestBuilder(session, projection, version);
+      const builder = await latestRebuildId(session, projection, version);
       if (builder === jobId) await dropVersion(session, projection, version);
     });
   }
@@ -50,10 +52,10 @@ export class BuiltVersions {
   async dropAbandoned(of: string): Promise<void> {
     // In this order: another node may begin one in between.
     const versions = await cataloguedVersions(this.ports.database);
-    const inHand = await versionsInHand(this.ports.database, of);
+    const open = await versionsWithOpenJobs(this.ports.database, of);
     for (const { projection, version, state } of versions) {
       if (projection !== of || state !== 'building') continue;
-      if (!inHand.has(version)) await this.leave({ kind: 'rebuild', projection, version });
+      if (!open.has(version)) await this.leave({ kind: 'rebuild', projection, version });
     }
   }
 
@@ -70,16 +72,16 @@ export class BuiltVersions {
   }
 }
 
-/** Locks the version: what builds it stays the same until the transaction ends. */
+/** Locks the version's row, so that its state cannot change until the transaction ends. */
 async function isBuilding(
   session: SqlSession,
   projection: string,
   version: number,
 ): Promise<boolean> {
-  const { rows } = await session.run({
-    text: `SELECT FROM projection_version
-      WHERE projection = $1 AND version = $2 AND state = 'building' FOR UPDATE`,
-    values: [projection, version],
+  const versions = await repositoryOf(session, VersionEntity);
+  const found = await versions.findOne({
+    where: { projection, version, state: 'building' },
+    lock: { mode: 'pessimistic_write' },
   });
-  return rows.length > 0;
+  return found !== null;
 }

@@ -16,7 +16,7 @@ import {
 } from '@metad/projection';
 import { BuiltVersions } from './built-versions.js';
 import { JobRun } from './job-run.js';
-import { insertJob, isUnfinished, loadJobs, mustBuildAlone, newJob } from './job-store.js';
+import { acquireBuildLock, insertJob, isUnfinished, loadJobs, newJob } from './job-store.js';
 import { saveEnd, saveJob, saveProgress } from './job-store.js';
 import type { Job, JobOptions } from './job-store.js';
 import type { JobsPorts } from './jobs-ports.js';
@@ -269,7 +269,7 @@ export class ProjectionJobs {
     write: (session: SqlSession) => Promise<Job>,
   ): Promise<Job> {
     const work = async (session: SqlSession): Promise<Job> => {
-      await mustBuildAlone(session, projection, this.ports.node);
+      await acquireBuildLock(session, projection, this.ports.node);
       return write(session);
     };
     return this.ports.database.transaction(work, { durable: true });

@@ -1,10 +1,11 @@
 import { quoted, silenceLimits, sqlStateOf, urlOf } from '@metad/projection';
 import type { PgDatabaseOptions } from '@metad/projection';
 import type { Pool } from 'pg';
-import type { DataSource, QueryRunner } from 'typeorm';
+import type { DataSource, QueryRunner, Repository } from 'typeorm';
 import { MIGRATIONS } from '../../../migrations/index.js';
+import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 
-/** A newer program has done more to the schema than add: this one must not write into it. */
+/** A newer release has changed the schema incompatibly, so this one must not write to it. */
 export class SchemaTooNew extends Error {
   override readonly name = 'SchemaTooNew';
 
@@ -16,15 +17,18 @@ export class SchemaTooNew extends Error {
   }
 }
 
-export const KNOWN_MIGRATIONS = MIGRATIONS.map((migration) => new migration().name);
+const KNOWN_MIGRATIONS: string[] = MIGRATIONS.map((migration) => new migration().name);
 
-/**
- * The version of metad that a schema needs; no row where a program that knows these migrations may
- * work with it. Other migrations have only added.
- */
-export const neededProgram = (known: string): string =>
-  `SELECT program FROM schema_needs WHERE migration <> ALL(${known}::text[])
-    ORDER BY right(migration, 13) DESC LIMIT 1`;
+/** Returns the newer release of metad that the schema requires, or null if this one can use it. */
+export async function requiredRelease(
+  requirements: Repository<SchemaRequirementEntity>,
+): Promise<string | null> {
+  // The name of a migration ends with its timestamp.
+  const [newest] = (await requirements.find())
+    .filter(({ migration }) => !KNOWN_MIGRATIONS.includes(migration))
+    .sort((a, b) => Number(b.migration.slice(-13)) - Number(a.migration.slice(-13)));
+  return newest?.release ?? null;
+}
 
 /**
  * Undefined table, schema, column or function: somebody dropped or replaced what was migrated.
@@ -47,12 +51,13 @@ export const MIGRATIONS_TABLE = 'schema_migration';
  * waits and tries again.
  */
 export async function migrateReadModel(options: ReadModelOptions): Promise<void> {
-  // Loaded by nodes that have tables: it is a sixth of the program.
+  // TypeORM is large, so only nodes that have a database load it.
   const { DataSource, MigrationExecutor } = await import('typeorm');
   const source = new DataSource({
     type: 'postgres',
     url: urlOf(options),
     schema: options.schema,
+    entities: [SchemaRequirementEntity],
     migrations: [...MIGRATIONS],
     migrationsTableName: MIGRATIONS_TABLE,
     synchronize: false,
@@ -98,7 +103,6 @@ async function refuseNewer(runner: QueryRunner, schema: string): Promise<void> {
   const text = `SELECT FROM pg_tables WHERE schemaname = $1 AND tablename = 'schema_needs'`;
   const exists = (await runner.query(text, [schema])) as unknown[];
   if (exists.length === 0) return;
-  const needed = (await runner.query(neededProgram('$1'), [KNOWN_MIGRATIONS])) as unknown[];
-  const [newer] = needed as { readonly program: string }[];
-  if (newer !== undefined) throw new SchemaTooNew(schema, newer.program);
+  const release = await requiredRelease(runner.manager.getRepository(SchemaRequirementEntity));
+  if (release !== null) throw new SchemaTooNew(schema, release);
 }

@@ -1,13 +1,20 @@
 import { Rounds, type Clock, type PartitionId } from '@metad/foundation';
-import { PgDatabase, type SqlDatabase, type Statement } from '@metad/projection';
+import { databaseTime, PgDatabase, repositoryOf, type SqlDatabase } from '@metad/projection';
+import { In } from 'typeorm/find-options/operator/In.js';
+import { Not } from 'typeorm/find-options/operator/Not.js';
+import { Raw } from 'typeorm/find-options/operator/Raw.js';
 import type { ProjectionSettings } from '../projection-ports.js';
-import { KNOWN_MIGRATIONS, neededProgram } from './read-model-schema.js';
+import { ProjectionPauseEntity } from './projection-pause.entity.js';
+import { requiredRelease } from './read-model-schema.js';
+import { SchemaNodeEntity } from './schema-node.entity.js';
+import { SchemaOwnerEntity } from './schema-owner.entity.js';
+import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 
-/** Whose tables they are: positions and rows mean something in this history alone. */
+/** Identifies a cluster's log. Positions and rows are valid only for the log they came from. */
 export interface History {
   readonly clusterId: string;
   readonly incarnation: string;
-  /** Incarnations that this one goes back to. */
+  /** The incarnations from which this one descends. */
   readonly former?: readonly string[];
 }
 
@@ -27,63 +34,40 @@ export interface RegisterPorts {
   readonly node: string;
   readonly clock: Clock;
   leaderOf(partition: PartitionId): string | null;
-  /** Projections that this node's program brings. */
+  /** The projections that are compiled into this node. */
   readonly brings: readonly string[];
   onTrouble(reason: string, error: unknown): void;
-  /** The tables are another cluster's now. */
+  /** Called when the schema has passed to another cluster or requires a newer release. */
   onLost(reason: string): void;
 }
 
-const everyMs = 1_000;
-/** A node that was not seen for so long leaves its partitions to the others. */
-const silentMs = 5_000;
-
-const CLAIM = `
-INSERT INTO schema_owner AS o (cluster, incarnation) VALUES ($1, $2)
-ON CONFLICT (single) DO UPDATE SET cluster = $1, incarnation = $2, since = clock_timestamp()
-  WHERE o.incarnation = ANY($3::text[]) OR $4`;
-
-const LOOK = `
-WITH seen AS (
-  INSERT INTO schema_node (node, fits, projections, seen_at)
-    VALUES ($1, $3, $4, clock_timestamp())
-  ON CONFLICT (node) DO UPDATE
-    SET (fits, projections, seen_at) = (excluded.fits, excluded.projections, excluded.seen_at)),
-other AS (SELECT * FROM schema_node
-  WHERE node <> $1 AND seen_at > clock_timestamp() - $2 * interval '1 millisecond')
-SELECT (SELECT incarnation FROM schema_owner) AS incarnation,
-  coalesce((SELECT json_object_agg(node, fits) FROM other), '{}') AS others,
-  ARRAY(SELECT DISTINCT unnest(projections) FROM other) AS needed,
-  ARRAY(SELECT projection FROM projection_pause) AS paused,
-  (${neededProgram('$5')}) AS program`;
-
-interface Look {
-  readonly incarnation: string | null;
-  /** Whether each other node's program declares the tables as they are. */
-  readonly others: Readonly<Record<string, boolean>>;
-  readonly needed: readonly string[];
-  readonly paused: readonly string[];
-  /** What the schema needs, where that is a newer one than this. */
-  readonly program: string | null;
-}
+/** Pauses and ownership cannot be recovered from the log, so their commits wait for the disk. */
+const DURABLE = { durable: true };
+const refreshIntervalMs = 1_000;
+/** A node without a heartbeat for this long leaves its partitions to the other nodes. */
+const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
 
 /**
- * What a schema says of those who write it: whose it is, which nodes are there, and which
- * projections are paused. Written and read once a second. From it follows who should write the rows
- * of a partition: its leader, if that one is here; else the first of those who are. Nodes may
- * disagree for a moment: who may write, the checkpoints decide.
+ * Tracks which cluster owns a schema, which nodes write to it, and which projections are paused.
+ * Every node writes its heartbeat and reads this state once per second.
  *
- * During a roll-out, programs that declare some table differently share a schema. Its tables stay
- * as they are, and those nodes write them whose program they fit, until the last of these is gone.
+ * The state determines which node should write a partition's rows: its leader if the leader uses
+ * this schema, and otherwise the first node by name. Nodes may disagree briefly. That is safe,
+ * because the compare-and-set on the checkpoints admits only one writer.
+ *
+ * During a rolling upgrade, nodes that declare a table differently share the schema. The tables
+ * stay unchanged, and are written by the nodes that match them, until the last such node has left.
  */
 export class SchemaRegister {
+  /** Whether this node's declarations match the live tables. */
   private fits = false;
-  private others: Look['others'] = {};
-  /** Projections that the other nodes' programs bring: their tables must stay. */
+  /** The same flag for every other node that is alive, by name. */
+  private others: ReadonlyMap<string, boolean> = new Map();
+  /** The projections that are compiled into other nodes. Their tables must not be dropped. */
   needed: readonly string[] = [];
   private paused: ReadonlySet<string> = new Set();
-  /** How often this node has changed that: an answer from before counts no more. */
-  private pauses = 0;
+  /** Counts this node's pauses and resumes, so that a read that began before one is discarded. */
+  private pauseChanges = 0;
   private readonly rounds: Rounds;
 
   private constructor(
@@ -92,8 +76,8 @@ export class SchemaRegister {
     private readonly ports: RegisterPorts,
   ) {
     const onTrouble = (error: unknown): void =>
-      ports.onTrouble('the other nodes of the schema are not known', error);
-    this.rounds = new Rounds(ports.clock, everyMs, () => this.look(), onTrouble);
+      ports.onTrouble('failed to read which nodes share the schema', error);
+    this.rounds = new Rounds(ports.clock, refreshIntervalMs, () => this.refresh(), onTrouble);
   }
 
   /** Rejects with `SchemaOfAnother`. */
@@ -106,7 +90,7 @@ export class SchemaRegister {
     const owner = await claimSchema(database, history);
     if (owner !== history.incarnation) throw new SchemaOfAnother(schema, owner);
     const register = new SchemaRegister(database, history, ports);
-    await register.look();
+    await register.refresh();
     return register;
   }
 
@@ -118,21 +102,21 @@ export class SchemaRegister {
     return this.rounds.stop();
   }
 
-  /** Tells the others whether this node's program declares the tables as they are. */
+  /** Publishes whether this node's declarations match the live tables. */
   async tell(fits: boolean): Promise<void> {
     if (this.fits === fits) return;
     this.fits = fits;
-    await this.look();
+    await this.refresh();
   }
 
   /** All nodes that write this schema, sorted. */
   get nodes(): readonly string[] {
-    return [this.ports.node, ...Object.keys(this.others)].sort();
+    return [this.ports.node, ...this.others.keys()].sort();
   }
 
-  /** True while others need the tables as they are, and this node would have them otherwise. */
+  /** Whether the live tables must be kept for other nodes although they do not match this one. */
   get isKept(): boolean {
-    return !this.fits && Object.values(this.others).includes(true);
+    return !this.fits && [...this.others.values()].includes(true);
   }
 
   /** Whether this node should write the rows of a partition. */
@@ -141,7 +125,7 @@ export class SchemaRegister {
     const { node } = this.ports;
     const leader = this.ports.leaderOf(partition);
     if (leader === node) return true;
-    const writers = this.nodes.filter((one) => one === node || this.others[one] === this.fits);
+    const writers = this.nodes.filter((one) => one === node || this.others.get(one) === this.fits);
     return writers[0] === node && (leader === null || !writers.includes(leader));
   }
 
@@ -149,50 +133,63 @@ export class SchemaRegister {
     return this.paused.has(projection);
   }
 
-  /** Until `resume`, on all nodes that write this schema. */
+  /** Pauses a projection on all nodes that share the schema, until `resume` is called. */
   async pause(projection: string): Promise<void> {
-    const text = 'INSERT INTO projection_pause (projection) VALUES ($1) ON CONFLICT DO NOTHING';
-    await durably(this.database, { text, values: [projection] });
-    this.pauses += 1;
+    await this.database.transaction(async (session) => {
+      const pauses = await repositoryOf(session, ProjectionPauseEntity);
+      await pauses.createQueryBuilder().insert().values({ projection }).orIgnore().execute();
+    }, DURABLE);
+    this.pauseChanges += 1;
     this.paused = new Set([...this.paused, projection]);
   }
 
   async resume(projection: string): Promise<void> {
-    const text = 'DELETE FROM projection_pause WHERE projection = $1';
-    await durably(this.database, { text, values: [projection] });
-    this.pauses += 1;
+    await this.database.transaction(async (session) => {
+      const pauses = await repositoryOf(session, ProjectionPauseEntity);
+      await pauses.delete({ projection });
+    }, DURABLE);
+    this.pauseChanges += 1;
     this.paused = new Set([...this.paused].filter((one) => one !== projection));
   }
 
-  private async look(): Promise<void> {
-    const { pauses } = this;
-    const { rows } = await this.database.run<Look>({
-      name: 'look at schema',
-      text: LOOK,
-      values: [this.ports.node, silentMs, this.fits, this.ports.brings, KNOWN_MIGRATIONS],
+  /** Uses no transaction: holding locks on several tables could deadlock with a migration. */
+  private async refresh(): Promise<void> {
+    const { database, ports, pauseChanges } = this;
+    const release = await requiredRelease(await repositoryOf(database, SchemaRequirementEntity));
+    if (release !== null) return ports.onLost(`the schema needs metad ${release} or newer now`);
+
+    const owners = await repositoryOf(database, SchemaOwnerEntity);
+    const [owner] = await owners.find();
+    if (owner?.incarnation !== this.history.incarnation) {
+      const name = owner ? `cluster ${owner.incarnation}` : 'nobody';
+      return ports.onLost(`the schema belongs to ${name} now`);
+    }
+
+    const nodes = await repositoryOf(database, SchemaNodeEntity);
+    await nodes.upsert(
+      { node: ports.node, fits: this.fits, projections: [...ports.brings], seenAt: databaseTime },
+      ['node'],
+    );
+    const others = await nodes.findBy({
+      node: Not(ports.node),
+      seenAt: Raw((time) => `${time} > clock_timestamp() - ${HEARTBEAT_TIMEOUT}`),
     });
-    const { incarnation = null, others = {}, needed = [], paused = [], program } = rows[0] ?? {};
-    if (typeof program === 'string') {
-      return this.ports.onLost(`the schema needs metad ${program} or newer now`);
-    }
-    if (incarnation !== this.history.incarnation) {
-      const owner = incarnation === null ? 'nobody' : `cluster ${incarnation}`;
-      return this.ports.onLost(`the schema belongs to ${owner} now`);
-    }
-    this.others = others;
-    this.needed = needed;
-    if (pauses === this.pauses) this.paused = new Set(paused);
+    this.others = new Map(others.map(({ node, fits }) => [node, fits]));
+    this.needed = [...new Set(others.flatMap(({ projections }) => projections))];
+
+    const pauses = await repositoryOf(database, ProjectionPauseEntity);
+    const paused = (await pauses.find()).map(({ projection }) => projection);
+    if (pauseChanges === this.pauseChanges) this.paused = new Set(paused);
   }
 }
 
-/** What no log brings again. */
-const durably = (database: SqlDatabase, statement: Statement): Promise<unknown> =>
-  database.transaction((session) => session.run(statement), { durable: true });
-
-/** Makes a schema this cluster's, whosever it was. */
+/** Makes this cluster the owner of the schema, even if another cluster owns it. */
 export async function adoptSchema(settings: ProjectionSettings, history: History): Promise<void> {
-  const one = { connectionsMax: 1, applicationName: 'metad schema' };
-  const database = new PgDatabase({ ...settings, ...one });
+  const database = new PgDatabase({
+    ...settings,
+    connectionsMax: 1,
+    applicationName: 'metad schema',
+  });
   try {
     await claimSchema(database, history, true);
   } finally {
@@ -201,17 +198,19 @@ export async function adoptSchema(settings: ProjectionSettings, history: History
 }
 
 /**
- * Makes a schema this cluster's if it is nobody's or of its own past, or anybody's if `isForced`.
- * Resolves with the incarnation that has it now.
+ * Makes this cluster the owner of the schema if it has no owner, if a former incarnation owns it,
+ * or if `force` is set. Returns the incarnation that owns the schema afterwards.
  */
-async function claimSchema(
+function claimSchema(
   database: SqlDatabase,
-  { clusterId, incarnation, former = [] }: History,
-  isForced = false,
+  { clusterId: cluster, incarnation, former = [] }: History,
+  force = false,
 ): Promise<string> {
-  const values = [clusterId, incarnation, former, isForced];
-  await durably(database, { text: CLAIM, values });
-  const text = 'SELECT incarnation FROM schema_owner';
-  const { rows } = await database.run<{ readonly incarnation: string }>({ text });
-  return rows[0]?.incarnation ?? '';
+  return database.transaction(async (session) => {
+    const owners = await repositoryOf(session, SchemaOwnerEntity);
+    const owner = { cluster, incarnation, since: databaseTime };
+    await owners.createQueryBuilder().insert().values(owner).orIgnore().execute();
+    await owners.update(force ? { single: true } : { incarnation: In(former) }, owner);
+    return (await owners.findOneByOrFail({ single: true })).incarnation;
+  }, DURABLE);
 }

@@ -66,7 +66,7 @@ export async function schemaScript(
   return statements.map((one) => `${one.trim()};`).join('\n');
 }
 
-/** Answers as a schema without rows does, and keeps what would have changed it. */
+/** Answers queries like an empty schema, and records the statements that would change it. */
 class EmptySchema implements SqlDatabase {
   readonly statements: string[] = [];
 
@@ -78,8 +78,7 @@ class EmptySchema implements SqlDatabase {
     if (/^\s*(SELECT|LOCK|SET|SAVEPOINT)\b/.test(text)) return { rows: [], count: 0 };
     const written = values.length === 0 ? text : withValues(text, values);
     this.statements.push(written);
-    // The only thing that is asked back is the number of a projection's first version.
-    return { rows: [{ next: 1 } as unknown as R], count: 1 };
+    return { rows: [], count: 1 };
   }
 
   transaction<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {

@@ -1,5 +1,11 @@
+import type { FindOptionsWhere } from 'typeorm';
+import { In } from 'typeorm/find-options/operator/In.js';
+import { Not } from 'typeorm/find-options/operator/Not.js';
 import { holdTables } from '../checkpoint/checkpoint-store.js';
+import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
+import { databaseTime } from '../postgres/columns.js';
+import { repositoryOf } from '../postgres/repository.js';
 import { sqlStateOf } from '../postgres/sql-database.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import { ProjectionVersion, type Fault } from '../processor/projection-version.js';
@@ -8,30 +14,25 @@ import { createTableStatements } from '../table/table-definition.js';
 import { sampleStatements } from '../table/table-statistics.js';
 import { isShown, showTable } from '../table/table-view.js';
 import { tableName, type TableShape } from '../table/table-shape.js';
+import { JobEntity } from './job.entity.js';
+import { VersionEntity, type VersionState } from './version.entity.js';
 
-/** `outdated`: of a declaration that has changed since. */
-export type VersionState = 'building' | 'live' | 'previous' | 'outdated';
+const NOT_LIVE = Not<VersionState>('live');
 
-/** A version of a projection as the schema knows it. */
-export interface CataloguedVersion {
-  readonly projection: string;
-  readonly version: number;
-  readonly state: VersionState;
-  readonly source: string;
-}
+export type CataloguedVersion = Pick<VersionEntity, 'projection' | 'version' | 'state' | 'source'>;
 
-/** All versions, newest last. */
+/** Returns the versions of all projections, oldest first. */
 export async function cataloguedVersions(
   session: SqlSession,
 ): Promise<readonly CataloguedVersion[]> {
-  const { rows } = await session.run<CataloguedVersion>({
-    text: `SELECT projection, version, state, source FROM projection_version
-      ORDER BY projection, version`,
+  const catalog = await repositoryOf(session, VersionEntity);
+  return catalog.find({
+    select: { projection: true, version: true, state: true, source: true },
+    order: { projection: 'ASC', version: 'ASC' },
   });
-  return rows;
 }
 
-/** What rows depend on: a table of another shape cannot take them. Comments may change. */
+/** Serializes the parts of a declaration that rows depend on. Comments are not among them. */
 export const shapeOf = ({ tables }: Pick<ProjectionDefinition, 'tables'>): string =>
   JSON.stringify(tables, (name, value: unknown) => {
     if (name === 'about' || name === 'missing') return undefined;
@@ -39,36 +40,28 @@ export const shapeOf = ({ tables }: Pick<ProjectionDefinition, 'tables'>): strin
     return name === 'view' ? (value as NonNullable<TableShape['view']>).select('') : value;
   });
 
-/** Nobody waits longer behind a query that holds a view: this gives up, and is tried again. */
+/** Limits the wait for a view's lock, because new queries queue behind it. The caller retries. */
 const LOCK_TIMEOUT = `SET LOCAL lock_timeout = '250ms'`;
-/** Writers hold their checkpoints for the time of a batch. */
+/** Limits the wait for writers, which lock their checkpoints for the duration of a batch. */
 const WRITERS_TIMEOUT = `SET LOCAL lock_timeout = '2s'`;
 
-interface KnownVersion {
-  readonly version: number;
-  readonly state: VersionState;
-  readonly shape: string;
-  readonly since: number | null;
-  readonly generation: number | null;
-}
-
 /**
- * The version in use of every projection. One that has none gets empty tables, which are filled
- * from the log; only what an application declares is first filled, and then put in use, unless
- * `makesAll`. Where the declaration has changed, the tables stay in use, with a fault, until others
- * were built.
+ * Returns the live version of every projection. A projection that has none gets empty tables, which
+ * are then filled from the log. Projections that an application declares are left out instead,
+ * because they are built before they go live, unless `createAll` is set. If a declaration has
+ * changed, the old tables stay live, marked with a fault, until new ones are built.
  */
 export function openVersions(
   database: SqlDatabase,
   definitions: readonly ProjectionDefinition[],
-  makesAll = false,
+  createAll = false,
 ): Promise<readonly ProjectionVersion[]> {
   const work = async (session: SqlSession): Promise<readonly ProjectionVersion[]> => {
     await session.run({ text: 'LOCK TABLE projection_version IN EXCLUSIVE MODE' });
     await session.run({ text: LOCK_TIMEOUT });
     const versions: ProjectionVersion[] = [];
     for (const definition of definitions) {
-      const version = await openVersion(session, definition, makesAll);
+      const version = await openVersion(session, definition, createAll);
       if (version) versions.push(version);
     }
     return versions;
@@ -79,45 +72,42 @@ export function openVersions(
 async function openVersion(
   session: SqlSession,
   definition: ProjectionDefinition,
-  makesAll: boolean,
+  createAll: boolean,
 ): Promise<ProjectionVersion | null> {
   const { name, applied } = definition;
-  const { rows } = await session.run<KnownVersion>({
-    text: `SELECT version, state, shape, since::float8, generation::float8
-      FROM projection_version WHERE projection = $1`,
-    values: [name],
-  });
+  const catalog = await repositoryOf(session, VersionEntity);
+  const rows = await catalog.findBy({ projection: name });
   const live = rows.find(({ state }) => state === 'live');
   const generation = applied?.generation ?? 0;
   if (live && (live.generation ?? 0) > generation) return faulty(definition, live.version, AHEAD);
-  const isAnother = rows.some(({ since }) => since !== (applied?.since ?? null));
-  if (isAnother) await forgetProjection(session, name);
-  if (live && !isAnother) return openLive(session, definition, live);
-  if (applied && !makesAll) return null;
+  const isRecreated = rows.some(({ since }) => since !== (applied?.since ?? null));
+  if (isRecreated) await forgetProjection(session, name);
+  if (live && !isRecreated) return openLive(session, definition, live);
+  if (applied && !createAll) return null;
   const version = await createVersion(session, definition, 'log');
-  await putInUse(session, definition, version);
+  await makeLive(session, definition, version);
   return new ProjectionVersion(definition, version);
 }
 
 async function openLive(
   session: SqlSession,
   definition: ProjectionDefinition,
-  { version, shape }: KnownVersion,
+  { version, shape }: VersionEntity,
 ): Promise<ProjectionVersion> {
   const isSame = shape === shapeOf(definition);
   if (!isSame) await outdate(session, definition);
-  // What a program adds may have become another thing: the view shows what it did until then.
-  const isOwn = definition.applied?.since === null;
-  for (const table of isSame || isOwn ? [] : definition.tables) {
+  // A custom projection may have changed completely, so its views stay as they are until a rebuild.
+  const isCustom = definition.applied?.since === null;
+  for (const table of isSame || isCustom ? [] : definition.tables) {
     if (table.view || (await isShown(session, table))) continue;
     const held = (JSON.parse(shape) as TableShape[]).find(({ name }) => name === table.name);
-    await showTable(session, table, version, held?.columns).catch(unlessNotAllowed);
+    await showTable(session, table, version, held?.columns).catch(ignoreInsufficientPrivilege);
   }
   return isSame ? new ProjectionVersion(definition, version) : faulty(definition, version, CHANGED);
 }
 
-/** A view of another owner stays as it is, and its projection waits for other tables. */
-function unlessNotAllowed(error: unknown): void {
+/** Ignores a lack of privileges: a view that another role owns stays as it is until a rebuild. */
+function ignoreInsufficientPrivilege(error: unknown): void {
   if (sqlStateOf(error) !== '42501') throw error;
 }
 
@@ -134,37 +124,42 @@ const AHEAD: Fault = {
   reason: 'its tables are of a later declaration than this node knows yet',
 };
 
-/** Nothing goes back to tables of an earlier declaration, nor goes on with building them. */
+/** Marks the versions of earlier declarations as outdated and fails the jobs that use them. */
 async function outdate(session: SqlSession, definition: ProjectionDefinition): Promise<void> {
-  const values = [definition.name, shapeOf(definition)];
-  const { rows } = await session.run<{ readonly version: number }>({
-    text: `UPDATE projection_version SET state = 'outdated'
-      WHERE projection = $1 AND shape <> $2 AND state <> 'live' RETURNING version`,
-    values,
-  });
-  await session.run({
-    text: `UPDATE projection_job SET state = 'failed', finished_at = clock_timestamp(),
-        reason = 'the declaration of its tables has changed'
-      WHERE projection = $1 AND version = ANY($2::integer[])
-        AND state IN ('running', 'paused', 'ready')`,
-    values: [definition.name, rows.map(({ version }) => version)],
-  });
+  const { name: projection } = definition;
+  const catalog = await repositoryOf(session, VersionEntity);
+  const jobs = await repositoryOf(session, JobEntity);
+  const where = { projection, shape: Not(shapeOf(definition)), state: NOT_LIVE };
+  // The caller has locked the catalog, so both statements see the same rows.
+  const versions = (await catalog.findBy(where)).map(({ version }) => version);
+  await catalog.update(where, { state: 'outdated' });
+  await jobs.update(
+    { projection, version: In(versions), state: In(['running', 'paused', 'ready']) },
+    {
+      state: 'failed',
+      reason: 'the declaration of its tables has changed',
+      finishedAt: databaseTime,
+    },
+  );
 }
 
 /**
- * Removes what is left of the kinds that are gone by `generation` of all kinds, and of projections
- * of its own that the program no longer has. `known`: the projections that there are.
+ * Drops the projections that are not in `known`: those of kinds that were removed up to
+ * `generation`, and those that the application no longer declares.
  */
 export async function forgetKinds(
   database: SqlDatabase,
   known: readonly string[],
   generation: number,
 ): Promise<void> {
-  const { rows } = await database.run<{ readonly projection: string }>({
-    text: `SELECT projection FROM projection_version WHERE projection <> ALL($1::text[])
-      GROUP BY projection HAVING max(generation) <= $2`,
-    values: [known, generation],
-  });
+  const catalog = await repositoryOf(database, VersionEntity);
+  const rows = await catalog
+    .createQueryBuilder()
+    .select('projection')
+    .where({ projection: Not(In(known)) })
+    .groupBy('projection')
+    .having('max(generation) <= :generation', { generation })
+    .getRawMany<Pick<VersionEntity, 'projection'>>();
   for (const { projection } of rows) {
     await database.transaction((session) => forgetProjection(session, projection), {
       durable: true,
@@ -172,20 +167,30 @@ export async function forgetKinds(
   }
 }
 
-/** Tables that tell of each version. */
-const KEPT = ['projection_checkpoint', 'projection_freshness', 'projection_dead_letter'] as const;
+/** The tables in which the processor records how far each version has come. */
+const PROGRESS_TABLES = ['projection_checkpoint', 'projection_freshness'] as const;
 
-/** With everything that was built upon its views. */
+/** Drops all versions of a projection, including any objects that depend on its views. */
 async function forgetProjection(session: SqlSession, projection: string): Promise<void> {
   await session.run({ text: LOCK_TIMEOUT });
-  const { rows } = await session.run<Pick<KnownVersion, 'version' | 'shape'>>({
-    text: 'DELETE FROM projection_version WHERE projection = $1 RETURNING version, shape',
-    values: [projection],
-  });
-  for (const { version, shape } of rows) await dropTables(session, version, shape, 'CASCADE');
-  for (const kept of [...KEPT, 'projection_job']) {
-    await session.run({ text: `DELETE FROM ${kept} WHERE projection = $1`, values: [projection] });
+  for (const { version, shape } of await deleteVersions(session, { projection })) {
+    await dropTables(session, version, shape, 'CASCADE');
   }
+  for (const table of PROGRESS_TABLES) {
+    await session.run({ text: `DELETE FROM ${table} WHERE projection = $1`, values: [projection] });
+  }
+  await (await repositoryOf(session, DeadLetterEntity)).delete({ projection });
+  await (await repositoryOf(session, JobEntity)).delete({ projection });
+}
+
+/** Deletes rows from the catalog and returns them. */
+async function deleteVersions(
+  session: SqlSession,
+  where: FindOptionsWhere<VersionEntity>,
+): Promise<readonly Pick<VersionEntity, 'version' | 'shape'>[]> {
+  const catalog = await repositoryOf(session, VersionEntity);
+  const query = catalog.createQueryBuilder().delete().where(where).returning(['version', 'shape']);
+  return (await query.execute()).raw as VersionEntity[];
 }
 
 async function dropTables(
@@ -200,7 +205,7 @@ async function dropTables(
   }
 }
 
-/** False while somebody holds a lock on one of its tables, or has taken the right to write it. */
+/** Returns false if one of the version's tables is locked or this role may not write to it. */
 export async function isWritable(
   database: SqlDatabase,
   { tables }: ProjectionVersion,
@@ -211,7 +216,7 @@ export async function isWritable(
     await database.transaction((session) => session.run({ text }));
     return true;
   } catch (error) {
-    // A table that is gone is no longer locked: the next batch or list finds out.
+    // A dropped table is not locked. The next batch or query reports that it is missing.
     return sqlStateOf(error) === '42P01';
   }
 }
@@ -222,22 +227,19 @@ export async function createVersion(
   definition: ProjectionDefinition,
   source: string,
 ): Promise<number> {
-  const { rows } = await session.run<{ readonly next: number }>({
-    text: `INSERT INTO projection_version
-        (projection, version, state, source, shape, since, generation)
-      SELECT $1, coalesce(max(version), 0) + 1, 'building', $2, $3, $4, $5
-        FROM projection_version WHERE projection = $1
-      RETURNING version AS next`,
-    values: [
-      definition.name,
-      source,
-      shapeOf(definition),
-      definition.applied?.since ?? null,
-      definition.applied?.generation ?? null,
-    ],
+  const { name: projection, applied } = definition;
+  const catalog = await repositoryOf(session, VersionEntity);
+  const latest = await catalog.findOne({ where: { projection }, order: { version: 'DESC' } });
+  const version = (latest?.version ?? 0) + 1;
+  await catalog.insert({
+    projection,
+    version,
+    state: 'building',
+    source,
+    shape: shapeOf(definition),
+    since: applied?.since ?? null,
+    generation: applied?.generation ?? null,
   });
-  const version = rows[0]?.next;
-  if (version === undefined) throw new Error(`projection ${definition.name} got no version`);
   for (const shape of definition.tables) {
     for (const text of await createTableStatements(shape, version)) await session.run({ text });
     for (const text of sampleStatements(shape, version)) await session.run({ text });
@@ -246,63 +248,52 @@ export async function createVersion(
 }
 
 /**
- * Removes a version that is not in use, with its tables, checkpoints and dead letters: a later one
- * may get its number.
+ * Drops a version unless it is live. Its checkpoints and dead letters are deleted with its tables,
+ * because a later version may reuse its number.
  */
 export async function dropVersion(
   session: SqlSession,
   projection: string,
   version: number,
 ): Promise<void> {
-  const values = [projection, version];
-  const { rows } = await session.run<Pick<KnownVersion, 'shape'>>({
-    text: `DELETE FROM projection_version
-      WHERE projection = $1 AND version = $2 AND state <> 'live' RETURNING shape`,
-    values,
-  });
-  for (const { shape } of rows) {
-    for (const kept of KEPT) {
-      const text = `DELETE FROM ${kept} WHERE projection = $1 AND version = $2`;
-      await session.run({ text, values });
-    }
-    await dropTables(session, version, shape, 'RESTRICT');
+  const [deleted] = await deleteVersions(session, { projection, version, state: NOT_LIVE });
+  if (!deleted) return;
+  for (const table of PROGRESS_TABLES) {
+    const text = `DELETE FROM ${table} WHERE projection = $1 AND version = $2`;
+    await session.run({ text, values: [projection, version] });
   }
+  await (await repositoryOf(session, DeadLetterEntity)).delete({ projection, version });
+  await dropTables(session, version, deleted.shape, 'RESTRICT');
 }
 
 /**
- * Puts `version` in use, in one transaction: queries see the old tables or the new ones. Nobody
- * writes into the old ones once `level` is called, which brings the new ones as far. The views are
- * locked for a moment; if a long query holds them, this gives up soon (SQLSTATE 55P03) rather than
- * make new queries queue behind it, and is to be tried again.
+ * Makes `version` live in one transaction, so queries see either the old tables or the new ones.
+ * Writers of the old tables are blocked before `catchUp` brings the new tables to the same point.
+ * The views are locked briefly. If a long query holds them, the switch fails with SQLSTATE 55P03
+ * instead of making new queries wait, and the caller retries.
  */
 export async function activateVersion(
   database: SqlDatabase,
   version: ProjectionVersion,
-  level: (session: SqlSession, inUse: number | null) => Promise<void>,
+  catchUp: (session: SqlSession, liveVersion: number | null) => Promise<void>,
 ): Promise<void> {
   const work = async (session: SqlSession): Promise<void> => {
     await session.run({ text: WRITERS_TIMEOUT });
-    await level(session, await holdTables(session, version.name));
+    await catchUp(session, await holdTables(session, version.name));
     await session.run({ text: LOCK_TIMEOUT });
-    await putInUse(session, version.definition, version.version);
+    await makeLive(session, version.definition, version.version);
   };
   await database.transaction(work, { durable: true });
 }
 
-async function putInUse(
+async function makeLive(
   session: SqlSession,
   definition: ProjectionDefinition,
   version: number,
 ): Promise<void> {
+  const { name: projection } = definition;
+  const catalog = await repositoryOf(session, VersionEntity);
   for (const shape of definition.tables) await showTable(session, shape, version);
-  await session.run({
-    text: `UPDATE projection_version SET state = 'previous'
-      WHERE projection = $1 AND state = 'live'`,
-    values: [definition.name],
-  });
-  await session.run({
-    text: `UPDATE projection_version SET state = 'live', activated_at = clock_timestamp()
-      WHERE projection = $1 AND version = $2`,
-    values: [definition.name, version],
-  });
+  await catalog.update({ projection, state: 'live' }, { state: 'previous' });
+  await catalog.update({ projection, version }, { state: 'live', activatedAt: databaseTime });
 }

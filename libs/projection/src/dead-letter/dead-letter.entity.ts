@@ -1,0 +1,59 @@
+import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
+import { Column } from 'typeorm/decorator/columns/Column.js';
+import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
+import { Entity } from 'typeorm/decorator/entity/Entity.js';
+import { asNumber, readAs } from '../postgres/columns.js';
+
+export type LetterState = 'waiting' | 'retried' | 'skipped';
+
+/** The API reports these times in PostgreSQL's text format: `2026-01-31 12:00:00.123+00`. */
+const asSqlText = readAs((time: Date) => time.toISOString().replace('T', ' ').replace('Z', '+00'));
+
+/** A change that a projection's handler rejected, or a later change of the same record. */
+@Entity('projection_dead_letter')
+export class DeadLetterEntity {
+  @PrimaryColumn('bigint', { generated: 'identity', transformer: asNumber })
+  readonly id!: number;
+
+  @Column('text')
+  readonly projection!: string;
+
+  @Column('integer')
+  readonly version!: number;
+
+  @Column('integer')
+  readonly partition!: number;
+
+  @Column('bigint', { transformer: asNumber })
+  readonly index!: number;
+
+  @Column('text')
+  readonly kind!: string;
+
+  @Column('text')
+  readonly namespace!: string;
+
+  @Column('text', { name: 'record_key' })
+  readonly recordKey!: string;
+
+  @Column('jsonb')
+  readonly entry!: Omit<AppliedEntry, 'changes' | 'prolonged'>;
+
+  @Column('jsonb')
+  readonly change!: RecordChange;
+
+  @Column('text')
+  readonly reason!: string;
+
+  @Column('text')
+  readonly state!: LetterState;
+
+  @Column('text', { name: 'decided_by', nullable: true })
+  readonly decidedBy!: string | null;
+
+  @Column('timestamptz', { name: 'decided_at', nullable: true, transformer: asSqlText })
+  readonly decidedAt!: string | null;
+
+  @Column('timestamptz', { name: 'created_at', transformer: asSqlText })
+  readonly createdAt!: string;
+}

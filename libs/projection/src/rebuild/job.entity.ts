@@ -1,0 +1,75 @@
+import { Column } from 'typeorm/decorator/columns/Column.js';
+import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
+import { Entity } from 'typeorm/decorator/entity/Entity.js';
+import { asNumber, readAs } from '../postgres/columns.js';
+
+export type JobState = 'running' | 'paused' | 'ready' | 'done' | 'failed' | 'cancelled';
+/** A `roll-out` rebuilds a projection on all nodes, one after the other. */
+export type JobKind = 'rebuild' | 'rollback' | 'verify' | 'roll-out';
+
+export interface JobOptions {
+  readonly source: 'log' | 'snapshot';
+  /** Maximum number of rows per second, or null for no limit. */
+  readonly throttle: number | null;
+  /** If false, the job stops in the state `ready` and waits to be activated. */
+  readonly activate: boolean;
+  /** Whether the new version is compared with the live version. */
+  readonly compareWithLive: boolean;
+}
+
+const asIsoString = readAs((time: Date) => time.toISOString());
+
+/** A rebuild, rollback or verification. Jobs are stored so that they survive a restart. */
+@Entity('projection_job')
+export class JobEntity {
+  @PrimaryColumn('text', { name: 'job_id' })
+  readonly jobId!: string;
+
+  /** The node that runs the job and resumes it after a restart. */
+  @Column('text')
+  readonly node!: string;
+
+  @Column('text')
+  readonly kind!: JobKind;
+
+  @Column('text')
+  readonly projection!: string;
+
+  @Column('integer', { nullable: true })
+  readonly version!: number | null;
+
+  @Column('jsonb')
+  readonly options!: JobOptions;
+
+  @Column('text')
+  state!: JobState;
+
+  @Column('bigint', { transformer: asNumber })
+  done!: number;
+
+  @Column('bigint', { transformer: asNumber })
+  total!: number;
+
+  /** Entries per second, smoothed. */
+  @Column({ type: 'double precision' })
+  rate!: number;
+
+  @Column('bigint', { name: 'remaining_ms', nullable: true, transformer: asNumber })
+  remainingMs!: number | null;
+
+  @Column('text', { nullable: true })
+  reason!: string | null;
+
+  @Column('jsonb', { nullable: true })
+  report!: object | null;
+
+  @Column('timestamptz', { name: 'created_at', insert: false, transformer: asIsoString })
+  readonly createdAt!: string;
+
+  /** The time of the last save. It shows whether the job's node is still alive. */
+  @Column('timestamptz', { name: 'updated_at', select: false })
+  readonly updatedAt?: Date;
+
+  @Column('timestamptz', { name: 'finished_at', nullable: true, transformer: asIsoString })
+  finishedAt!: string | null;
+}

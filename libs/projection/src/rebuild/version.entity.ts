@@ -1,0 +1,41 @@
+import { Column } from 'typeorm/decorator/columns/Column.js';
+import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
+import { Entity } from 'typeorm/decorator/entity/Entity.js';
+import { asNumber } from '../postgres/columns.js';
+
+/** A version is `outdated` when the declaration of its tables has changed since it was built. */
+export type VersionState = 'building' | 'live' | 'previous' | 'outdated';
+
+/** One version of a projection's tables. The views show the version that is `live`. */
+@Entity('projection_version')
+export class VersionEntity {
+  @PrimaryColumn('text')
+  readonly projection!: string;
+
+  @PrimaryColumn('integer')
+  readonly version!: number;
+
+  @Column('text')
+  readonly state!: VersionState;
+
+  @Column('text')
+  readonly source!: string;
+
+  /** The declaration of the tables, as `shapeOf` returns it. */
+  @Column('text')
+  readonly shape!: string;
+
+  /** The generation of kinds in which the kind was first applied; null if it is compiled in. */
+  @Column('bigint', { nullable: true, transformer: asNumber })
+  readonly since!: number | null;
+
+  /** The generation of kinds in which the kind last changed; 0 for an application's projection. */
+  @Column('bigint', { nullable: true, transformer: asNumber })
+  readonly generation!: number | null;
+
+  @Column('timestamptz', { name: 'created_at' })
+  readonly createdAt!: Date;
+
+  @Column('timestamptz', { name: 'activated_at', nullable: true })
+  readonly activatedAt!: Date | null;
+}

@@ -1,0 +1,57 @@
+import { asNumber } from '@metad/projection';
+import { Column } from 'typeorm/decorator/columns/Column.js';
+import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
+import { Entity } from 'typeorm/decorator/entity/Entity.js';
+import type { AuditEvent, AuditKind, StoredAuditEvent } from './audit-event.js';
+
+const asEpochMs = {
+  from: (time: Date): number => time.getTime(),
+  to: (ms: number): Date => new Date(ms),
+};
+
+/** A row of the audit log. `StoredAuditEvent` describes the fields. */
+@Entity('audit')
+export class AuditEntity implements StoredAuditEvent {
+  @PrimaryColumn('bigint', { generated: 'identity', transformer: asNumber })
+  readonly id!: number;
+
+  /** The node that recorded the event. Each node reads only its own rows. */
+  @Column('text', { select: false })
+  readonly node?: string;
+
+  @Column('timestamptz', { transformer: asEpochMs })
+  readonly at!: number;
+
+  @Column('text')
+  readonly kind!: AuditKind;
+
+  @Column('text')
+  readonly via!: AuditEvent['via'];
+
+  @Column('text', { nullable: true })
+  readonly actor!: string | null;
+
+  @Column('text', { name: 'proved_by', nullable: true })
+  readonly provedBy!: string | null;
+
+  @Column('text')
+  readonly action!: string;
+
+  @Column('text', { nullable: true })
+  readonly namespace!: string | null;
+
+  @Column('text', { name: 'command_id', nullable: true })
+  readonly commandId!: string | null;
+
+  @Column('text')
+  readonly outcome!: string;
+
+  @Column('jsonb')
+  readonly details!: AuditEvent['details'];
+
+  @Column('bigint', { nullable: true, transformer: asNumber })
+  readonly place!: number | null;
+
+  @Column('text', { nullable: true })
+  readonly hash!: string | null;
+}
