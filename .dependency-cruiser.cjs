@@ -7,7 +7,7 @@ const LIBRARY_ENTRY = '^libs/[^/]+/src/((testing|rules|queries|projections|custo
 /** The folders of `src`, from the top layer down. */
 const SOURCE_LAYERS = [
   ['cli'],
-  ['node', 'audit', 'dashboard'],
+  ['node', 'application', 'audit', 'dashboard'],
   ['http'],
   ['watch'],
   ['query', 'admin'],

@@ -1,8 +1,32 @@
 export { serve } from './serve.js';
 export type { ServeOptions } from './serve.js';
-export type { CommandContext } from './command/guarded-commands.module.js';
+export type { CommandContext } from './application/command-enhancers.js';
 export { defineKind, defineProjection, defineRules } from '@metad/kinds/custom';
 export type { CommandOf, EventOf, KindRules, OwnKind, RecordOf } from '@metad/kinds/custom';
 export type { OwnProjection, SeenRecord } from '@metad/kinds/custom';
 export { accept, reject, rejection, renew } from '@metad/eventsourcing';
 export type { DecideContext, Decision, RecordState, Rejection } from '@metad/eventsourcing';
+export { MetadError } from '@metad/contract';
+export type { IncomingRequest } from './transport/incoming-request.js';
+export { CommittedEvent, KindEvent } from '@metad/eventsourcing';
+export {
+  InstanceDeregistered,
+  InstanceExpired,
+  InstanceRegistered,
+  OwnershipClaimed,
+  OwnershipExpired,
+  OwnershipReleased,
+  OwnershipRenewed,
+  OwnershipTransferred,
+  ResourceAssigned,
+  ResourceReleased,
+  RoutePut,
+  RouteRemoved,
+  ShardMapCreated,
+  ShardMapDropped,
+  ShardMoved,
+  ShardSplit,
+  ShardsMerged,
+  TenantEvicted,
+  TenantPlaced,
+} from '@metad/kinds/projections';

@@ -67,7 +67,11 @@ export async function main(args: readonly string[], options: ServeOptions): Prom
     logger,
     version: versionOfPackage(),
     kinds,
-    pipeline: options,
+    extensions: {
+      imports: options.imports ?? [],
+      guards: options.guards ?? [],
+      interceptors: options.interceptors ?? [],
+    },
   });
   // A socket or timer that somebody forgot must not keep a node that has said it stopped.
   setTimeout(() => process.exit(code), lingerMsMax).unref();

@@ -1,14 +1,13 @@
 import { NestFactory } from '@nestjs/core';
 import type { NestExpressApplication } from '@nestjs/platform-express';
 import { AuditLog } from './audit/audit-log.js';
-import { subjectsUnder } from '@metad/contract';
 import { CutOffs } from './http/open-connections.js';
 import { keepPrivate } from './node/private-folder.js';
 import { DirectoryError, LockedError, UnknownLogFormat } from '@metad/raft';
 import { AppModule } from './app.module.js';
 import { ofAccess } from './audit/audited.js';
-import type { Surroundings } from './node/core.module.js';
-import { Door } from './transport/door.js';
+import type { AppOptions } from './node/core.module.js';
+import { ReplyCopyInterceptor } from './application/reply-copy.interceptor.js';
 import { LeaderSearches } from './command/leader-search.js';
 import { HttpDoor } from './http/http-door.js';
 import { HTTP_LIMITS, LimitedAdapter } from './http/http-server.js';
@@ -32,13 +31,12 @@ const farewellMsMax = 500;
 
 /** Runs one node until it is told to stop. Resolves with the exit code. */
 export async function runNode(
-  program: Omit<Surroundings, 'connection' | 'tracing'>,
+  program: Omit<AppOptions, 'connection' | 'tracing'>,
 ): Promise<number> {
   const { configuration, logger, version } = program;
   const { node, cluster, nats, http } = configuration;
   logger.info({ version, pid: process.pid }, 'starting');
   const connection = await connectNats(nats, `${cluster}/${node}`, logger);
-  const subjects = subjectsUnder(configuration.subjectPrefix);
   const tracing =
     configuration.tracing && (await openTracing(configuration.tracing, { node, cluster, version }));
   const module = AppModule.forRoot({ ...program, connection, tracing });
@@ -55,9 +53,12 @@ export async function runNode(
   }
   const wide = keepPrivate(configuration.dataDir);
   if (wide.closed + wide.open > 0) logger.warn(wide, 'others had rights to the data directory');
-  const { inboxPrefix } = nats;
-  const strategy = new NatsServerStrategy(connection, subjects, node, app.get(Door), inboxPrefix);
-  app.connectMicroservice({ strategy });
+  const { imports, interceptors } = program.extensions;
+  if (imports.length + interceptors.length > 0)
+    app.useGlobalInterceptors(new ReplyCopyInterceptor());
+  const strategy = app.get(NatsServerStrategy);
+  app.connectMicroservice({ strategy }, { inheritAppConfig: true });
+  app.connectMicroservice({ strategy: strategy.peerTransport });
   app.disable('x-powered-by');
   const audit = app.get(AuditLog);
   const door = new HttpDoor(app.getHttpServer(), cutOffs);
@@ -82,8 +83,7 @@ export async function runNode(
   const probes = url.replace(/\d+$/, String(probePort));
   app.get(Metrics).expose(cutOffReadings(cutOffs));
   app.get(Metrics).expose(requestReadings(strategy.statistics, () => strategy.unanswerable));
-  const { statistics } = strategy;
-  const discovery = new ServiceDiscovery(connection, subjects, facts, statistics, inboxPrefix);
+  const discovery = app.get(ServiceDiscovery);
   discovery.start();
   const lifecycle = app.get(Lifecycle);
   const searches = app.get(LeaderSearches);
@@ -91,7 +91,7 @@ export async function runNode(
   lifecycle.onFailure(() => searches.stop());
   // The last to start is the first to stop: what HTTP has taken needs all the others.
   app.get(Stages).add({ name: 'http', stop: (ms) => door.leave(ms) });
-  const code = await lifecycle.untilStopped(strategy, { http: url, probes });
+  const code = await lifecycle.untilStopped({ http: url, probes });
   discovery.stop();
   frontDoor.close();
   await within(farewellMsMax, Promise.all([app.close(), door.end()]));

@@ -1,7 +1,7 @@
 import type { AnyProjection, RuledKind } from '@metad/kinds/custom';
-import type { CommandPipeline } from './command/guarded-commands.module.js';
+import type { Extensions } from './common/extensions.js';
 
-export interface ServeOptions extends CommandPipeline {
+export interface ServeOptions extends Partial<Extensions> {
   /** The application's own kinds, with rules in code where data does not say enough. */
   readonly kinds?: readonly RuledKind[];
   /** False: without tenants, resources, instances, shard maps and routing tables. */

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { subjectsUnder } from '@metad/contract';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 import type { Configuration } from '../../src/config/configuration.js';
-import { AskedRequest } from '../../src/transport/testing/asked-request.js';
+import { TestRequest } from '../../src/transport/testing/test-request.js';
 import type { Logger } from '../../src/common/logger.js';
 import { NodeShares } from '../../src/limits/node-shares.js';
 import { systemClock } from '@metad/client';
@@ -82,9 +82,11 @@ class Stage {
     );
     connection.subscribe(subjects.watches, {
       callback: (_error, message) => {
-        const asked = new AskedRequest([namespace], message.data);
-        void this.service.take(asked);
-        void asked.answered.then(({ body }) => message.respond(JSON.stringify(body)));
+        const request = new TestRequest([namespace], message.data);
+        this.service.openOrClose(request).then(
+          (reply) => message.respond(JSON.stringify(reply)),
+          (error) => message.respond(request.formatError(error).body),
+        );
       },
     });
     this.hub.start();

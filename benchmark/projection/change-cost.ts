@@ -11,6 +11,7 @@ import {
   type PartitionId,
 } from '@metad/foundation';
 import {
+  directDispatch,
   OrderedProcessor,
   openVersions,
   orderDefinitions,
@@ -169,7 +170,10 @@ async function main(): Promise<void> {
   );
   const versions = await openVersions(database, definitions);
   const ports = { source: log, database, clock, incarnation: 'cost' };
-  const processor = new OrderedProcessor({ ...ports, partitions: () => log.partitions }, versions);
+  const processor = new OrderedProcessor(
+    { eventBus: directDispatch, ...ports, partitions: () => log.partitions },
+    versions,
+  );
   processor.start();
   try {
     await shown(log, processor, records);

@@ -9,6 +9,7 @@ import {
   type PartitionId,
 } from '@metad/foundation';
 import {
+  directDispatch,
   OrderedProcessor,
   openVersions,
   orderDefinitions,
@@ -186,7 +187,9 @@ async function live(
   const [definition] = orderDefinitions([projectionOf(new KIND_PROJECTIONS[1]())!]);
   const ports = { source, database, clock, incarnation, partitions: () => partitions };
   const versions = await openVersions(database, [definition!]);
-  const processor = new OrderedProcessor(ports, versions, { changesMax: batchRows });
+  const processor = new OrderedProcessor({ ...ports, eventBus: directDispatch }, versions, {
+    changesMax: batchRows,
+  });
   const started = performance.now();
   processor.start();
   for (const partition of partitions) {

@@ -1,13 +1,12 @@
-import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { connectTo } from '../../test/fixtures/broker/test-broker.js';
 import { eventually, patienceMs } from '../../test/fixtures/eventually.js';
+import { installExample, runIn } from '../../test/fixtures/installed-example.js';
 import { LauncherUnderTest } from '../../test/fixtures/launcher.js';
 import { testPort } from '../../test/fixtures/ports.js';
 import { execute, openTestDatabase, type TestDatabase } from '../../test/fixtures/test-database.js';
@@ -15,17 +14,12 @@ import { lastWord, type Reply } from '../../test/fixtures/whole-cluster.js';
 
 /** The example as a stranger has it: a folder of its own, and the package as it is published. */
 const repository = fileURLToPath(new URL('../..', import.meta.url));
-const manifest = readFileSync(join(repository, 'package.json'), 'utf8');
-const tarball = `metad-server-${(JSON.parse(manifest) as { version: string }).version}.tgz`;
 let folder: string;
 let launcher: LauncherUnderTest;
 let nats: NatsConnection;
 let database: TestDatabase;
 
-function run(program: string, args: readonly string[], cwd = folder): string {
-  const env = { ...process.env, NODE_OPTIONS: '' };
-  return execFileSync(program, args, { cwd, env, encoding: 'utf8', timeout: patienceMs });
-}
+const run = (program: string, args: readonly string[]) => runIn(folder, program, args);
 
 /** Its `main.ts`, but that the version of the rules stands in a file. */
 const program = `
@@ -40,14 +34,7 @@ await serve({ kinds: [{ ...pool, rules: { ...poolRules, version } }], projection
 
 beforeAll(async () => {
   database = await openTestDatabase();
-  folder = mkdtempSync(join(tmpdir(), 'metad-own-kinds-'));
-  for (const part of ['package.json', 'tsconfig.json', 'src']) {
-    cpSync(join(repository, 'examples/own-kinds', part), join(folder, part), { recursive: true });
-  }
-  const make = join(repository, 'tools/packages/main.mjs');
-  run(process.execPath, [make, '--into', join(folder, 'packages'), 'server']);
-  const quiet = ['--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund'];
-  run('npm', ['install', '--loglevel=error', ...quiet, `./packages/${tarball}`]);
+  folder = installExample('own-kinds');
 });
 
 afterAll(async () => {

@@ -30,18 +30,14 @@ export class AdminEntry {
     @Inject(KindsBarrier) private readonly kinds: Pick<KindsBarrier, 'through'>,
   ) {}
 
-  take(incoming: IncomingRequest, via: ActCaller['via'] = incoming.via): Promise<string> {
-    const [node = '', noun = '', verb = ''] = incoming.names;
-    const actor = incoming.header(ACTOR_HEADER) || null;
-    const caller = { via, actor, provedBy: incoming.provedBy };
-    return incoming.answer(({ value, body }) => {
-      if (actor !== null && looksProved(actor)) throw invalidField(ACTOR_HEADER, CLAIM_RULE);
-      const isHere = node === ANY || node === this.node;
-      if (isHere) {
-        return this.kinds.through(() => this.router.execute(noun, verb, value, caller));
-      }
-      return this.pass(node, noun, verb, body, caller);
-    });
+  async execute(request: IncomingRequest, via: ActCaller['via'] = request.via): Promise<unknown> {
+    const [node = '', noun = '', verb = ''] = request.names;
+    const { value, body } = request.read();
+    const actor = request.header(ACTOR_HEADER) || null;
+    if (actor !== null && looksProved(actor)) throw invalidField(ACTOR_HEADER, CLAIM_RULE);
+    const caller = { via, actor, provedBy: request.provedBy };
+    if (node !== ANY && node !== this.node) return this.pass(node, noun, verb, body, caller);
+    return this.kinds.through(() => this.router.execute(noun, verb, value, caller));
   }
 
   /** The other node does not know who asks: what is changed there is reported here. */

@@ -1,10 +1,10 @@
-import { Module, type OnModuleInit } from '@nestjs/common';
+import { Module } from '@nestjs/common';
 import { DiscoveryModule } from '@nestjs/core';
 import { CommandModule } from '../command/command.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
-import { Door } from '../transport/door.js';
 import { AdminEntry } from './admin-entry.js';
 import { AdminOperationExplorer } from './admin-operation-explorer.js';
+import { AdminController } from './admin.controller.js';
 import { ClusterOperations } from './cluster.operations.js';
 import { KindAdministration } from './kind-administration.js';
 import { KindOperations } from './kind.operations.js';
@@ -27,6 +27,7 @@ import { SystemLeader } from './system-leader.js';
 /** Provides the administrative operations, which inspect and control this node and the cluster. */
 @Module({
   imports: [DiscoveryModule, CommandModule, ProjectionModule],
+  controllers: [AdminController],
   providers: [
     AdminEntry,
     AdminOperationExplorer,
@@ -51,15 +52,4 @@ import { SystemLeader } from './system-leader.js';
   ],
   exports: [AdminEntry],
 })
-export class AdminModule implements OnModuleInit {
-  constructor(
-    private readonly door: Door,
-    private readonly entry: AdminEntry,
-  ) {}
-
-  onModuleInit(): void {
-    const { door, entry } = this;
-    door.serve('admin', (request) => entry.take(request));
-    door.serve('peer', (request) => entry.take(request, 'node'));
-  }
-}
+export class AdminModule {}

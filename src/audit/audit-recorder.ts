@@ -1,6 +1,6 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { AdminRouter } from '../admin/admin-router.js';
-import { CommandService } from '../command/command.service.js';
+import { CommandRejections } from '../command/command-rejections.js';
 import { Stages } from '../common/stages.js';
 import { CONFIGURATION } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
@@ -10,23 +10,23 @@ import { AuditLog } from './audit-log.js';
 import { auditReadings } from './audit-readings.js';
 import { ofAct, ofRejection } from './audited.js';
 
-/** Records administrative changes and rejected commands, and passes stored rows to the feed. */
+/** Records administrative changes and rejected rejections, and passes stored rows to the feed. */
 @Injectable()
 export class AuditRecorder implements OnModuleInit {
   constructor(
     private readonly audit: AuditLog,
     private readonly feed: AuditFeed,
     private readonly router: AdminRouter,
-    private readonly commands: CommandService,
+    private readonly rejections: CommandRejections,
     private readonly stages: Stages,
     private readonly metrics: Metrics,
     @Inject(CONFIGURATION) private readonly configuration: Pick<Configuration, 'audit'>,
   ) {}
 
   onModuleInit(): void {
-    const { audit, feed, router, commands } = this;
+    const { audit, feed, router, rejections } = this;
     router.onAct((act) => audit.record(ofAct(act)));
-    commands.onRejected((rejection) => {
+    rejections.onRejected((rejection) => {
       // A status of 500 or above means that the command cannot run now, not that it was rejected.
       if (rejection.error.status < 500) audit.record(ofRejection(rejection));
     });

@@ -1,5 +1,5 @@
 import type { AdministrativeAct } from '../admin/admin-router.js';
-import type { CommandRejection } from '../command/command-exchange.js';
+import type { CommandRejection } from '../command/command-rejections.js';
 import type { RefusedAccess } from '../http/access/front-door.js';
 import type { AuditEvent } from './audit-event.js';
 

@@ -1,32 +1,32 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { checkQuota, checkWork, Room } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
-import type { MemoryGauge } from '../limits/memory/memory-gauge.js';
+import { MemoryGauge } from '../limits/memory/memory-gauge.js';
+import { CLOCK } from '../common/tokens.js';
+import { OpenedRaft } from '../consensus/opened-raft.js';
 import { entryStamp } from '../consensus/entry-stamp.js';
-import type { PartitionDirectory } from '../consensus/partition-directory.js';
-import type { PartitionMachines } from '../consensus/partition-machines.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionMachines } from '../consensus/partition-machines.js';
 import { droppedError } from '../consensus/proposal-outcome.js';
-import type { Quotas } from '../consensus/quotas.js';
+import { Quotas } from '../consensus/quotas.js';
 import type { RoutedCommand } from './command-router.js';
 
-/** Whether only removals are admitted because the disk is nearly full. */
-export interface StorageGauge {
-  isStorageFull(): boolean;
-}
-
-/** What a leader refuses before there is an entry. */
+/** Checks a command against the node's limits and quotas before it enters the log. */
+@Injectable()
 export class Admission {
   constructor(
     private readonly directory: PartitionDirectory,
     private readonly machines: PartitionMachines,
-    private readonly clock: Clock,
-    private readonly storage: StorageGauge,
+    @Inject(CLOCK) private readonly clock: Clock,
+    private readonly raft: OpenedRaft,
     private readonly memory: MemoryGauge,
     private readonly quotas: Quotas,
   ) {}
 
   /**
-   * Returns the command's work, see `checkWork`: that limit is for all, since also what is only
-   * tried holds the node. Removals pass the others: they make room. `bytes`: of the request.
+   * Returns the amount of work that the command causes; see `checkWork`. The work limit applies to
+   * every command, including dry runs. Removals are exempt from the other limits, because they free
+   * space. `bytes` is the size of the request.
    */
   check(routed: RoutedCommand, bytes = 0): number {
     const { namespace, request, partition, checked } = routed;
@@ -34,7 +34,7 @@ export class Admission {
     const { featureLevel } = this.directory.cluster();
     const work = checkWork(records, namespace, checked, featureLevel);
     if (!checked.grows || request.dryRun === true) return work;
-    if (this.storage.isStorageFull()) throw droppedError(partition, 'storageFull', null);
+    if (this.raft.log.isStorageFull()) throw droppedError(partition, 'storageFull', null);
     const grownBytes = this.growthOf(routed, featureLevel);
     // Owners must still be able to renew their claims.
     if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.refusal();

@@ -3,9 +3,8 @@ import type { NatsRequester, RequestOutcome } from '@metad/client';
 import { MetadError, subjectsUnder, type ErrorCode } from '@metad/contract';
 import { partitionId } from '@metad/foundation';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
-import { CommandForwarder } from './command-forwarder.js';
+import { CommandForwarder, forwardTimeoutMs } from './command-forwarder.js';
 
-const timeoutMs = 1_000;
 const NOBODY: RequestOutcome = { kind: 'noResponders', reason: 'nobody' };
 const GONE: RequestOutcome = { kind: 'timeout' };
 
@@ -27,13 +26,14 @@ async function told(kind: 'command' | 'query', ...outcomes: RequestOutcome[]): P
     (outcomes.length > 1 ? outcomes.shift() : outcomes[0]) as RequestOutcome;
   const requester = { askLeader } as unknown as NatsRequester;
   const subjects = subjectsUnder('metad.v1');
-  const forwarder = new CommandForwarder(requester, subjects, timeoutMs, () => 2, clock);
+  const directory = { cluster: () => ({ featureLevel: 2 }) };
+  const forwarder = new CommandForwarder(requester, subjects, directory as never, clock);
   const body = Buffer.from('{}');
   const answer = forwarder.forward(partitionId(1), kind, {}, body).then(
     (reply) => (reply instanceof MetadError ? reply.code : Buffer.from(reply).toString()),
     (error: MetadError) => error.code,
   );
-  await clock.advance(2 * timeoutMs);
+  await clock.advance(2 * forwardTimeoutMs);
   return answer;
 }
 

@@ -1,20 +1,25 @@
-import { isAboutCommand, readReply, type NatsRequester, type RequestOutcome } from '@metad/client';
+import { Inject, Injectable } from '@nestjs/common';
+import { isAboutCommand, readReply, NatsRequester, type RequestOutcome } from '@metad/client';
 import { MetadError, type Subjects } from '@metad/contract';
 import { PROVED_COMMAND_LEVEL } from '@metad/state-machine';
 import type { Clock, PartitionId } from '@metad/foundation';
+import { CLOCK, SUBJECTS } from '../common/tokens.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { droppedError, unknownError } from '../consensus/proposal-outcome.js';
 import { isLeaderless } from './leader-search.js';
 
 const retryAfterMs = 100;
+/** Longer than the leader's own timeout, so that the leader's answer normally arrives first. */
+export const forwardTimeoutMs = 12_000;
 
 /** Hands a request to the partition's leader; to its successor too, if that one has gone. */
+@Injectable()
 export class CommandForwarder {
   constructor(
     private readonly requester: NatsRequester,
-    private readonly subjects: Subjects,
-    private readonly timeoutMs: number,
-    private readonly featureLevel: () => number,
-    private readonly clock: Clock,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
+    private readonly directory: PartitionDirectory,
+    @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
   /**
@@ -33,7 +38,8 @@ export class CommandForwarder {
   ): Promise<Uint8Array | MetadError> {
     const { leaderCommand, leaderQuery, provedCommand } = this.subjects;
     // Leaders of the release before do not listen there.
-    const isTold = provedBy !== null && this.featureLevel() >= PROVED_COMMAND_LEVEL;
+    const isTold =
+      provedBy !== null && this.directory.cluster().featureLevel >= PROVED_COMMAND_LEVEL;
     const toLeader = isTold ? provedCommand(partition, provedBy) : leaderCommand(partition);
     const subject = kind === 'command' ? toLeader : leaderQuery(partition);
     return this.hand(partition, subject, withNames(body, names), kind === 'command');
@@ -50,7 +56,7 @@ export class CommandForwarder {
     isCommand = true,
   ): Promise<Uint8Array | MetadError> {
     const { clock, requester } = this;
-    const dueAt = clock.monotonic() + this.timeoutMs;
+    const dueAt = clock.monotonic() + forwardTimeoutMs;
     const unknown = (): MetadError => unknownError(partition, 'the leader did not answer');
     for (let isInDoubt = false; ; isInDoubt = true) {
       const leftMs = dueAt - clock.monotonic();

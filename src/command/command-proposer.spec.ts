@@ -3,8 +3,8 @@ import type { MetadError } from '@metad/contract';
 import { partitionId } from '@metad/foundation';
 import { KINDS, checkCommand } from '@metad/kinds/rules';
 import { Admission } from './admission.js';
-import type { CommandExchange } from './command-exchange.js';
 import { CommandProposer } from './command-proposer.js';
+import type { CommandSubmission } from './command-submission.js';
 
 type AdmissionParts = ConstructorParameters<typeof Admission>;
 type Parts = ConstructorParameters<typeof CommandProposer>;
@@ -13,17 +13,14 @@ type Parts = ConstructorParameters<typeof CommandProposer>;
 function onFullDisk() {
   const submitted: string[] = [];
   const consensus = {
-    node: {
-      propose: (_partition: number, _entry: Uint8Array, _observer: object, { request }: Request) =>
-        submitted.push(request.commandId),
-    },
-    termOf: () => 1,
+    propose: (_partition: number, _entry: Uint8Array, { request }: Request) =>
+      submitted.push(request.commandId),
   };
   const directory = { cluster: () => ({ incarnation: 'aa', featureLevel: 2 }) };
   const machines = { user: () => ({ records: null }) };
-  const gauge = { isStorageFull: () => true };
+  const raft = { log: { isStorageFull: () => true } };
   const admission = new Admission(
-    ...([directory, machines, {}, gauge, {}, {}] as unknown as AdmissionParts),
+    ...([directory, machines, {}, raft, {}, {}] as unknown as AdmissionParts),
   );
   const parts = [
     consensus,
@@ -39,8 +36,8 @@ function onFullDisk() {
     const checked = checkCommand(KINDS, 'prod', command, request, () => 1);
     const routed = { namespace: 'prod', command, request, partition: partitionId(1), checked };
     const bytes = Buffer.from(JSON.stringify(request));
-    const exchange = { begin: () => undefined, trace: null, bytes };
-    proposer.propose(routed, exchange as unknown as CommandExchange);
+    const submission = { request: { provedBy: null }, trace: null, bytes };
+    void proposer.propose(routed, submission as unknown as CommandSubmission);
   };
   return { propose, submitted };
 }

@@ -1,72 +1,103 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { invalidField, LIMITS, type CommandReply } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import type { Consensus } from '../consensus/consensus.js';
-import { entryStamp } from '../consensus/entry-stamp.js';
-import type { KindsUptake } from '../consensus/kinds/kinds-uptake.js';
-import type { PartitionDirectory } from '../consensus/partition-directory.js';
-import type { PartitionMachines } from '../consensus/partition-machines.js';
 import {
   dryRunReply,
   encodeCommand,
   encodeEntry,
   toCommandReply,
   type ApplyResult,
+  type EntryStamp,
+  type PositionScope,
 } from '@metad/state-machine';
-import type { Admission } from './admission.js';
-import type { CommandExchange } from './command-exchange.js';
+import { CLOCK } from '../common/tokens.js';
+import { Consensus } from '../consensus/consensus.js';
+import { entryStamp } from '../consensus/entry-stamp.js';
+import { KindsUptake } from '../consensus/kinds/kinds-uptake.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionMachines } from '../consensus/partition-machines.js';
+import { Admission } from './admission.js';
 import type { RoutedCommand } from './command-router.js';
+import type { CommandSubmission } from './command-submission.js';
 import { RenewalBatcher } from './renewal-batcher.js';
 
 const dryRunBarrierMs = 2_000;
 const RENEWALS = 'RenewInstances';
 
-/** On the leader: command → log entry → result → reply. */
+/** Runs on a partition's leader: admits a command, encodes it and proposes it to Raft. */
+@Injectable()
 export class CommandProposer {
   constructor(
     private readonly consensus: Consensus,
     private readonly directory: PartitionDirectory,
     private readonly machines: PartitionMachines,
-    private readonly kinds: Pick<KindsUptake, 'bring'>,
-    private readonly clock: Clock,
+    private readonly kinds: KindsUptake,
+    @Inject(CLOCK) private readonly clock: Clock,
     private readonly admission: Admission,
   ) {}
 
-  /** Answers through `exchange`, in time. Throws what is refused before there is an entry. */
-  propose(routed: RoutedCommand, exchange: CommandExchange): void {
-    const { partition } = routed;
-    const { incarnation } = this.directory.cluster();
-    exchange.begin(routed, { incarnation, partition });
-    this.checkDeadline(routed.request.deadline);
-    const work = this.admission.check(routed, exchange.bytes.length);
-    if (routed.request.dryRun === true) return this.dryRun(routed, exchange);
-    const { trace } = exchange;
-    trace?.proposed(routed.command, routed.request.commandId, partition);
-    if (routed.command === RENEWALS) return this.renew(routed, work, exchange);
-    // A command of a kind that is new to the partition comes after the kind.
-    void this.kinds.bring(partition)?.catch(() => undefined);
-    const { namespace, command, request } = routed;
-    const { bytes: body, provedBy } = exchange;
-    const entry = encodeCommand({ namespace, command, ...this.stamp(), body, provedBy });
-    this.consensus.node.propose(partition, entry, exchange, { request, trace });
+  /**
+   * Resolves with the state machine's result once the command is committed and applied on this
+   * node. Throws at once if the command is not admitted to the log.
+   */
+  propose(routed: RoutedCommand, submission: CommandSubmission): Promise<ApplyResult> {
+    const { namespace, command, request, partition } = routed;
+    const { bytes, trace } = submission;
+    const work = this.admit(routed, bytes.length);
+    trace?.proposed(command, request.commandId, partition);
+    if (command === RENEWALS) {
+      const body = Buffer.from(bytes).toString('utf8');
+      return this.renewals.renew(partition, { namespace, body, work });
+    }
+    // The attachment saves the leader from parsing the body again when it applies the entry.
+    return this.append(routed, bytes, submission.request.provedBy, { request, trace });
   }
 
-  /** The same for a command that came as no request of its own: the log has the only text of it. */
-  async decided(routed: RoutedCommand, provedBy: string | null): Promise<CommandReply> {
+  /** Executes a command that the node has built itself, so that there is no request body. */
+  async execute(routed: RoutedCommand, provedBy: string | null): Promise<CommandReply> {
+    if (routed.request.dryRun === true) return this.dryRun(routed);
+    this.admit(routed);
+    const scope = this.scopeOf(routed);
+    const body = Buffer.from(JSON.stringify(routed.request));
+    return toCommandReply(await this.append(routed, body, provedBy), scope);
+  }
+
+  /** Decides the command against linearizable state, without replicating anything. */
+  async dryRun(routed: RoutedCommand): Promise<CommandReply> {
     const { namespace, command, request, partition } = routed;
-    this.checkDeadline(request.deadline);
-    this.admission.check(routed);
-    if (request.dryRun === true) return this.decideDry(routed);
+    this.admit(routed);
+    await this.kinds.bring(partition);
+    await this.consensus.linearize(partition, dryRunBarrierMs);
+    const result = this.machines.user(partition).dryRun(namespace, command, request, this.stamp());
+    return dryRunReply(result, this.scopeOf(routed));
+  }
+
+  /** Returns what is needed to turn the command's log index into a position. */
+  scopeOf({ partition }: RoutedCommand): PositionScope {
+    return { incarnation: this.directory.cluster().incarnation, partition };
+  }
+
+  /** Returns the amount of work that the command causes; see `Admission.check`. */
+  private admit(routed: RoutedCommand, bodyBytes = 0): number {
+    this.checkDeadline(routed.request.deadline);
+    return this.admission.check(routed, bodyBytes);
+  }
+
+  private append(
+    { namespace, command, partition }: RoutedCommand,
+    body: Uint8Array,
+    provedBy: string | null,
+    attachment?: object,
+  ): Promise<ApplyResult> {
+    // If the partition does not have the newest kinds yet, their entry goes into the log first.
     void this.kinds.bring(partition)?.catch(() => undefined);
-    const body = Buffer.from(JSON.stringify(request));
     const entry = encodeCommand({ namespace, command, ...this.stamp(), body, provedBy });
-    const { incarnation } = this.directory.cluster();
-    const result = await this.consensus.propose<ApplyResult>(partition, entry);
-    return toCommandReply(result, { incarnation, partition });
+    return this.consensus.propose(partition, entry, attachment);
   }
 
   /**
-   * A deadline beyond the deduplication window could not be kept exactly once. By the clock that
-   * stamps the entry: that of the node which forwarded the command may be another.
+   * Rejects a deadline beyond the deduplication window, because a retry that late could apply the
+   * command twice. The check uses the leader's clock, which also stamps the entry.
    */
   private checkDeadline(deadline: string | undefined): void {
     if (deadline === undefined) return;
@@ -74,18 +105,6 @@ export class CommandProposer {
     if (Date.parse(deadline) <= this.clock.now() + windowMs) return;
     const reason = `is further away than the deduplication window (${windowMs} ms)`;
     throw invalidField('deadline', reason);
-  }
-
-  private renew(
-    { namespace, partition }: RoutedCommand,
-    work: number,
-    exchange: CommandExchange,
-  ): void {
-    const body = Buffer.from(exchange.bytes).toString('utf8');
-    this.renewals.renew(partition, { namespace, body, work }).then(
-      (result) => exchange.applied(result),
-      (error: unknown) => exchange.fail(error),
-    );
   }
 
   private readonly renewals = new RenewalBatcher((partition, requests) => {
@@ -97,24 +116,7 @@ export class CommandProposer {
     return this.consensus.propose<readonly ApplyResult[]>(partition, entry);
   });
 
-  private stamp() {
+  private stamp(): EntryStamp {
     return entryStamp(this.clock, this.directory.cluster().featureLevel);
-  }
-
-  /** The same decider at a linearizable point; nothing is replicated. */
-  private dryRun(routed: RoutedCommand, exchange: CommandExchange): void {
-    this.decideDry(routed).then(
-      (reply) => exchange.reply(reply),
-      (error: unknown) => exchange.fail(error),
-    );
-  }
-
-  private async decideDry({ namespace, command, request, partition }: RoutedCommand) {
-    await this.kinds.bring(partition);
-    await this.consensus.linearize(partition, dryRunBarrierMs);
-    const machine = this.machines.user(partition);
-    const result = machine.dryRun(namespace, command, request, this.stamp());
-    const { incarnation } = this.directory.cluster();
-    return dryRunReply(result, { incarnation, partition });
   }
 }

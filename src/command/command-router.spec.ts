@@ -6,7 +6,7 @@ type Parts = ConstructorParameters<typeof CommandRouter>;
 
 const routerAt = (featureLevel: number): CommandRouter => {
   const directory = { cluster: () => ({ featureLevel }), partitionOf: () => 3 };
-  const parts = [{ known: { now: { registry: KINDS } } }, directory];
+  const parts = [{ now: { registry: KINDS } }, directory];
   return new CommandRouter(...(parts as unknown as Parts));
 };
 const setting = {

@@ -1,8 +1,9 @@
+import { Injectable } from '@nestjs/common';
 import { MetadError, type CommandRequest, type Setting } from '@metad/contract';
 import { SET_RECORD_LEVEL } from '@metad/state-machine';
 import { partitionId, type PartitionId } from '@metad/foundation';
-import type { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
-import type { PartitionDirectory } from '../consensus/partition-directory.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { movedError } from '../consensus/proposal-outcome.js';
 import {
   checkCommand,
@@ -23,9 +24,10 @@ export interface RoutedCommand {
 }
 
 /** Checks a command's data against its kind and finds the partition of its key. */
+@Injectable()
 export class CommandRouter {
   constructor(
-    readonly kinds: Pick<KindsBarrier, 'known' | 'learned'>,
+    private readonly kinds: KnownKinds,
     private readonly directory: PartitionDirectory,
   ) {}
 
@@ -35,7 +37,7 @@ export class CommandRouter {
    */
   route(namespace: string, command: string, request: CommandRequest): RoutedCommand {
     const checked = checkCommand(
-      this.kinds.known.now.registry,
+      this.kinds.now.registry,
       namespace,
       command,
       request,
@@ -56,7 +58,7 @@ export class CommandRouter {
         `${featureLevel}: metactl cluster level --raise`;
       throw new MetadError('RULE_VIOLATED', message, { rule: 'feature-level', featureLevel });
     }
-    const { registry } = this.kinds.known.now;
+    const { registry } = this.kinds.now;
     const checked = checkSetRecord(registry, namespace, request, this.partitionOf);
     const partition = partitionId(checked.partition);
     return { namespace, command: SET_RECORD, request, partition, checked };

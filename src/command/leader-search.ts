@@ -1,5 +1,7 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
+import { CLOCK } from '../common/tokens.js';
 
 /** How long a request looks for a leader, all attempts together. */
 export const searchMsMax = 2_000;
@@ -22,9 +24,10 @@ export const isLeaderless = (error: unknown): error is MetadError =>
  * a leader takes it, for `searchMsMax` at most. However many requests wait for a partition, one at
  * a time asks whether it is led again; the others follow once that one has its answer.
  *
- * Only the door that took a request from outside searches. A leader's own subject refuses at once:
- * another door waits behind it.
+ * Only the node that received a request from a client searches. A leader's own subject rejects at
+ * once, because the sender does its own searching.
  */
+@Injectable()
 export class LeaderSearches {
   /** By partition; the one that asked longest ago comes first. */
   private readonly waiting = new Map<number, Set<LeaderSearch>>();
@@ -32,7 +35,7 @@ export class LeaderSearches {
   private cancelProbe: (() => void) | null = null;
   private isStopped = false;
 
-  constructor(private readonly clock: Clock) {}
+  constructor(@Inject(CLOCK) private readonly clock: Clock) {}
 
   /** Requests that wait now. */
   get size(): number {
@@ -46,7 +49,7 @@ export class LeaderSearches {
   }
 
   /** Runs `attempt` until no leader is wanting. Throws what else it throws, and NO_LEADER. */
-  async through<Result>(attempt: () => Promise<Result>): Promise<Result> {
+  async through<Result>(attempt: () => Promise<Result>, deadline?: string): Promise<Result> {
     const startedAt = this.clock.monotonic();
     let search: LeaderSearch | null = null;
     try {
@@ -55,7 +58,7 @@ export class LeaderSearches {
           return await attempt();
         } catch (error) {
           if (!isLeaderless(error)) throw error;
-          const begun = (search ??= this.begin(null, startedAt));
+          const begun = (search ??= this.begin(deadline, startedAt));
           await new Promise<void>((resolve, reject) => begun.refused(error, resolve, reject));
         }
       }

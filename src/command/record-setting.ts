@@ -1,12 +1,15 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type CommandReply, type Setting, type Subjects } from '@metad/contract';
-import type { Consensus } from '../consensus/consensus.js';
+import { SUBJECTS } from '../common/tokens.js';
+import { Consensus } from '../consensus/consensus.js';
 import { droppedError } from '../consensus/proposal-outcome.js';
-import type { CommandForwarder } from './command-forwarder.js';
-import type { CommandProposer } from './command-proposer.js';
-import type { CommandRouter } from './command-router.js';
-import type { LeaderSearches } from './leader-search.js';
+import { CommandForwarder } from './command-forwarder.js';
+import { CommandProposer } from './command-proposer.js';
+import { CommandRouter } from './command-router.js';
+import { LeaderSearches } from './leader-search.js';
 
 /** The way of `SetRecord`, which no subject of commands takes, to the leader of its record. */
+@Injectable()
 export class RecordSetting {
   constructor(
     private readonly router: CommandRouter,
@@ -14,7 +17,7 @@ export class RecordSetting {
     private readonly proposer: CommandProposer,
     private readonly forwarder: CommandForwarder,
     private readonly searches: LeaderSearches,
-    private readonly subjects: Subjects,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
   ) {}
 
   /** Has it decided wherever the leader is. Throws what any command may be refused with. */
@@ -38,7 +41,7 @@ export class RecordSetting {
   async lead(setting: Setting, provedBy: string | null): Promise<CommandReply> {
     const routed = this.router.routeSetting(setting);
     const { partition } = routed;
-    if (this.consensus.serves(partition)) return this.proposer.decided(routed, provedBy);
+    if (this.consensus.serves(partition)) return this.proposer.execute(routed, provedBy);
     throw droppedError(partition, 'notLeader', this.consensus.leaderOf(partition));
   }
 }

@@ -1,28 +1,35 @@
+import { Inject, Injectable } from '@nestjs/common';
 import type { MetadError } from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+import { CLOCK } from '../common/tokens.js';
+import { CommandRejections } from './command-rejections.js';
 
-/** A command that this node answered with an error, kept by reference and read on demand. */
+/** A command that this node answered with an error. */
 export interface RefusedCommand {
-  /** Milliseconds since 1970. */
+  /** Milliseconds since the Unix epoch. */
   readonly at: number;
   readonly namespace: string;
   readonly command: string;
   readonly error: MetadError;
 }
 
-/** More than a screen shows; the oldest makes room for the newest. */
+/** Number of rejections that are kept. The newest replaces the oldest. */
 const refusalsMax = 256;
 
-/** The newest refusals of this node, for operators to look at; costs one slot for each. */
+/** Keeps the most recent rejected commands of this node for the dashboard. */
+@Injectable()
 export class RefusedCommands {
   private readonly slots: RefusedCommand[] = [];
   private next = 0;
 
-  add(refusal: RefusedCommand): void {
-    this.slots[this.next] = refusal;
-    this.next = (this.next + 1) % refusalsMax;
+  constructor(rejections: CommandRejections, @Inject(CLOCK) clock: Pick<Clock, 'now'>) {
+    rejections.onRejected(({ namespace, command, error }) => {
+      this.slots[this.next] = { at: clock.now(), namespace, command, error };
+      this.next = (this.next + 1) % refusalsMax;
+    });
   }
 
-  /** Newest first. */
+  /** Returns the rejections, newest first. */
   newest(): RefusedCommand[] {
     return [...this.slots.slice(this.next), ...this.slots.slice(0, this.next)].reverse();
   }

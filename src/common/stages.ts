@@ -6,7 +6,15 @@ import { invariant } from '@metad/foundation';
  * first: the requests that it has accepted need all other stages. `audit` stops after every stage
  * that accepts requests, so that it stores their last events.
  */
-const START_ORDER = ['events', 'audit', 'watch', 'memory', 'projection', 'http'] as const;
+const START_ORDER = [
+  'events',
+  'audit',
+  'watch',
+  'memory',
+  'projection',
+  'handlers',
+  'http',
+] as const;
 
 /** A part of the node that is started after consensus and stopped before it. */
 export interface Stage {

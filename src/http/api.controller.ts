@@ -1,49 +1,53 @@
-import { Controller, Get, Inject, Post, Req, Res } from '@nestjs/common';
-import type { Request, Response } from 'express';
+import { Controller, Get, HttpCode, Post, Req } from '@nestjs/common';
+import { CommandBus, QueryBus } from '@nestjs/cqrs';
+import type { Request } from 'express';
+import { AdminEntry } from '../admin/admin-entry.js';
 import { AdminRouter } from '../admin/admin-router.js';
-import { Door, type Area } from '../transport/door.js';
-import { permittedTo } from './access/caller.js';
-import { answer } from './http-answer.js';
-import { HttpRequest } from './http-request.js';
+import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
+import { SubmitCommand } from '../command/submit-command.js';
+import { RunQuery } from '../query/queries.js';
+import { permittedTo, type Permitted } from './access/caller.js';
+import { ApiRequest, type HttpRequest } from './http-request.js';
 
-/** Commands, queries and administration by HTTP: the same bodies, answers and errors as by NATS. */
+/** Commands, queries and administration over HTTP, with the same bodies and errors as over NATS. */
 @Controller('api/v1')
 export class ApiController {
   constructor(
-    @Inject(Door) private readonly door: Door,
-    @Inject(AdminRouter) private readonly administration: AdminRouter,
+    private readonly commandBus: CommandBus,
+    private readonly queryBus: QueryBus,
+    private readonly admin: AdminEntry,
+    private readonly adminRouter: AdminRouter,
   ) {}
 
   @Post('commands/:namespace/:command')
-  command(@Req() request: Request, @Res() response: Response): Promise<void> {
-    return this.take('command', request, response);
+  @HttpCode(200)
+  @AcceptsCommands('any')
+  async command(@ApiRequest() request: HttpRequest): Promise<unknown> {
+    return request.formatReply(await this.commandBus.execute(new SubmitCommand(request)));
   }
 
   @Post('queries/:namespace/:query')
-  query(@Req() request: Request, @Res() response: Response): Promise<void> {
-    return this.take('query', request, response);
+  @HttpCode(200)
+  async query(@ApiRequest() request: HttpRequest): Promise<unknown> {
+    return request.formatReply(await this.queryBus.execute(new RunQuery(request)));
   }
 
-  /** `node` is a node's name, or `_any`. */
+  /** `node` is the name of a node, or `_any` for the node that receives the request. */
   @Post('admin/:node/:noun/:verb')
-  admin(@Req() request: Request, @Res() response: Response): Promise<void> {
-    return this.take('admin', request, response);
+  @HttpCode(200)
+  async administer(@ApiRequest() request: HttpRequest): Promise<unknown> {
+    return request.formatReply(await this.admin.execute(request));
   }
 
-  /** Names of the administrative acts. */
+  /** Lists the names of the administrative operations. */
   @Get('admin')
-  verbs(@Res() response: Response): void {
-    answer(response, JSON.stringify({ items: this.administration.names() }));
+  operations(): { items: string[] } {
+    return { items: this.adminRouter.names() };
   }
 
-  /** What the sender of this very request may do. */
+  /** Returns what the sender of this request is allowed to do. */
   @Get('access')
-  access(@Req() request: Request, @Res() response: Response): void {
-    answer(response, JSON.stringify(permittedTo(request)));
-  }
-
-  private async take(area: Area, request: Request, response: Response): Promise<void> {
-    const incoming = new HttpRequest(this.door, request, response);
-    if (await incoming.hasBody()) this.door.handlerOf(area)(incoming);
+  access(@Req() request: Request): Permitted {
+    return permittedTo(request);
   }
 }

@@ -1,14 +1,21 @@
-import type { MetadError } from '@metad/contract';
-import type { Response } from 'express';
+import { MetadError } from '@metad/contract';
+import type { Request, Response } from 'express';
 
-/** `body` is JSON. */
-export function answer(response: Response, body: string | Buffer, status = 200): void {
+const pathCharsMax = 200;
+
+/** Sends a JSON body. */
+export function answer(response: Response, body: string, status = 200): void {
   response.status(status).type('application/json');
   if (status === 503) response.setHeader('Retry-After', '1');
-  if (status === 413) response.setHeader('Connection', 'close'); // The rest is unread.
+  // The rest of an oversized body has not been read, so the connection cannot be reused.
+  if (status === 413) response.setHeader('Connection', 'close');
   response.send(body);
 }
 
-/** Refuses what never gets as far as the door. */
+/** Rejects a request before it reaches Nest. */
 export const answerError = (response: Response, error: MetadError): void =>
   answer(response, JSON.stringify(error.toBody()), error.status);
+
+/** Returns the error for a path that nothing serves. */
+export const pathNotFound = ({ method, path }: Request): MetadError =>
+  new MetadError('NOT_FOUND', `no ${method} on ${path.slice(0, pathCharsMax)}; see /docs`);

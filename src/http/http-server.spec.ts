@@ -5,12 +5,11 @@ import { Controller, Get, Module, Post, Req, Res, type INestApplication } from '
 import { NestFactory } from '@nestjs/core';
 import type { Request, Response } from 'express';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { Door } from '../transport/door.js';
-import { HttpRequest } from './http-request.js';
+import { ApiBodyMiddleware } from './api-body.middleware.js';
 import { HTTP_LIMITS, LimitedAdapter } from './http-server.js';
 import { CutOffs } from './open-connections.js';
 
-const door = new Door(1_000, console);
+const bodies = new ApiBodyMiddleware({ limits: { requestBytesMax: 1_000 } } as never, {} as never);
 
 @Controller()
 class Echo {
@@ -21,8 +20,7 @@ class Echo {
 
   @Post('echo')
   async echo(@Req() request: Request, @Res() response: Response): Promise<void> {
-    const incoming = new HttpRequest(door, request, response);
-    if (await incoming.hasBody()) await incoming.answer(({ value }) => value);
+    await bodies.use(request, response, () => void response.json(request.body));
   }
 }
 

@@ -1,34 +1,40 @@
-import { Module } from '@nestjs/common';
+import { Module, type MiddlewareConsumer, type NestModule } from '@nestjs/common';
 import { APP_FILTER } from '@nestjs/core';
+import { AdminModule } from '../admin/admin.module.js';
 import { OpenIdProvider } from '../auth/oidc/open-id-provider.js';
-import { made } from '../common/made-from.js';
+import type { Logger } from '../common/logger.js';
 import { CONFIGURATION, LOGGER } from '../common/tokens.js';
+import type { Configuration } from '../config/configuration.js';
 import { WatchModule } from '../watch/index.js';
+import { ApiBodyMiddleware } from './api-body.middleware.js';
 import { ApiController } from './api.controller.js';
+import { ErrorFilter } from './error.filter.js';
 import { OpenApiController } from './openapi/openapi.controller.js';
-import { UnservedPathFilter } from './unserved-path.filter.js';
 import { WatchStreamController } from './watch-stream.controller.js';
 
-/** Null where people have no provider. It is asked at once, and nothing waits for its answer. */
-const openIdProvider = made(
-  OpenIdProvider,
-  { configuration: CONFIGURATION, logger: LOGGER },
-  ({ configuration: { http }, logger }) => {
-    if (http.openId === null) return null;
-    const provider = new OpenIdProvider(http.openId, (reason) => {
-      if (reason === null) logger.info('the OpenID provider answers');
-      else logger.warn({ reason }, 'the OpenID provider does not answer: known keys stay good');
-    });
-    void provider.ask();
-    return provider;
-  },
-);
+/** Returns null if no provider is configured. Discovery starts at once and is not awaited. */
+function createOpenIdProvider({ http }: Configuration, logger: Logger): OpenIdProvider | null {
+  if (http.openId === null) return null;
+  const provider = new OpenIdProvider(http.openId, (reason) => {
+    if (reason === null) logger.info('the OpenID provider answers');
+    else logger.warn({ reason }, 'the OpenID provider does not answer: known keys stay good');
+  });
+  void provider.ask();
+  return provider;
+}
 
-/** The contract over HTTP. */
+/** The HTTP API. Its controllers use the same buses and services as those for NATS. */
 @Module({
-  imports: [WatchModule],
+  imports: [AdminModule, WatchModule],
   controllers: [ApiController, WatchStreamController, OpenApiController],
-  providers: [{ provide: APP_FILTER, useClass: UnservedPathFilter }, openIdProvider],
+  providers: [
+    { provide: APP_FILTER, useClass: ErrorFilter },
+    { provide: OpenIdProvider, inject: [CONFIGURATION, LOGGER], useFactory: createOpenIdProvider },
+  ],
   exports: [OpenIdProvider],
 })
-export class HttpModule {}
+export class HttpModule implements NestModule {
+  configure(consumer: MiddlewareConsumer): void {
+    consumer.apply(ApiBodyMiddleware).forRoutes(ApiController);
+  }
+}

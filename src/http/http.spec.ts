@@ -1,14 +1,15 @@
 import 'reflect-metadata';
 import { request as httpRequest } from 'node:http';
-import { Module, type INestApplication } from '@nestjs/common';
+import { Module, type INestApplication, type MiddlewareConsumer } from '@nestjs/common';
 import { APP_FILTER } from '@nestjs/core';
+import { CommandBus, QueryBus } from '@nestjs/cqrs';
 import { Test } from '@nestjs/testing';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadError, subjectsUnder } from '@metad/contract';
 import { AdminEntry } from '../admin/admin-entry.js';
 import { AdminRouter } from '../admin/admin-router.js';
-import { Door } from '../transport/door.js';
-import type { IncomingRequest } from '../transport/incoming-request.js';
+import type { SubmitCommand } from '../command/submit-command.js';
+import { CONFIGURATION, LOGGER } from '../common/tokens.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import type { NatsRequester } from '@metad/client';
 import { NodeFacts } from '../common/node-facts.js';
@@ -18,21 +19,21 @@ import { WatchService, type WatchSink } from '../watch/index.js';
 import { apply, GPU_POOL, informed } from '../consensus/kinds/testing/applied.js';
 import { ApiController } from './api.controller.js';
 import { OpenApiController } from './openapi/openapi.controller.js';
-import { UnservedPathFilter } from './unserved-path.filter.js';
+import { ApiBodyMiddleware } from './api-body.middleware.js';
+import { ErrorFilter } from './error.filter.js';
 import { WatchStreamController } from './watch-stream.controller.js';
 
 const bytesMax = 1_000;
 const log = new WatchedLog(1);
 const node = new WatchedNode(log);
 
-const door = new Door(bytesMax, console);
-door.serve('command', (request: IncomingRequest) =>
-  request.answer(({ body }) => {
+const commandBus = {
+  execute: ({ request }: SubmitCommand) => {
     const [namespace, command] = request.names;
     if (command === 'Refused') throw new MetadError('VERSION_CONFLICT', 'it is 8', { version: 8 });
-    return { namespace, command, body: Buffer.from(body).toString() };
-  }),
-);
+    return { namespace, command, body: Buffer.from(request.read().body).toString() };
+  },
+};
 const watches = {
   open: (namespace: string, filter: object, from: string, sink: WatchSink) => {
     if (from.startsWith('m1.zz')) throw new MetadError('INCARNATION_CHANGED', 'another history');
@@ -51,20 +52,27 @@ const acts = new AdminEntry(
   'n1',
   informed(),
 );
-door.serve('admin', (request) => acts.take(request));
 
 @Module({
   controllers: [ApiController, WatchStreamController, OpenApiController],
   providers: [
-    { provide: APP_FILTER, useClass: UnservedPathFilter },
-    { provide: Door, useValue: door },
+    { provide: APP_FILTER, useClass: ErrorFilter },
+    { provide: CommandBus, useValue: commandBus },
+    { provide: QueryBus, useValue: {} },
+    { provide: CONFIGURATION, useValue: { limits: { requestBytesMax: bytesMax } } },
+    { provide: LOGGER, useValue: console },
+    { provide: AdminEntry, useValue: acts },
     { provide: AdminRouter, useValue: administration },
     { provide: WatchService, useValue: watches },
     { provide: KnownKinds, useValue: known },
     { provide: NodeFacts, useValue: { version: '0.1.0' } },
   ],
 })
-class TestModule {}
+class TestModule {
+  configure(consumer: MiddlewareConsumer) {
+    consumer.apply(ApiBodyMiddleware).forRoutes(ApiController);
+  }
+}
 
 let app: INestApplication;
 let url: string;

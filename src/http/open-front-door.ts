@@ -6,7 +6,6 @@ import type { CutOffs } from './open-connections.js';
 import { AdminRouter } from '../admin/admin-router.js';
 import type { HttpSettings } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
-import { orNull } from '../common/made-from.js';
 import { Metrics, type Readings } from '../telemetry/metrics.js';
 import { FrontDoor, type RefusedAccess } from './access/front-door.js';
 import type { LimitedAdapter } from './http-server.js';
@@ -29,7 +28,7 @@ export function openFrontDoor(
   const router = app.get(AdminRouter);
   const door = new FrontDoor({
     tokens,
-    provider: app.get(orNull(OpenIdProvider)),
+    provider: app.get<OpenIdProvider | null>(OpenIdProvider),
     loopbackNames: isLoopback(host) ? hosts : null,
     isTls: tls !== null,
     onlyReads: (noun, verb) => router.onlyReads(noun, verb),

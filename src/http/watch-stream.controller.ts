@@ -1,10 +1,8 @@
-import { Controller, Get, Inject, Param, Query, Req, Res } from '@nestjs/common';
+import { Controller, Get, Param, Query, Req, Res } from '@nestjs/common';
 import type { Request, Response } from 'express';
 import { invalidField } from '@metad/contract';
-import { Door } from '../transport/door.js';
 import { WatchService } from '../watch/index.js';
 import { EventStream } from './event-stream.js';
-import { HttpRequest } from './http-request.js';
 
 /**
  * A watch as server-sent events: `GET /api/v1/watch/<namespace>?kind=resource&node=n1&from=now`.
@@ -14,10 +12,7 @@ import { HttpRequest } from './http-request.js';
  */
 @Controller('api/v1/watch')
 export class WatchStreamController {
-  constructor(
-    @Inject(Door) private readonly door: Door,
-    @Inject(WatchService) private readonly watches: WatchService,
-  ) {}
+  constructor(private readonly watches: WatchService) {}
 
   @Get(':namespace')
   async watch(
@@ -27,19 +22,15 @@ export class WatchStreamController {
     @Res() response: Response,
   ): Promise<void> {
     const stream = new EventStream(response);
-    try {
-      const { from: start = 'now', filter, ...fields } = query;
-      const from = request.header('last-event-id') ?? start;
-      if (typeof from !== 'string') throw twice('from');
-      const wanted = parseFilter(filter, fields);
-      const watcher = await this.watches.open(namespace, wanted, from, stream);
-      response.on('close', () => this.watches.close(watcher));
-      // The reader may have left while this node learned of new kinds.
-      if (response.destroyed) this.watches.close(watcher);
-      else stream.begin(watcher, this.watches.positionOf(watcher));
-    } catch (error) {
-      new HttpRequest(this.door, request, response).refuse(error);
-    }
+    const { from: start = 'now', filter, ...fields } = query;
+    const from = request.header('last-event-id') ?? start;
+    if (typeof from !== 'string') throw twice('from');
+    const wanted = parseFilter(filter, fields);
+    const watcher = await this.watches.open(namespace, wanted, from, stream);
+    response.on('close', () => this.watches.close(watcher));
+    // The reader may have left while this node learned of new kinds.
+    if (response.destroyed) this.watches.close(watcher);
+    else stream.begin(watcher, this.watches.positionOf(watcher));
   }
 }
 

@@ -18,11 +18,13 @@ beforeEach(() => {
 
 function come(namespace: string, times = 1): void {
   for (let count = 0; count < times; count += 1) {
-    const isNow = pace.pass(namespace, (refusal) => {
-      if (refusal === null) begun.push(namespace);
-      else refused.push(refusal.message);
-    });
-    if (isNow) begun.push(namespace);
+    const turn = pace.wait(namespace);
+    if (turn === null) begun.push(namespace);
+    else
+      turn.then(
+        () => begun.push(namespace),
+        (error: Error) => refused.push(error.message),
+      );
   }
 }
 

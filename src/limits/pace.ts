@@ -33,23 +33,24 @@ export class Pace {
   ) {}
 
   /**
-   * Returns true when the next may begin now. Otherwise calls `done` later: with null when its turn
-   * has come, or with RATE_LIMITED.
+   * Returns null if the operation may start now. Otherwise returns a promise that resolves when its
+   * turn has come, or rejects with RATE_LIMITED.
    */
-  pass(namespace: string, done: (refusal: MetadError | null) => void): boolean {
+  wait(namespace: string): Promise<void> | null {
     const now = this.clock.monotonic();
     const perSecond = this.limits.of(namespace);
     const nextAt = Math.max(this.nextAt.get(namespace) ?? 0, now);
     const waitMs = nextAt - aheadMs - now;
     if (perSecond === 0 || waitMs > waitMsMax) {
-      this.clock.after(waitMsMax, () => done(this.refusal(namespace, perSecond)));
-      return false;
+      return this.sleep(waitMsMax).then(() => Promise.reject(this.refusal(namespace, perSecond)));
     }
     if (this.nextAt.size >= this.remembered) this.forget(now);
     this.nextAt.set(namespace, nextAt + 1_000 / perSecond);
-    if (waitMs <= 0) return true;
-    this.clock.after(Math.ceil(waitMs), () => done(null));
-    return false;
+    return waitMs <= 0 ? null : this.sleep(Math.ceil(waitMs));
+  }
+
+  private sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.clock.after(ms, resolve));
   }
 
   private forget(now: number): void {

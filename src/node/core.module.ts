@@ -7,9 +7,8 @@ import { NODE_INBOXES } from '../transport/nats/inboxes.js';
 import type { ProgramKinds } from '@metad/kinds/custom';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { AdminRouter } from '../admin/admin-router.js';
-import type { CommandPipeline } from '../command/guarded-commands.module.js';
+import { EXTENSIONS, type Extensions } from '../common/extensions.js';
 import type { Configuration } from '../config/configuration.js';
-import { Door } from '../transport/door.js';
 import { Faults } from '../common/faults.js';
 import type { Logger } from '../common/logger.js';
 import { NodeFacts } from '../common/node-facts.js';
@@ -19,18 +18,18 @@ import { Stages } from '../common/stages.js';
 import type { Tracing } from '../telemetry/tracing/tracing.js';
 import * as tokens from '../common/tokens.js';
 
-/** What exists before the application does: made by main, handed in whole. */
-export interface Surroundings {
+/** The values that exist before the Nest application is created. */
+export interface AppOptions {
   readonly configuration: Configuration;
   readonly logger: Logger;
   readonly connection: NatsConnection;
   readonly version: string;
   readonly tracing: Tracing | null;
   readonly kinds: ProgramKinds;
-  readonly pipeline: CommandPipeline;
+  readonly extensions: Extensions;
 }
 
-/** What every stage may ask for. */
+/** Provides the configuration, the logger, the NATS connection and other shared values. */
 @Global()
 @Module({})
 export class CoreModule {
@@ -41,7 +40,8 @@ export class CoreModule {
     version,
     tracing,
     kinds,
-  }: Surroundings): DynamicModule {
+    extensions,
+  }: AppOptions): DynamicModule {
     const inbox = randomBytes(16).toString('hex');
     const providers = [
       { provide: tokens.CONFIGURATION, useValue: configuration },
@@ -62,7 +62,7 @@ export class CoreModule {
       NodeFacts,
       AdminRouter,
       Stages,
-      { provide: Door, useValue: new Door(configuration.limits.requestBytesMax, logger, tracing) },
+      { provide: EXTENSIONS, useValue: extensions },
       Faults,
       // Created here because it must measure its baseline before the log is recovered.
       {

@@ -3,12 +3,13 @@ import { Faults } from '../common/faults.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { DrainOperations } from './drain.operations.js';
 import { Lifecycle } from './lifecycle.js';
+import { ServiceDiscovery } from './service-discovery.js';
 
 /** Provides the start, drain and shutdown of this node. */
 @Global()
 @Module({
   imports: [ConsensusModule],
-  providers: [Lifecycle, DrainOperations],
+  providers: [Lifecycle, DrainOperations, ServiceDiscovery],
   exports: [Lifecycle],
 })
 export class LifecycleModule implements OnModuleInit {

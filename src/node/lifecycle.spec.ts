@@ -4,7 +4,6 @@ import { Lifecycle } from './lifecycle.js';
 import { Stages } from '../common/stages.js';
 
 type Parts = ConstructorParameters<typeof Lifecycle>;
-type Strategy = Parameters<Lifecycle['untilStopped']>[0];
 
 const done = async (): Promise<void> => undefined;
 
@@ -16,15 +15,15 @@ async function linesOfOneLife(level: string): Promise<string[]> {
   const configuration = { node: 'n1', members: ['n1', 'n2'], partitions: 8 };
   const parts = { members: { onLeaving: () => undefined } };
   const stage = { start: done, stop: done, onServing: () => undefined, untilServing: done, parts };
-  const given = [configuration, stage, { follow: done }, logger, {}, new Stages()];
-  const lifecycle = new Lifecycle(...(given as unknown as Parts));
   const strategy = {
     openAdmin: () => undefined,
     openShared: () => setImmediate(() => lifecycle.fail(new Error('enough'))),
     close: done,
   };
+  const given = [configuration, stage, { follow: done }, logger, {}, new Stages(), strategy];
+  const lifecycle: Lifecycle = new Lifecycle(...(given as unknown as Parts));
   const listens = { http: 'http://127.0.0.1:8080', probes: 'http://127.0.0.1:9080' };
-  await lifecycle.untilStopped(strategy as unknown as Strategy, listens);
+  await lifecycle.untilStopped(listens);
   return lines;
 }
 

@@ -4,7 +4,7 @@ import { delay, type PartitionId } from '@metad/foundation';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { NatsHealth } from '../transport/nats/nats-connection.js';
-import type { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
+import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ConsensusStage } from '../consensus/consensus-stage.js';
 import { NodeFacts, type NodeState } from '../common/node-facts.js';
 import { Stages, type Stage } from '../common/stages.js';
@@ -37,7 +37,6 @@ interface Listens {
 export class Lifecycle {
   private stopRequested!: (reason: string) => void;
   private readonly stopReason: Promise<string>;
-  private strategy: NatsServerStrategy | null = null;
   private draining: Promise<void> | null = null;
   private exitCode = 0;
   private readonly shutters: (() => void)[] = [];
@@ -49,6 +48,7 @@ export class Lifecycle {
     @Inject(LOGGER) private readonly logger: Logger,
     private readonly facts: NodeFacts,
     private readonly stages: Stages,
+    private readonly strategy: NatsServerStrategy,
   ) {
     this.stopReason = new Promise((resolve) => (this.stopRequested = resolve));
   }
@@ -68,12 +68,11 @@ export class Lifecycle {
    * when nobody could take over, or when the node does not serve.
    */
   async drain(): Promise<void> {
-    const { strategy } = this;
     if (this.state === 'drained') return;
-    if (strategy === null || this.state === 'starting' || this.state === 'stopping') {
+    if (this.state === 'starting' || this.state === 'stopping') {
       throw ruleViolated('node-serving', `a node that is ${this.state} cannot be drained`);
     }
-    this.draining ??= this.retire(strategy).finally(() => (this.draining = null));
+    this.draining ??= this.retire().finally(() => (this.draining = null));
     await this.draining;
     if (this.state !== 'draining') return;
     if (this.consensus.leads() === 0) {
@@ -89,7 +88,7 @@ export class Lifecycle {
   undrain(): void {
     if (this.state !== 'draining' && this.state !== 'drained') return;
     this.consensus.undrain();
-    this.strategy?.openShared();
+    this.strategy.openShared();
     this.facts.state = 'serving';
     this.logger.info('undrained');
   }
@@ -103,26 +102,25 @@ export class Lifecycle {
   }
 
   /** Starts, serves, and resolves with the exit code once everything has stopped. */
-  async untilStopped(strategy: NatsServerStrategy, listens: Listens): Promise<number> {
+  async untilStopped(listens: Listens): Promise<number> {
     this.listenToSignals();
-    this.strategy = strategy;
     void this.natsHealth.follow();
-    this.follow(strategy);
-    strategy.openAdmin();
-    const starting = this.start(strategy, listens).catch((error: unknown) =>
+    this.follow();
+    this.strategy.openAdmin();
+    const starting = this.start(listens).catch((error: unknown) =>
       this.fail(error instanceof Error ? error : new Error(String(error))),
     );
     const reason = await this.stopReason;
     const atOnce = reason === 'fault' || this.state === 'starting';
     this.facts.state = 'stopping';
     this.logger.info({ reason }, 'stopping');
-    const stopping = this.stop(strategy, atOnce);
+    const stopping = this.stop(atOnce);
     await within(reason === 'fault' ? failedStopMsMax : stopMsMax, stopping);
     await within(100, starting);
     return this.exitCode;
   }
 
-  private async start(strategy: NatsServerStrategy, listens: Listens): Promise<void> {
+  private async start(listens: Listens): Promise<void> {
     const { members, partitions } = this.configuration;
     await this.consensus.start();
     for (const stage of this.stages.all) {
@@ -132,7 +130,7 @@ export class Lifecycle {
     }
     await this.consensus.untilServing();
     if (this.isStopping) return;
-    strategy.openShared();
+    this.strategy.openShared();
     this.facts.state = 'serving';
     // Whoever asks it while it goes would wait for leaders that it no longer hears of.
     this.consensus.parts.members.onLeaving(() => {
@@ -142,23 +140,23 @@ export class Lifecycle {
     this.logger.child({}, { level: 'info' }).info({ ...listens, members, partitions }, 'ready');
   }
 
-  private async stop(strategy: NatsServerStrategy, atOnce: boolean): Promise<void> {
+  private async stop(atOnce: boolean): Promise<void> {
     if (!atOnce) {
-      await (this.draining ??= this.retire(strategy));
+      await (this.draining ??= this.retire());
       await this.eachStage((stage) => stage.flush?.(stageTimeoutMs));
     }
     await this.eachStage((stage) => stage.stop(atOnce ? 0 : stageTimeoutMs));
-    await strategy.close();
+    await this.strategy.close();
     await this.consensus.stop();
   }
 
   /** Nobody new asks, others lead, and what was asked before is answered. */
-  private async retire(strategy: NatsServerStrategy): Promise<void> {
+  private async retire(): Promise<void> {
     if (this.state !== 'stopping') this.facts.state = 'draining';
     const startedAt = systemClock.monotonic();
-    await strategy.closeShared();
+    await this.strategy.closeShared();
     await this.consensus.drain(drainTimeoutMs);
-    await this.untilAnswered(strategy);
+    await this.untilAnswered();
     const ms = Math.round(systemClock.monotonic() - startedAt);
     this.logger.info({ ms, leads: this.consensus.leads() }, 'drained');
   }
@@ -177,18 +175,18 @@ export class Lifecycle {
     }
   }
 
-  private async untilAnswered(strategy: NatsServerStrategy): Promise<void> {
+  private async untilAnswered(): Promise<void> {
     const giveUpAt = systemClock.monotonic() + drainTimeoutMs;
-    while (strategy.pending() > 0 && systemClock.monotonic() < giveUpAt) {
+    while (this.strategy.pending() > 0 && systemClock.monotonic() < giveUpAt) {
       await delay(systemClock, pendingPollMs);
     }
   }
 
   /** A leader answers on its partition's own subjects exactly while it serves. */
-  private follow(strategy: NatsServerStrategy): void {
+  private follow(): void {
     this.consensus.onServing((partition: PartitionId, serving: boolean) => {
-      if (serving) strategy.openLeader(partition);
-      else strategy.closeLeader(partition);
+      if (serving) this.strategy.openLeader(partition);
+      else this.strategy.closeLeader(partition);
       if (serving && this.state === 'drained') systemClock.after(neededAfterMs, () => this.help());
     });
   }

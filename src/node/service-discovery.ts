@@ -1,10 +1,13 @@
+import { Inject, Injectable } from '@nestjs/common';
 import { randomBytes } from 'node:crypto';
-import type { NodeFacts } from '../common/node-facts.js';
+import { NodeFacts } from '../common/node-facts.js';
 import type { Subjects } from '@metad/contract';
 import { Inboxes } from '../transport/nats/inboxes.js';
 import type { Msg, NatsConnection, Subscription } from '@nats-io/transport-node';
-import type { Area } from '../transport/door.js';
-import type { EndpointStatistics } from '../transport/nats/endpoint-statistics.js';
+import { CONFIGURATION, CONNECTION, SUBJECTS } from '../common/tokens.js';
+import type { Configuration } from '../config/configuration.js';
+import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
+import type { Pattern } from '../transport/patterns.js';
 
 type DiscoveryFacts = Pick<NodeFacts, 'node' | 'cluster' | 'version' | 'startedAt'>;
 
@@ -19,19 +22,20 @@ const typeOf = (kind: string): string => `io.nats.micro.v1.${kind}_response`;
  * nodes. By hand, since the subjects are served by the strategy and not by the services library;
  * the tests hold these answers against that library's client and service.
  */
+@Injectable()
 export class ServiceDiscovery {
   readonly id = randomBytes(11).toString('hex').toUpperCase();
   private subscriptions: Subscription[] = [];
   private readonly inboxes: Inboxes;
 
   constructor(
-    private readonly connection: NatsConnection,
-    private readonly subjects: Subjects,
-    private readonly facts: DiscoveryFacts,
-    private readonly statistics: ReadonlyMap<Area, EndpointStatistics>,
-    inboxPrefix: string | null = null,
+    @Inject(CONNECTION) private readonly connection: NatsConnection,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
+    @Inject(NodeFacts) private readonly facts: DiscoveryFacts,
+    @Inject(NatsServerStrategy) private readonly transport: Pick<NatsServerStrategy, 'statistics'>,
+    @Inject(CONFIGURATION) { nats }: Pick<Configuration, 'nats'>,
   ) {
-    this.inboxes = new Inboxes(inboxPrefix);
+    this.inboxes = new Inboxes(nats.inboxPrefix);
   }
 
   start(): void {
@@ -75,7 +79,7 @@ export class ServiceDiscovery {
 
   private stats(): object {
     const endpoints = this.endpoints().map((endpoint) => {
-      const counted = this.statistics.get(endpoint.name.replace('-', '.') as Area);
+      const counted = this.transport.statistics.get(endpoint.name.replace('-', '.') as Pattern);
       const { requests = 0, errors = 0, lastError = '', totalMs = 0 } = counted ?? {};
       const nanos = Math.round(totalMs * nanosPerMs);
       return {

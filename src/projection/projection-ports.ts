@@ -4,6 +4,7 @@ import type {
   EntrySource,
   PgDatabaseOptions,
   ProjectionDefinition,
+  ProjectionEventBus,
   RebuildSource,
   RecordsAt,
   TableHints,
@@ -37,20 +38,14 @@ export interface ProjectionPorts {
   readonly hints?: TableHints;
   /** Tells the log which index the tables still need next. */
   hold?(partition: PartitionId, index: number): void;
-  /** Receives a copy of every event once its rows are written, for side effects. */
-  readonly eventBus?: EffectsBus;
+  /** The bus through which committed events reach the projections. */
+  readonly eventBus: ProjectionEventBus;
   /** The other nodes' administration, and this one's: what a job on all nodes works through. */
   readonly peers?: PeerNodes;
   /** Entries whose rows this node has written. Must not throw. */
-  onWritten?(entries: readonly AppliedEntry[]): void;
+  readonly onWritten?: (entries: readonly AppliedEntry[]) => void;
   /** What an operator should read. */
   onTrouble(reason: string, error: unknown): void;
-}
-
-export interface EffectsBus {
-  publish(event: object): unknown;
-  /** False while nobody listens: then no copies are made. */
-  isHeard(): boolean;
 }
 
 export interface PeerNodes {

@@ -1,10 +1,11 @@
 import { MetadError } from '@metad/contract';
-import { delay } from '@metad/foundation';
+import { delay, type PartitionId } from '@metad/foundation';
 import {
   backOffDelay,
   type DeadLetters,
   describeFailure,
   type ProjectionVersion,
+  type SqlDatabase,
 } from '@metad/projection';
 import type { ProjectionJobs } from './jobs/projection-jobs.js';
 import type { Projected, ProjectionPorts, ProjectionSettings } from './projection-ports.js';
@@ -22,6 +23,16 @@ export interface WrittenSchema {
   readonly reason?: string;
 }
 
+/** The read model while its database is open. It is replaced whenever the schema is reopened. */
+export interface ReadModelSession {
+  readonly database: SqlDatabase;
+  readonly incarnation: string;
+  /** Returns true if this node is the one that writes the partition's rows. */
+  writes(partition: PartitionId): boolean;
+  /** Returns the index up to which all running projections have committed their rows. */
+  projectedIndex(partition: PartitionId): number;
+}
+
 /** Between two looks at whether a kind is shown. */
 const lookMs = 20;
 
@@ -34,6 +45,8 @@ const lookMs = 20;
 export class ProjectionService {
   /** What queries read. Usable at once; refuses with RESTORING until the database is reached. */
   readonly tables = new ServedTables();
+  /** Null while the database is not open. */
+  session: ReadModelSession | null = null;
   private running: RunningProjections | null = null;
   private ended: Promise<void> = Promise.resolve();
   private stopRequested: () => void = () => undefined;
@@ -217,6 +230,12 @@ export class ProjectionService {
     const { schema } = this.settings;
     const running = await RunningProjections.begin(open, schema, history, projected, ports);
     this.running = running;
+    this.session = {
+      database: open.database,
+      incarnation: history.incarnation,
+      writes: (partition) => running.register.writes(partition),
+      projectedIndex: (partition) => running.projectedIndex(partition),
+    };
     running.kinds.follow();
     this.reason = 'running';
     this.tables.open({
@@ -232,6 +251,7 @@ export class ProjectionService {
       },
     });
     const lost = await Promise.race([running.lost, this.stopping]);
+    this.session = null;
     this.reason = lost ?? 'the node is stopping';
     this.tables.close(this.reason);
     await running.stop();

@@ -14,7 +14,6 @@ import type { Projected, ProjectionPorts } from './projection-ports.js';
 import type { OpenReadModel } from './read-model-connection.js';
 import { isSchemaGone } from './schema/read-model-schema.js';
 import { SchemaRegister, type History } from './schema/schema-register.js';
-import { SideEffects } from './side-effects.js';
 import { doFit, isOfProgram, PAUSED, Supervisor } from './supervisor.js';
 
 /** Whether the database is still the one that was opened, and why it is not. */
@@ -55,6 +54,13 @@ export class RunningProjections {
     return this.watchers.supervisor.whyWaiting(projection);
   }
 
+  /** Returns the lowest checkpoint of a partition. Paused and halted projections do not count. */
+  projectedIndex(partition: PartitionId): number {
+    const { processor } = this;
+    const running = processor.versions.filter(({ fault }) => fault === null);
+    return Math.min(...running.map(({ name }) => processor.watermark(name)?.at(partition) ?? 0));
+  }
+
   /** Other tables than this node's are in use. */
   switched(): void {
     this.watchers.supervisor.lookSoon();
@@ -90,6 +96,7 @@ export class RunningProjections {
     const supervisor = new Supervisor(ports, incarnation, database, register);
     const shared = {
       source,
+      eventBus: ports.eventBus,
       clock,
       database,
       incarnation,
@@ -105,7 +112,6 @@ export class RunningProjections {
         if (error instanceof DatabaseWentBack || isSchemaGone(error)) loss.declare(reason);
       },
     };
-    const effects = ports.eventBus && new SideEffects(ports.eventBus, definitions, ports);
     const versions = await openVersions(database, opened);
     await register.tell(doFit(opened, versions));
     const pause = (version: ProjectionVersion): void => {
@@ -115,13 +121,7 @@ export class RunningProjections {
     const processor = new OrderedProcessor(
       {
         ...shared,
-        ...((effects ?? ports.onWritten) && {
-          onWritten: (entries) => {
-            effects?.publish(entries);
-            ports.onWritten?.(entries);
-          },
-          isCollecting: () => ports.onWritten !== undefined || effects?.isHeard === true,
-        }),
+        ...(ports.onWritten && { onWritten: ports.onWritten }),
         inspect: (version, incarnations) => supervisor.inspect(version, incarnations),
         isCompacted: (error) => error instanceof PositionCompacted,
       },

@@ -20,7 +20,9 @@ function lookUps(isCutOff: boolean) {
     return Buffer.from(JSON.stringify(fromLeader));
   };
   const searches = new LeaderSearches(clock);
-  return { clock, asked, leaders: new LeaderLookUps(searches, { forward }, () => isCutOff) };
+  const consensus = { node: { status: () => ({ state: isCutOff ? 'stopped' : 'running' }) } };
+  const leaders = new LeaderLookUps(searches, { forward } as never, consensus as never);
+  return { clock, asked, leaders };
 }
 
 describe('a look-up that this node cannot confirm', () => {

@@ -1,8 +1,10 @@
+import { Injectable } from '@nestjs/common';
 import { readReply } from '@metad/client';
 import { MetadError, type QueryReply } from '@metad/contract';
 import { partitionId, type PartitionId } from '@metad/foundation';
-import type { CommandForwarder } from '../command/command-forwarder.js';
-import { isLeaderless, type LeaderSearches } from '../command/leader-search.js';
+import { CommandForwarder } from '../command/command-forwarder.js';
+import { isLeaderless, LeaderSearches } from '../command/leader-search.js';
+import { Consensus } from '../consensus/consensus.js';
 
 export interface QueryNames {
   readonly namespace: string;
@@ -10,12 +12,12 @@ export interface QueryNames {
 }
 
 /** Queries at any node that need a leader to say how far they must read. */
+@Injectable()
 export class LeaderLookUps {
-  /** `isCutOff`: this node's replica takes no part in the partition, whoever leads it. */
   constructor(
     private readonly searches: LeaderSearches,
-    private readonly forwarder: Pick<CommandForwarder, 'forward'>,
-    private readonly isCutOff: (partition: PartitionId) => boolean,
+    private readonly forwarder: CommandForwarder,
+    private readonly consensus: Consensus,
   ) {}
 
   /**
@@ -41,5 +43,11 @@ export class LeaderLookUps {
         return reply as unknown as QueryReply;
       }
     });
+  }
+
+  /** Returns true if this node's replica takes no part in the partition, whoever leads it. */
+  private isCutOff(partition: PartitionId): boolean {
+    const state = this.consensus.node.status(partition)?.state;
+    return state !== 'running' && state !== 'quiet';
   }
 }

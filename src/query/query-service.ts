@@ -1,3 +1,4 @@
+import { Inject, Injectable, Optional } from '@nestjs/common';
 import {
   ALL_NAMESPACES,
   formatPosition,
@@ -13,8 +14,13 @@ import {
 } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { Shares } from '../limits/shares.js';
-import type { KnownKinds } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import { movedError } from '../consensus/proposal-outcome.js';
+import { NodeShares } from '../limits/node-shares.js';
+import { defaultProjectionSettings } from '../projection/projection-ports.js';
+import { ServedTables } from '../projection/served-tables.js';
+import { MachineLookup } from './local/machine-lookup.js';
+import { NodeBarrier } from './local/node-barrier.js';
 import { Freshness, type TablesDemand } from './freshness.js';
 import { pageStatement, readPage } from './page/page-reader.js';
 import {
@@ -37,19 +43,22 @@ export interface QueryServiceOptions {
  * from memory (one record by key) or from SQL (lists). The reply's position is what the answer
  * holds at least: of memory it is taken before reading, of SQL the reading statement tells it.
  */
+@Injectable()
 export class QueryService {
   private readonly freshness: Freshness;
+  /** Limits how many database connections each namespace may use at once. */
+  private readonly connections: Pick<Shares, 'during'>;
 
   constructor(
-    private readonly kinds: Pick<KnownKinds, 'now'>,
-    private readonly lookup: RecordLookup,
-    private readonly barrier: ReadBarrier,
-    /** Null when the node runs without SQL projections. */
-    private readonly model: ReadModel | null,
-    /** Of connections to the tables. */
-    private readonly connections: Pick<Shares, 'during'>,
-    options: QueryServiceOptions = { waitMs: 5_000 },
+    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
+    @Inject(MachineLookup) private readonly lookup: RecordLookup,
+    @Inject(NodeBarrier) private readonly barrier: ReadBarrier,
+    /** Null if the node runs without a database. */
+    @Inject(ServedTables) private readonly model: ReadModel | null,
+    limits: NodeShares,
+    @Optional() options: QueryServiceOptions = { waitMs: 5_000 },
   ) {
+    this.connections = limits.open('lists', 'lists', defaultProjectionSettings.queryConnectionsMax);
     this.freshness = new Freshness(barrier, options.waitMs);
   }
 
@@ -81,7 +90,7 @@ export class QueryService {
       case 'outcome':
         return this.outcome(query, checked, at);
       case 'events':
-        throw this.unknownQuery(name); // The stage that answers it is not there.
+        throw this.unknownQuery(name); // `RunQueryHandler` sends it to the watch module.
     }
   }
 

@@ -1,48 +1,65 @@
 import { describe, expect, it } from '@jest/globals';
-import { MetadError } from '@metad/contract';
-import { AskedRequest } from './testing/asked-request.js';
+import { ForbiddenException, UnauthorizedException } from '@nestjs/common';
+import { RpcException } from '@nestjs/microservices';
+import { tooLarge } from '@metad/contract';
+import { encodeJson, JsonText } from './json-text.js';
+import { TestRequest } from './testing/test-request.js';
 
-describe("a packet of Nest's ClientProxy", () => {
+describe("a packet from Nest's ClientProxy", () => {
   const packet = (data: unknown) => ({ pattern: 'metad.v1.query.prod.GetTenant', data, id: 'a1' });
 
-  it('is answered in its own form', async () => {
-    const asked = new AskedRequest([], packet({ a: 1 }));
-    expect(await asked.answer(({ value }) => ({ got: value }))).toBe('ok');
-    const response = { got: { a: 1 } };
-    expect(asked.answers).toEqual([
-      { body: { id: 'a1', response, isDisposed: true }, failure: null },
-    ]);
-  });
+  it.each([{ outcome: 'applied' }, new JsonText('{"outcome":"applied"}')])(
+    'is unwrapped, and its reply is wrapped: %p',
+    (reply) => {
+      const request = new TestRequest([], packet({ a: 1 }));
+      expect(request.read().value).toEqual({ a: 1 });
+      expect(JSON.parse(encodeJson(request.formatReply(reply)))).toEqual({
+        id: 'a1',
+        response: { outcome: 'applied' },
+        isDisposed: true,
+      });
+    },
+  );
 
-  it('is answered so with the bytes of another node, too', () => {
-    const asked = new AskedRequest([], packet({}));
-    asked.read();
-    asked.pass(Buffer.from('{"outcome":"applied"}'));
-    expect(asked.answers[0]?.body).toEqual({
+  it('gets a wrapped error even if it is too large to be parsed', () => {
+    const request = new TestRequest([], packet({ a: 'x'.repeat(200) }), { requestBytesMax: 100 });
+    expect(() => request.read()).toThrow(expect.objectContaining({ code: 'TOO_LARGE' }));
+    expect(JSON.parse(request.formatError(tooLarge(100)).body)).toMatchObject({
       id: 'a1',
-      response: { outcome: 'applied' },
+      err: { code: 'TOO_LARGE' },
       isDisposed: true,
     });
   });
+});
 
-  it('is answered so with an error, also where it was too large to be read', async () => {
-    const large = new AskedRequest([], packet({ a: 'x'.repeat(200) }), { requestBytesMax: 100 });
-    expect(await large.answer(() => ({}))).toBe('TOO_LARGE');
-    expect(large.answers).toMatchObject([
-      {
-        body: { id: 'a1', err: { code: 'TOO_LARGE' }, isDisposed: true },
-        failure: { status: 413 },
-      },
-    ]);
+describe('the error of a request', () => {
+  it('keeps the details of a bug from the client, and logs them', () => {
+    const request = new TestRequest([], {});
+    const bug = new TypeError('secret detail');
+    const { body } = request.formatError(bug);
+    expect(JSON.parse(body)).toMatchObject({ error: { code: 'OUTCOME_UNKNOWN', definite: false } });
+    expect(body).not.toContain('secret');
+    expect(request.logged).toEqual([{ err: bug }]);
+  });
+
+  it.each([
+    [new UnauthorizedException('sign in'), 'UNAUTHENTICATED'],
+    [new ForbiddenException('sign in'), 'FORBIDDEN'],
+    [new RpcException('sign in'), 'FORBIDDEN'],
+  ])('denies access for %p', (exception, code) => {
+    const { error } = new TestRequest([], {}).formatError(exception);
+    expect(error).toMatchObject({ code, message: 'sign in' });
   });
 });
 
-describe('a request that fails', () => {
-  it('has an error that headers can carry', () => {
-    const asked = new AskedRequest([], {});
-    asked.refuse(new MetadError('NOT_FOUND', `no tenant é\r\nX: y ${'z'.repeat(300)}`));
-    const [answer] = asked.answers;
-    expect(answer?.failure?.text).toMatch(/^NOT_FOUND: no tenant X: y z+$/);
-    expect(answer?.failure?.text).toHaveLength(200);
+describe('the copy of a body', () => {
+  it('can be changed without effect on the request', () => {
+    const request = new TestRequest([], { data: { a: 1 } });
+    Object.assign(request.copyOfBody()['data'] as object, { a: 2 });
+    expect(request.read().value).toEqual({ data: { a: 1 } });
+  });
+
+  it('is empty if the body is malformed', () => {
+    expect(new TestRequest([], [1]).copyOfBody()).toEqual({});
   });
 });

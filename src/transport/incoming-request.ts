@@ -1,106 +1,103 @@
+import { HttpException } from '@nestjs/common';
+import { RpcException } from '@nestjs/microservices';
 import { MetadError, packetIdIn, readRequestBody, type RequestBody } from '@metad/contract';
-import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
-import type { Door } from './door.js';
+import type { Logger } from '../common/logger.js';
+import { encodeJson, JsonText } from './json-text.js';
 
-/** What an error says beside its body: in the headers of NATS, as the status of HTTP. */
-export interface Failure {
-  readonly text: string;
-  readonly status: number;
-}
-
-/** What a subject or a path says. */
+/** What the subject or the path of a request says. */
 export interface Address {
-  /** Behind the area: `['prod', 'AssignResource']`. */
+  /** The tokens that follow the type of request, such as `['prod', 'AssignResource']`. */
   readonly names: readonly string[];
-  /** Who asks, where HTTP or the subject proves it: `token:billing`, `nats:ann`. */
+  /** The authenticated caller, such as `token:billing` or `nats:ann`; null if there is none. */
   readonly provedBy: string | null;
 }
 
-const failureCharsMax = 200;
+/** What all requests of a node have in common. */
+export interface RequestSettings {
+  readonly requestBytesMax: number;
+  readonly logger: Pick<Logger, 'error'>;
+}
 
 /**
- * One request from outside, and the way its answer goes. Whichever way it came, its bytes are read
- * and its answer is written here. It is answered once.
+ * A request from a client, received over NATS or HTTP. Controllers get it as their context. It
+ * parses the body and formats the reply, so that both transports accept and return the same JSON.
  */
 export abstract class IncomingRequest {
   abstract readonly via: 'nats' | 'http';
-  /** Of the packet of a Nest `ClientProxy`, which waits for ever unless the answer names it. */
-  private packetId: string | null = null;
   readonly names: Address['names'];
   readonly provedBy: Address['provedBy'];
+  /** Fields that identify the request in the log if it fails unexpectedly. */
+  logFields: object | null = null;
+  private body: RequestBody | null = null;
 
   constructor(
-    protected readonly door: Door,
+    private readonly settings: RequestSettings,
     { names, provedBy }: Address,
-    protected data: Uint8Array,
+    private readonly data: Uint8Array,
   ) {
     this.names = names;
     this.provedBy = provedBy;
   }
 
-  /** Empty when the request has none of that name. */
+  /** Returns the value of a header, or an empty string if the request does not have it. */
   abstract header(name: string): string;
 
-  /** `payload` is JSON. */
-  protected abstract send(payload: string | Uint8Array, failure: Failure | null): void;
-
-  /** Follows the command that was sent, in the trace of its sender; null where tracing is off. */
-  beginTrace(): CommandTrace | null {
-    return this.door.tracing?.receive(this.header('traceparent')) ?? null;
-  }
-
-  /** Throws TOO_LARGE and INVALID_ARGUMENT. */
+  /** Returns the parsed body. Throws TOO_LARGE or INVALID_ARGUMENT. */
   read(): RequestBody {
-    const body = readRequestBody(this.data, this.door.requestBytesMax);
-    this.packetId = body.packetId;
-    return body;
+    return (this.body ??= readRequestBody(this.data, this.settings.requestBytesMax));
   }
 
-  /** Answers with a JSON text. */
-  reply(text: string): void {
-    const { packetId } = this;
-    if (packetId === null) return this.send(text, null);
-    this.send(`{"id":${JSON.stringify(packetId)},"response":${text},"isDisposed":true}`, null);
-  }
-
-  /** Answers with the bytes of another node's reply. */
-  pass(reply: Uint8Array): void {
-    if (this.packetId === null) this.send(reply, null);
-    else this.reply(Buffer.from(reply).toString());
-  }
-
-  /** Answers with an error. A fault of this program is logged with `about`, and not told. */
-  refuse(fault: unknown, about: object = {}): MetadError {
-    const error = asMetadError(fault);
-    if (error.cause !== undefined) this.complain(error.cause, about);
-    const packetId = this.packetId ?? packetIdIn(this.data);
-    const body = error.toBody();
-    const reply = packetId === null ? body : { id: packetId, err: body.error, isDisposed: true };
-    const text = `${error.code}: ${error.message}`.replace(/[^\x21-\x7e]+/g, ' ');
-    const failure = { text: text.slice(0, failureCharsMax), status: error.status };
-    this.send(JSON.stringify(reply), failure);
-    return error;
-  }
-
-  complain(fault: unknown, about: object): void {
-    this.door.logger.error({ err: fault, ...about }, 'request failed unexpectedly');
-  }
-
-  /** Answers with what `work` makes of the body, or throws. Returns `ok` or the error's code. */
-  async answer(work: (body: RequestBody) => unknown): Promise<string> {
+  /**
+   * Returns a copy of the parsed body for an application's guards and interceptors. They must not
+   * be able to change the original: the leader applies it, while followers parse the logged bytes.
+   * A malformed body appears as an empty object, and the controller then rejects the request.
+   */
+  copyOfBody(): Record<string, unknown> {
     try {
-      this.reply(JSON.stringify(await work(this.read())));
-      return 'ok';
-    } catch (error) {
-      return this.refuse(error).code;
+      return structuredClone(this.read().value);
+    } catch {
+      return {};
     }
+  }
+
+  /** Returns the reply to send. A Nest `ClientProxy` expects it inside a packet with its id. */
+  formatReply(reply: unknown): unknown {
+    const packetId = this.packetId();
+    if (packetId === null) return reply;
+    const id = JSON.stringify(packetId);
+    return new JsonText(`{"id":${id},"response":${encodeJson(reply)},"isDisposed":true}`);
+  }
+
+  /** Returns the error to send and its JSON body. Logs the cause of an unexpected error. */
+  formatError(exception: unknown): { readonly error: MetadError; readonly body: string } {
+    const error = asMetadError(exception);
+    if (error.cause !== undefined) {
+      const fields = { err: error.cause, ...this.logFields };
+      this.settings.logger.error(fields, 'request failed unexpectedly');
+    }
+    const id = this.packetId();
+    const body = error.toBody();
+    const reply = id === null ? body : { id, err: body.error, isDisposed: true };
+    return { error, body: JSON.stringify(reply) };
+  }
+
+  private packetId(): string | null {
+    return this.body === null ? packetIdIn(this.data) : this.body.packetId;
   }
 }
 
-/** What is no MetadError is a fault of this program: the caller may conclude nothing from it. */
-export function asMetadError(error: unknown): MetadError {
-  if (error instanceof MetadError) return error;
-  const fault = new MetadError('OUTCOME_UNKNOWN', 'internal fault; retry with the same commandId');
-  fault.cause = error; // For the log of this node, not for the caller.
-  return fault;
+/**
+ * Converts any exception to the error that the client receives. Nest's exceptions come from guards
+ * and deny access. Anything else is a bug, whose details go to the log and not to the client.
+ */
+export function asMetadError(exception: unknown): MetadError {
+  if (exception instanceof MetadError) return exception;
+  if (exception instanceof RpcException) return new MetadError('FORBIDDEN', exception.message);
+  if (exception instanceof HttpException) {
+    const code = exception.getStatus() === 401 ? 'UNAUTHENTICATED' : 'FORBIDDEN';
+    return new MetadError(code, exception.message);
+  }
+  const error = new MetadError('OUTCOME_UNKNOWN', 'internal fault; retry with the same commandId');
+  error.cause = exception;
+  return error;
 }

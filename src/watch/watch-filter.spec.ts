@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
+import { ReadEventsQuery } from '../query/queries.js';
 import { apply, GPU_POOL } from '../consensus/kinds/testing/applied.js';
 import { WatchedLog } from './testing/watched-log.js';
 import { WatchedNode, type Consumer } from './testing/watched-node.js';
@@ -68,7 +69,7 @@ describe('a watch of an applied kind', () => {
       expect(await seenBy(watch)).toEqual(['eu/a']);
     }
     const params = { after: 'm1.aa.1.0,2.0', filter: { id: 'eu/b' } };
-    const { items = [] } = await node.catchup.execute('prod', { params });
+    const { items = [] } = await node.catchup.execute(new ReadEventsQuery('prod', { params }));
     expect(items.map(({ id }) => id)).toEqual(['eu/b']);
   });
 

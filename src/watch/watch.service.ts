@@ -61,15 +61,13 @@ export class WatchService implements OnModuleInit {
   }
 
   /** Opens a watch whose messages go to an inbox, or ends it. */
-  take(incoming: IncomingRequest): Promise<string> {
-    return incoming.answer(({ value }) => {
-      const { namespace: inBody, ...request } = value;
-      const namespace = namespaceOf(incoming.names[0] ?? '', inBody);
-      const closed = parseClose(request);
-      if (closed === null) return this.kinds.through(() => this.openInbox(namespace, request));
-      this.inboxes.close(namespace, closed);
-      return { closed };
-    });
+  async openOrClose(incoming: IncomingRequest): Promise<object> {
+    const { namespace: inBody, ...request } = incoming.read().value;
+    const namespace = namespaceOf(incoming.names[0] ?? '', inBody);
+    const closed = parseClose(request);
+    if (closed === null) return this.kinds.through(() => this.openInbox(namespace, request));
+    this.inboxes.close(namespace, closed);
+    return { closed };
   }
 
   /** A watch whose messages go to a sink of the caller's. Throws MetadError. */

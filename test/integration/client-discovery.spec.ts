@@ -27,7 +27,8 @@ beforeAll(async () => {
     connection,
     subjectsUnder('metad.v1'),
     { node: 'n1', cluster: 'metad', version: '0.1.0', startedAt: '2026-11-22T12:00:00.000Z' },
-    new Map([['command', commands]]),
+    { statistics: new Map([['command', commands]]) },
+    { nats: { inboxPrefix: null } } as never,
   );
   discovery.start();
   await connection.flush();

@@ -6,7 +6,7 @@ import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import { connect as connectOld } from 'nats';
 import { Stages } from '../../src/common/stages.js';
 import type { Configuration } from '../../src/config/configuration.js';
-import { AskedRequest } from '../../src/transport/testing/asked-request.js';
+import { TestRequest } from '../../src/transport/testing/test-request.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
 import { InboxDelivery } from '../../src/watch/inbox-delivery.js';
 import { WatchedLog } from '../../src/watch/testing/watched-log.js';
@@ -38,9 +38,11 @@ class WatchingNode {
     connection.subscribe(subjects.watches, {
       queue: 'metad',
       callback: (_error, message) => {
-        const asked = new AskedRequest([message.subject.split('.')[3] ?? ''], message.data);
-        void service.take(asked);
-        void asked.answered.then(({ body }) => message.respond(JSON.stringify(body)));
+        const request = new TestRequest([message.subject.split('.')[3] ?? ''], message.data);
+        service.openOrClose(request).then(
+          (reply) => message.respond(JSON.stringify(reply)),
+          (error) => message.respond(request.formatError(error).body),
+        );
       },
     });
     await connection.flush();

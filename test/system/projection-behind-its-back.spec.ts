@@ -194,9 +194,9 @@ describe('a change that waits as a dead letter', () => {
     const definitions = allDefinitions().map((definition) => {
       if (definition.name !== 'resource') return definition;
       const { handler } = definition;
-      const handle: typeof handler.handle = (change, entry, rows) => {
-        if (isBroken && change.key === 'acme/bad') throw new Error('will not have it');
-        handler.handle(change, entry, rows);
+      const handle: typeof handler.handle = (change, rows) => {
+        if (isBroken && change.id === 'acme/bad') throw new Error('will not have it');
+        handler.handle(change, rows);
       };
       return { ...definition, onFailure: 'park' as const, handler: { handle } };
     });

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
+import type { CommittedEvent } from '@metad/eventsourcing';
 import { partitionId } from '@metad/foundation';
 import type {
   FailurePolicy,
@@ -135,15 +135,15 @@ describe('tables too far behind', () => {
  */
 function refusing(
   policy: FailurePolicy,
-  refuses: (change: RecordChange) => boolean,
+  refuses: (change: CommittedEvent) => boolean,
   isFold = false,
 ): readonly ProjectionDefinition[] {
   return allDefinitions().map((definition) => {
     if (definition.name !== 'resource') return definition;
     const { handler } = definition;
-    const handle = (change: RecordChange, entry: AppliedEntry, rows: RowSink): void => {
-      if (refuses(change)) throw new Error(`will not have ${change.key}`);
-      handler.handle(change, entry, rows);
+    const handle = (change: CommittedEvent, rows: RowSink): void => {
+      if (refuses(change)) throw new Error(`will not have ${change.id}`);
+      handler.handle(change, rows);
     };
     const rowsOf = isFold ? undefined : handler.rowsOf?.bind(handler);
     return { ...definition, onFailure: policy, handler: { handle, ...(rowsOf && { rowsOf }) } };
@@ -171,7 +171,7 @@ describe('an operator', () => {
 describe('a handler that fails', () => {
   it('halts its projection before that entry, and no other', async () => {
     let isBroken = true;
-    const definitions = refusing('halt', ({ key }) => isBroken && key === 'acme/bad');
+    const definitions = refusing('halt', ({ id }) => isBroken && id === 'acme/bad');
     begin({ definitions });
     node.work(1, 300);
     await node.settled();
@@ -196,7 +196,7 @@ describe('a handler that fails', () => {
 
   it('parks that record and its later changes in order, until they are retried', async () => {
     let isBroken = true;
-    const definitions = refusing('park', ({ key }) => isBroken && key === 'acme/bad');
+    const definitions = refusing('park', ({ id }) => isBroken && id === 'acme/bad');
     begin({ definitions });
     node.log.append(partitionId(1), assigned('acme', 'bad', 'node-1'));
     node.log.append(partitionId(1), assigned('acme', 'good', 'node-1'));
@@ -233,7 +233,7 @@ describe('a handler that fails', () => {
       node.catchUp();
     };
     /** It cannot make rows of that state at all, neither after a change nor before the next one. */
-    const isPoison = ({ key, before, after }: RecordChange): boolean =>
+    const isPoison = ({ id: key, before, after }: CommittedEvent): boolean =>
       key === 'acme/bad' && [before, after].some((state) => state?.value['node'] === 'poison');
     const differences = async () => {
       const { report } = await node.finished(await node.projections.jobs.verify('resource'));
@@ -297,8 +297,7 @@ describe('a record that is parked', () => {
     await node.settled();
   };
 
-  const definitions = () =>
-    refusing('park', ({ key }: RecordChange) => isBroken && key === 'acme/bad', true);
+  const definitions = () => refusing('park', ({ id }) => isBroken && id === 'acme/bad', true);
 
   /** The projections are at the first change of the record, which one of them refused. */
   async function parked(): Promise<void> {

@@ -1,5 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { OrderedProcessor, ProjectionVersion, type SqlDatabase } from '@metad/projection';
+import {
+  directDispatch,
+  OrderedProcessor,
+  ProjectionVersion,
+  type SqlDatabase,
+} from '@metad/projection';
 import { logAge, logTime, partitionId } from '@metad/foundation';
 import { systemClock } from '@metad/client';
 import {
@@ -40,6 +45,7 @@ async function withProcessor(log: AppliedLog, work: (p: OrderedProcessor) => Pro
 function startProcessor(log: AppliedLog, database: SqlDatabase): OrderedProcessor {
   const processor = new OrderedProcessor(
     {
+      eventBus: directDispatch,
       source: log,
       database,
       clock: systemClock,

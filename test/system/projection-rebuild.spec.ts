@@ -10,6 +10,7 @@ import {
 } from '@jest/globals';
 import { logIndex, type PartitionId } from '@metad/foundation';
 import {
+  directDispatch,
   createVersion,
   dropVersion,
   OrderedProcessor,
@@ -48,7 +49,10 @@ beforeEach(async () => {
   replayed = new ReplayedLog(log);
   const limits = { entriesMax: 500, bytesMax: 1e9, entriesMin: 500 };
   source = new LiveEventSource(replayed.ports(), limits);
-  processor = new OrderedProcessor({ ...ports(), source }, model.versions);
+  processor = new OrderedProcessor(
+    { eventBus: directDispatch, ...ports(), source },
+    model.versions,
+  );
   processor.start();
 });
 afterEach(async () => {
@@ -220,9 +224,9 @@ describe('a rebuild', () => {
       (e) => e.changes.length > 0,
     )!;
     const { definition } = live('resource');
-    const handle: typeof definition.handler.handle = (change, entry, rows) => {
-      if (entry.index > 200 && change.key === changes[0]?.key) throw new Error('will not have it');
-      definition.handler.handle(change, entry, rows);
+    const handle: typeof definition.handler.handle = (change, rows) => {
+      if (change.index > 200 && change.id === changes[0]?.key) throw new Error('will not have it');
+      definition.handler.handle(change, rows);
     };
     await begin('resource', { source: 'log' });
     const refusing = { ...definition, onFailure: 'park' as const, handler: { handle } };

@@ -52,8 +52,8 @@ const later = (): readonly ProjectionDefinition[] =>
       ...definition,
       tables,
       handler: {
-        handle: (change, entry, sink) =>
-          handler.handle(change, entry, {
+        handle: (event, sink) =>
+          handler.handle(event, {
             replace: (table, before, after) => sink.replace(laterOf(table), before, after),
             append: (table, row) => sink.append(laterOf(table), row),
           }),

@@ -19,3 +19,5 @@ export { jsonText } from './json-text.js';
 export { sameContent } from './same-content.js';
 export { Digest, recordHash } from './digest.js';
 export { parseIsoTime, formatIsoTime } from './iso-time.js';
+export { CommittedEvent, createEvent, eventClassOf, KindEvent } from './committed-event.js';
+export type { EventClass } from './committed-event.js';

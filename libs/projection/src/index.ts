@@ -4,11 +4,17 @@ export type { TableShape, Column, ColumnType, Cell, Row } from './table/table-sh
 export type {
   ProjectionHandler,
   ProjectionDefinition,
-  EventClass,
   FailurePolicy,
   RowSink,
 } from './handler/projection-handler.js';
-export { Projection, projectionOf } from './handler/projection.decorator.js';
+export {
+  handledEventsOf,
+  isProjection,
+  Projection,
+  projectionOf,
+} from './handler/projection.decorator.js';
+export { directDispatch, ProjectionDispatch } from './handler/projection-dispatch.js';
+export type { ProjectionEventBus } from './handler/projection-dispatch.js';
 export { RecordProjection } from './handler/record-projection.js';
 export { ProjectionRegistry, orderDefinitions } from './handler/projection-registry.js';
 export type { EntrySource } from './processor/entry-source.js';

@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, logTime, partitionId, term } from '@metad/foundation';
+import { CommandRejections } from '../../command/command-rejections.js';
 import { RefusedCommands, type RefusedCommand } from '../../command/refused-commands.js';
 import { EntryRing } from '../../events/entry-ring.js';
 import { KINDS } from '@metad/kinds/rules';
@@ -76,8 +77,11 @@ describe('the ring of applied entries', () => {
 
 describe('refused commands', () => {
   it('are kept up to a limit, newest first', () => {
-    const refused = new RefusedCommands();
-    for (let at = 1; at <= 300; at += 1) refused.add(refusal({}, at));
+    const rejections = new CommandRejections({ error: () => undefined });
+    let now = 0;
+    const refused = new RefusedCommands(rejections, { now: () => (now += 1) });
+    const rejection = { ...refusal({}, 0), body: null, via: 'nats', provedBy: null } as const;
+    for (let count = 0; count < 300; count += 1) rejections.report(rejection);
     const kept = refused.newest();
     expect([kept.length, kept[0]?.at, kept.at(-1)?.at]).toEqual([256, 300, 45]);
   });

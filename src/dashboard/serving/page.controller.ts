@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { extname } from 'node:path';
-import { Controller, Get, Inject, NotFoundException, Req, Res } from '@nestjs/common';
+import { Controller, Get, Inject, Req, Res } from '@nestjs/common';
 import { OpenIdProvider } from '../../auth/oidc/open-id-provider.js';
 import type { SignInOffer } from '../../auth/browser/sign-in.js';
 import type { Request, Response } from 'express';
+import { pathNotFound } from '../../http/http-answer.js';
 import { PAGES, readPageFiles } from './page-files.js';
 
 const headersFor = (importMap: string, provider: string | null) => ({
@@ -44,11 +45,11 @@ export class PageController {
   }
 
   @Get(['/', 'docs', 'dashboard/*path', 'auth/browser/*path', 'libs/:lib/src/*path'])
-  file(@Req() { path }: Request, @Res() response: Response): void {
+  file(@Req() request: Request, @Res() response: Response): void {
     const { files, importMap } = this.page;
-    const name = PAGES[path] ?? path;
+    const name = PAGES[request.path] ?? request.path;
     const body = files.get(name);
-    if (body === undefined) throw new NotFoundException();
+    if (body === undefined) throw pathNotFound(request);
     const { signIn } = this.signIn();
     const headers = headersFor(importMap, signIn && new URL(signIn.token).origin);
     response.set(headers).type(extname(name)).send(body); // With an ETag of the content.

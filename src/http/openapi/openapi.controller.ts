@@ -1,6 +1,6 @@
 import { madeOnce } from '@metad/foundation';
 import type { AppliedKinds } from '@metad/kinds/rules';
-import { Controller, Get, Inject, Res } from '@nestjs/common';
+import { Controller, Get, Res } from '@nestjs/common';
 import type { Response } from 'express';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { NodeFacts } from '../../common/node-facts.js';
@@ -10,8 +10,8 @@ import { openApiDocument } from './openapi-document.js';
 @Controller()
 export class OpenApiController {
   constructor(
-    @Inject(KnownKinds) private readonly kinds: KnownKinds,
-    @Inject(NodeFacts) private readonly facts: NodeFacts,
+    private readonly kinds: KnownKinds,
+    private readonly facts: NodeFacts,
   ) {}
 
   @Get('openapi.json')

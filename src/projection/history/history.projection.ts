@@ -1,4 +1,5 @@
-import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
+import { EventsHandler } from '@nestjs/cqrs';
+import { CommittedEvent, type StoredRecord } from '@metad/eventsourcing';
 import { canonicalJson } from '@metad/foundation';
 import {
   Projection,
@@ -122,47 +123,32 @@ export const HISTORY_TABLE: TableShape = {
   further: changeView,
 };
 
-/**
- * Every change of every record, with its cause. Tells of the past: only the archive rebuilds it.
- */
-@Projection({ name: 'history', tables: [HISTORY_TABLE], everyEvent: true })
+/** Records every change with its cause. Only a replay of the archive can rebuild it completely. */
+@Projection({ name: 'history', tables: [HISTORY_TABLE] })
+@EventsHandler(CommittedEvent)
 export class HistoryProjection implements ProjectionHandler {
-  handle(change: RecordChange, entry: AppliedEntry, rows: RowSink): void {
-    const step = entry.changes.indexOf(change);
-    rows.append(HISTORY_TABLE, rowOf(change, entry.index, step, entry.time, entry));
+  handle(event: CommittedEvent, rows: RowSink): void {
+    rows.append(HISTORY_TABLE, rowOf(event));
   }
 
-  /** A history that begins with a snapshot says so, and what the record was then. */
+  /** If the history begins with a snapshot, adds a row with the record's state at that point. */
   beginWith(record: StoredRecord, rows: RowSink): void {
-    const { index, updatedAt } = record;
-    const begun = { ...record, type: HISTORY_BEGINS, data: {}, before: null, after: record };
-    rows.append(HISTORY_TABLE, rowOf(begun, index, 0, updatedAt, NO_CAUSE));
+    const { kind, namespace, key: id, version, index, updatedAt: time } = record;
+    const begins = { type: HISTORY_BEGINS, data: {}, after: record, step: 0, ...NO_CAUSE };
+    rows.append(HISTORY_TABLE, rowOf({ kind, namespace, id, version, index, time, ...begins }));
   }
 }
 
-type Cause = Pick<AppliedEntry, 'command' | 'commandId' | 'actor' | 'provedBy' | 'reason'>;
+const NO_CAUSE = { command: null, commandId: null, actor: null, provedBy: null, reason: null };
 
-const NO_CAUSE: Cause = {
-  command: null,
-  commandId: null,
-  actor: null,
-  provedBy: null,
-  reason: null,
-};
-
-function rowOf(
-  { kind, namespace, key, type, version, data, after }: RecordChange,
-  index: number,
-  step: number,
-  time: number,
-  cause: Cause,
-): Row {
+function rowOf(event: Omit<CommittedEvent, 'before' | 'partition'>): Row {
+  const { index, step, kind, namespace, id, time, type, version, data, after } = event;
   return [
     index,
     step,
     kind,
     namespace,
-    key,
+    id,
     time,
     type,
     version,
@@ -170,10 +156,10 @@ function rowOf(
     after ? after.createdAt : null,
     after && isEqualData(data, after.value) ? null : canonicalJson(data),
     after ? canonicalJson(after.value) : null,
-    cause.command,
-    cause.commandId,
-    cause.actor,
-    cause.provedBy,
-    cause.reason,
+    event.command,
+    event.commandId,
+    event.actor,
+    event.provedBy,
+    event.reason,
   ];
 }

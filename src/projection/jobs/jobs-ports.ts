@@ -1,7 +1,7 @@
 import type { OrderedProcessor, ProjectionDefinition, SqlDatabase } from '@metad/projection';
 import type { ProjectionPorts } from '../projection-ports.js';
 
-export interface JobsPorts extends Omit<ProjectionPorts, 'history' | 'eventBus' | 'hold'> {
+export interface JobsPorts extends Omit<ProjectionPorts, 'history' | 'hold'> {
   readonly database: SqlDatabase;
   readonly processor: OrderedProcessor;
   readonly incarnation: string;

@@ -1,11 +1,13 @@
+import { Injectable } from '@nestjs/common';
 import { MetadError, type RecordBody } from '@metad/contract';
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
-import type { PartitionDirectory } from '../../consensus/partition-directory.js';
-import type { PartitionMachines } from '../../consensus/partition-machines.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { PartitionMachines } from '../../consensus/partition-machines.js';
 import { toCommandReply, toRecordBody } from '@metad/state-machine';
 
 /** Look-ups by key in this node's own state machines. */
+@Injectable()
 export class MachineLookup {
   constructor(
     private readonly machines: PartitionMachines,

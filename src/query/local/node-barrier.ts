@@ -1,7 +1,9 @@
+import { Inject, Injectable } from '@nestjs/common';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import { searchMsMax } from '../../command/leader-search.js';
-import type { Consensus } from '../../consensus/consensus.js';
-import type { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { CLOCK } from '../../common/tokens.js';
+import { Consensus } from '../../consensus/consensus.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
 
 interface Sample {
   readonly takenAt: number;
@@ -13,6 +15,7 @@ interface Sample {
 const sampleMs = 25;
 
 /** How fresh this node's state machines are, and the waits that make an answer fresher. */
+@Injectable()
 export class NodeBarrier {
   /** Monotonic time at which a read index, since reached, was asked for. */
   private readonly confirmedAt = new Map<PartitionId, number>();
@@ -21,7 +24,7 @@ export class NodeBarrier {
   constructor(
     private readonly consensus: Consensus,
     private readonly directory: PartitionDirectory,
-    private readonly clock: Clock,
+    @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
   incarnation(): string {

@@ -1,4 +1,6 @@
-import type { Shares } from '../../limits/shares.js';
+import type { NodeShares } from '../../limits/node-shares.js';
 
-/** Connections to the tables for whoever wants one. */
-export const freeConnections: Pick<Shares, 'during'> = { during: (_namespace, work) => work() };
+/** Limits that grant a database connection to every query. */
+export const freeConnections = {
+  open: () => ({ during: (_namespace: string, work: () => unknown) => work() }),
+} as unknown as NodeShares;

@@ -1,12 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { LIMITS, MetadError } from '@metad/contract';
 import type { Msg } from '@nats-io/transport-node';
-import { Door, type Handler } from '../door.js';
-import type { IncomingRequest } from '../incoming-request.js';
 import { EndpointStatistics } from './endpoint-statistics.js';
-import { takeList, type Endpoint } from './nats-request.js';
+import { handleList, type Endpoint, type NatsRequest } from './nats-request.js';
 
-const quiet = { error: () => undefined, warn: () => undefined } as unknown as Door['logger'];
+type Handler = Endpoint['handle'];
 
 interface Sent {
   readonly body: unknown;
@@ -18,10 +16,10 @@ function send(text: string, handle: Handler) {
   const sent: Sent[] = [];
   const statistics = new EndpointStatistics();
   const endpoint: Endpoint = {
-    door: new Door(64, quiet),
+    settings: { requestBytesMax: 64, logger: { error: () => undefined } },
     handle,
     takesLists: true,
-    isClients: false,
+    isForClients: false,
     addressOf: () => ({ names: ['1', 'cmd'], provedBy: null }),
     since: performance.now() - 5_000,
     statistics,
@@ -32,9 +30,9 @@ function send(text: string, handle: Handler) {
         status: failure?.status ?? null,
       }),
   };
-  takeList(endpoint, { data: Buffer.from(text), reply: '_INBOX.a' } as unknown as Msg);
+  handleList(endpoint, { data: Buffer.from(text), reply: '_INBOX.a' } as unknown as Msg);
   const ask = (): void =>
-    takeList(endpoint, { data: Buffer.from('[]'), reply: '_INBOX.a' } as unknown as Msg);
+    handleList(endpoint, { data: Buffer.from('[]'), reply: '_INBOX.a' } as unknown as Msg);
   return { sent, statistics, ask };
 }
 
@@ -42,10 +40,10 @@ function send(text: string, handle: Handler) {
 const echo: Handler = (request) => {
   try {
     const { value, body } = request.read();
-    request.reply(JSON.stringify(value['say']));
+    request.reply(value['say']);
     expect(JSON.parse(Buffer.from(body).toString())).toEqual(value);
   } catch (error) {
-    request.refuse(error);
+    request.reject(error);
   }
 };
 
@@ -54,14 +52,14 @@ const codes = (body: unknown): unknown[] =>
 
 describe('a message with a list of requests', () => {
   it('has one answer: the answers in the same order, whenever they come', () => {
-    const taken: IncomingRequest[] = [];
+    const taken: NatsRequest[] = [];
     const { sent, statistics } = send('[{"say":1},{"say":2},{"say":3}]', (request) =>
       taken.push(request),
     );
     expect(statistics.inFlight).toBe(3);
-    for (const request of [taken[2], taken[0]]) echo(request as IncomingRequest);
+    for (const request of [taken[2], taken[0]]) echo(request as NatsRequest);
     expect([sent, statistics.inFlight]).toEqual([[], 1]);
-    echo(taken[1] as IncomingRequest);
+    echo(taken[1] as NatsRequest);
     expect(sent).toEqual([{ body: [1, 2, 3], status: null }]);
     expect(statistics).toMatchObject({ inFlight: 0, requests: 3, errors: 0 });
   });
@@ -84,11 +82,11 @@ describe('a message with a list of requests', () => {
   });
 
   it('has an age, which the empty list is told until it is answered', async () => {
-    const taken: IncomingRequest[] = [];
+    const taken: NatsRequest[] = [];
     const { sent, ask } = send('[{"say":1}]', (request) => taken.push(request));
     await new Promise((resolve) => setTimeout(resolve, 5));
     ask();
-    echo(taken[0] as IncomingRequest);
+    echo(taken[0] as NatsRequest);
     ask();
     const ages = sent.map(({ body }) => (body as { oldestMs?: number }).oldestMs);
     expect(ages).toEqual([expect.any(Number), undefined, 0]);
@@ -118,7 +116,7 @@ describe('answers that are too large for one message', () => {
   const answered = (...answers: object[]): unknown => {
     let at = 0;
     const { sent } = send(`[${answers.map(() => '{}').join(',')}]`, (request) =>
-      request.reply(JSON.stringify(answers[(at += 1) - 1])),
+      request.reply(answers[(at += 1) - 1]),
     );
     return sent[0]?.body;
   };
@@ -137,5 +135,19 @@ describe('answers that are too large for one message', () => {
     expect(third).toMatchObject({
       error: { code: 'TOO_LARGE', details: { limit: 'listReplyBytesMax' } },
     });
+  });
+});
+
+describe('an error reply', () => {
+  it('has a text that a header can carry', () => {
+    const error = new MetadError('NOT_FOUND', `no tenant é\r\nX: y ${'z'.repeat(300)}`);
+    const { statistics } = send('[{}]', (request) => request.reject(error));
+    expect(statistics.lastError).toMatch(/^NOT_FOUND: no tenant X: y z+$/);
+    expect(statistics.lastError).toHaveLength(200);
+  });
+
+  it('takes the place of a reply that cannot be encoded', () => {
+    const { sent } = send('[{}]', (request) => request.reply({ count: 1n }));
+    expect(codes(sent[0]?.body)).toEqual(['OUTCOME_UNKNOWN']);
   });
 });

@@ -1,139 +1,137 @@
 import { invalidField, LIMITS, listElements, MetadError } from '@metad/contract';
-import type { Msg, Payload } from '@nats-io/transport-node';
-import type { Door, Handler } from '../door.js';
-import { IncomingRequest, type Address, type Failure } from '../incoming-request.js';
+import type { Msg } from '@nats-io/transport-node';
+import { IncomingRequest, type Address, type RequestSettings } from '../incoming-request.js';
+import { encodeJson } from '../json-text.js';
 import { listReply } from '../list-reply.js';
 import type { EndpointStatistics } from './endpoint-statistics.js';
 
+/** The error of a reply, as it appears in the NATS service error headers. */
+export interface Failure {
+  readonly text: string;
+  readonly status: number;
+}
+
 /** What the messages of one subscription have in common. */
 export interface Endpoint {
-  readonly door: Door;
-  readonly handle: Handler;
+  readonly settings: RequestSettings;
+  /** Passes a request to its controller and answers it. Never throws. */
+  readonly handle: (request: NatsRequest) => void;
   readonly addressOf: (subject: string) => Address;
-  /** When it began to listen, on the `performance.now()` clock. */
+  /** When the subscription was opened, on the `performance.now()` clock. */
   readonly since: number;
-  /** Clients alone ask here, and about the namespace that is the first name. */
-  readonly isClients: boolean;
-  /** A message may hold a list of requests. */
+  /** True if only clients send here. The first name in the subject is then a namespace. */
+  readonly isForClients: boolean;
+  /** True if a message may hold a list of requests. */
   readonly takesLists: boolean;
   readonly statistics: EndpointStatistics;
   /**
-   * When the messages arrived that have no answer yet, the oldest first. Not the messages: a Set's
-   * discarded tables keep their members alive until the next full garbage collection.
+   * Arrival times of the unanswered messages, oldest first. The set does not hold the messages
+   * themselves, because its discarded hash tables would keep them alive until a full collection.
    */
   readonly unanswered: Set<{ readonly at: number }>;
-  /** Does not throw: the node may be applying an entry when it answers. */
-  readonly publish: (reply: string, payload: Payload, failure: Failure | null) => void;
+  /** Sends a reply. Never throws. */
+  readonly publish: (replyTo: string, payload: string, failure: Failure | null) => void;
 }
 
-/** A message with one request. */
+/** Sends the encoded answer to one request. */
+type Send = (payload: string, failure: Failure | null) => void;
+
+const failureCharsMax = 200;
+
+/** A request that arrived over NATS, alone in a message or as an element of a list. */
 export class NatsRequest extends IncomingRequest {
   readonly via = 'nats';
-  private readonly arrival = { at: performance.now() };
 
   constructor(
-    private readonly endpoint: Endpoint,
-    private readonly message: Msg,
-  ) {
-    super(endpoint.door, endpoint.addressOf(message.subject), message.data);
-    endpoint.statistics.inFlight += 1;
-    endpoint.unanswered.add(this.arrival);
-  }
-
-  header(name: string): string {
-    return headerOf(this.message, name);
-  }
-
-  protected send(payload: Payload, failure: Failure | null): void {
-    const { endpoint, message } = this;
-    endpoint.unanswered.delete(this.arrival);
-    endpoint.statistics.ended(this.arrival.at, failure?.text ?? null);
-    endpoint.publish(message.reply ?? '', payload, failure);
-  }
-}
-
-/** Has each request of a message with a list answered, as if it had come alone. */
-export function takeList(endpoint: Endpoint, message: Msg): void {
-  const bodies = listElements(message.data, LIMITS.listRequestsMax);
-  const fault = bodies === null ? noList() : faultOfLength(bodies.length);
-  if (bodies === null || fault !== null) {
-    new NatsRequest(endpoint, message).refuse(fault);
-    return;
-  }
-  if (bodies.length === 0) {
-    // Somebody misses answers: a leader that is gone, or stands still, may have the requests.
-    const now = performance.now();
-    const [oldest = { at: now }] = endpoint.unanswered;
-    const listensForMs = Math.round(now - endpoint.since);
-    const oldestMs = Math.round(now - oldest.at);
-    const answer = JSON.stringify({ listensForMs, oldestMs });
-    endpoint.publish(message.reply ?? '', answer, null);
-    return;
-  }
-  const list = new RequestList(endpoint, message, bodies.length);
-  for (let place = 0; place < bodies.length; place += 1) {
-    endpoint.handle(new ListedRequest(list, bodies[place] as Uint8Array, place));
-  }
-}
-
-const limit = 'listRequestsMax';
-const max = LIMITS.listRequestsMax;
-
-const noList = (): MetadError =>
-  invalidField('', `must be a JSON list of at most ${max} requests (${limit})`);
-
-function faultOfLength(length: number): MetadError | null {
-  if (length <= max) return null;
-  return new MetadError('TOO_LARGE', `the list is longer than ${limit}, ${max}`, { limit, max });
-}
-
-/** The requests of one message. Their answers leave in one, in the same order. */
-class RequestList {
-  readonly address: Address;
-  private readonly arrival = { at: performance.now() };
-  private readonly answers: string[] = [];
-
-  constructor(
-    readonly endpoint: Endpoint,
-    readonly message: Msg,
-    /** Requests that have no answer yet. */
-    private open: number,
-  ) {
-    this.address = endpoint.addressOf(message.subject);
-    endpoint.statistics.inFlight += open;
-    endpoint.unanswered.add(this.arrival);
-  }
-
-  answer(place: number, text: string, failure: Failure | null): void {
-    const { endpoint, message, answers } = this;
-    endpoint.statistics.ended(this.arrival.at, failure?.text ?? null);
-    answers[place] = text;
-    this.open -= 1;
-    if (this.open > 0) return;
-    endpoint.unanswered.delete(this.arrival);
-    endpoint.publish(message.reply ?? '', listReply(answers), null);
-  }
-}
-
-class ListedRequest extends IncomingRequest {
-  readonly via = 'nats';
-
-  constructor(
-    private readonly list: RequestList,
+    settings: RequestSettings,
+    address: Address,
     data: Uint8Array,
-    private readonly place: number,
+    private readonly message: Msg,
+    private readonly send: Send,
   ) {
-    super(list.endpoint.door, list.address, data);
+    super(settings, address, data);
   }
 
   header(name: string): string {
-    return headerOf(this.list.message, name);
+    return this.message.headers?.get(name) ?? '';
   }
 
-  protected send(payload: Payload, failure: Failure | null): void {
-    const text = typeof payload === 'string' ? payload : Buffer.from(payload).toString();
-    this.list.answer(this.place, text, failure);
+  /** Answers with the controller's return value. */
+  reply(value: unknown): void {
+    let payload: string;
+    try {
+      payload = encodeJson(this.formatReply(value));
+    } catch (error) {
+      return this.reject(error);
+    }
+    this.send(payload, null);
+  }
+
+  /** Answers with an error. */
+  reject(exception: unknown): void {
+    const { error, body } = this.formatError(exception);
+    // A header value may hold printable ASCII only.
+    const text = `${error.code}: ${error.message}`.replace(/[^\x21-\x7e]+/g, ' ');
+    this.send(body, { text: text.slice(0, failureCharsMax), status: error.status });
   }
 }
 
-const headerOf = ({ headers }: Msg, name: string): string => headers?.get(name) ?? '';
+/** Returns the request in a message that holds exactly one. */
+export function singleRequest(endpoint: Endpoint, message: Msg): NatsRequest {
+  const arrival = { at: performance.now() };
+  endpoint.statistics.inFlight += 1;
+  endpoint.unanswered.add(arrival);
+  const address = endpoint.addressOf(message.subject);
+  return new NatsRequest(endpoint.settings, address, message.data, message, (payload, failure) => {
+    endpoint.unanswered.delete(arrival);
+    endpoint.statistics.ended(arrival.at, failure?.text ?? null);
+    endpoint.publish(message.reply ?? '', payload, failure);
+  });
+}
+
+/** Handles each request of a list on its own, and sends all answers in one list, in order. */
+export function handleList(endpoint: Endpoint, message: Msg): void {
+  const bodies = listElements(message.data, LIMITS.listRequestsMax);
+  if (bodies === null || bodies.length > LIMITS.listRequestsMax) {
+    return singleRequest(endpoint, message).reject(listError(bodies === null));
+  }
+  if (bodies.length === 0) return answerProbe(endpoint, message);
+
+  const arrival = { at: performance.now() };
+  endpoint.statistics.inFlight += bodies.length;
+  endpoint.unanswered.add(arrival);
+  const address = endpoint.addressOf(message.subject);
+  const answers: string[] = [];
+  let unanswered = bodies.length;
+  bodies.forEach((body, index) => {
+    const request = new NatsRequest(endpoint.settings, address, body, message, (text, failure) => {
+      endpoint.statistics.ended(arrival.at, failure?.text ?? null);
+      answers[index] = text;
+      unanswered -= 1;
+      if (unanswered > 0) return;
+      endpoint.unanswered.delete(arrival);
+      endpoint.publish(message.reply ?? '', listReply(answers), null);
+    });
+    endpoint.handle(request);
+  });
+}
+
+/**
+ * Answers an empty list, which a client sends when replies are overdue. The answer tells the client
+ * whether this leader can still hold its requests, or whether they went to an earlier leader.
+ */
+function answerProbe(endpoint: Endpoint, message: Msg): void {
+  const now = performance.now();
+  const [oldest = { at: now }] = endpoint.unanswered;
+  const listensForMs = Math.round(now - endpoint.since);
+  const oldestMs = Math.round(now - oldest.at);
+  endpoint.publish(message.reply ?? '', JSON.stringify({ listensForMs, oldestMs }), null);
+}
+
+function listError(isMalformed: boolean): MetadError {
+  const limit = 'listRequestsMax';
+  const max = LIMITS.listRequestsMax;
+  return isMalformed
+    ? invalidField('', `must be a JSON list of at most ${max} requests (${limit})`)
+    : new MetadError('TOO_LARGE', `the list is longer than ${limit}, ${max}`, { limit, max });
+}

@@ -1,200 +1,249 @@
-import { Server, type CustomTransportStrategy } from '@nestjs/microservices';
+import { Inject, Injectable } from '@nestjs/common';
+import { Server, type CustomTransportStrategy, type MessageHandler } from '@nestjs/microservices';
 import { isList, MetadError, type Subjects } from '@metad/contract';
-import { FailedAttempts } from '../../limits/failed-attempts.js';
-import { Inboxes } from './inboxes.js';
+import { invariant } from '@metad/foundation';
 import { headers, type Msg, type NatsConnection, type Subscription } from '@nats-io/transport-node';
-import type { Area, Door } from '../door.js';
+import { isObservable, lastValueFrom } from 'rxjs';
+import { EXTENSIONS, type Extensions } from '../../common/extensions.js';
+import type { Logger } from '../../common/logger.js';
+import { CONFIGURATION, CONNECTION, LOGGER, SUBJECTS } from '../../common/tokens.js';
 import { within } from '../../common/within.js';
+import type { Configuration } from '../../config/configuration.js';
+import { FailedAttempts } from '../../limits/failed-attempts.js';
+import { PATTERNS, type Pattern } from '../patterns.js';
 import { EndpointStatistics } from './endpoint-statistics.js';
-import { NatsRequest, takeList, type Endpoint } from './nats-request.js';
+import { Inboxes } from './inboxes.js';
+import { handleList, singleRequest, type Endpoint, type NatsRequest } from './nats-request.js';
 import { subjectReader } from './subject-reader.js';
 
 const QUEUE = 'metad';
-/** For the broker to confirm that it sends nothing more, ms; it may be away. */
-const farewellMsMax = 1_000;
-/** Before a subject that the broker refused is subscribed to again, ms. */
-const subscribeAgainMs = 1_000;
+/** How long to wait for the broker to confirm an unsubscribe or a flush. It may be unreachable. */
+const shutdownMsMax = 1_000;
+/** Delay before subscribing again to a subject that the broker has denied. */
+const resubscribeMs = 1_000;
 
-/**
- * Nest's transport over NATS with the contract's own subjects and bodies. Subjects are many (one
- * pair per led partition) and change at run time; areas are seven. Requests go to the door without
- * Nest's pipeline, which costs a command more than its rules do (docs/adr/0029). The connection is
- * shared with the rest of the node and is not closed here.
- */
-export class NatsServerStrategy extends Server implements CustomTransportStrategy {
-  private readonly subscriptions = new Map<string, Subscription>();
-  /** Nothing is served and no subject opened any more. */
-  private isShut = false;
-  private readonly inboxes: Inboxes;
-  private readonly complaints = new FailedAttempts(() => performance.now());
-  /** Requests by area, for discovery and metrics. */
-  readonly statistics = new Map<Area, EndpointStatistics>();
-  /** Requests that came without a usable reply subject: they cannot be answered, only counted. */
-  unanswerable = 0;
+const CLIENT_PATTERNS: readonly Pattern[] = [PATTERNS.command, PATTERNS.query, PATTERNS.watch];
+const LEADER_PATTERNS: readonly Pattern[] = [PATTERNS.leaderCommand, PATTERNS.leaderQuery];
 
-  constructor(
-    private readonly connection: NatsConnection,
-    private readonly subjects: Subjects,
-    private readonly node: string,
-    private readonly door: Door,
-    inboxPrefix: string | null = null,
-  ) {
-    super();
-    this.inboxes = new Inboxes(inboxPrefix);
-  }
-
-  listen(callback: (error?: unknown) => void): void {
+/** A transport that only collects the handlers that Nest creates for the controllers. */
+class HandlerRegistry extends Server implements CustomTransportStrategy {
+  listen(callback: () => void): void {
     callback();
   }
 
-  /** Opens the subjects that any node answers; called once the node is ready to. */
-  openShared(): void {
-    this.subscribe(this.subjects.commands, QUEUE, 'command');
-    this.subscribe(this.subjects.commandsBy, QUEUE, 'command');
-    this.subscribe(this.subjects.queries, QUEUE, 'query');
-    this.subscribe(this.subjects.watches, QUEUE, 'watch');
-    this.subscribe(this.subjects.adminOf('_any'), QUEUE, 'admin');
+  close(): Promise<void> | void {}
+
+  on(): void {}
+
+  unwrap<T>(): T {
+    throw new TypeError('this transport has no underlying server');
+  }
+}
+
+/**
+ * The Nest transport for metad's protocol over NATS request-reply.
+ *
+ * Nest's built-in NATS transport subscribes once to each pattern and wraps every body in a packet.
+ * This one accepts plain JSON and lists of requests, and its subjects change at run time: a node
+ * subscribes to a partition's subjects only while it leads that partition. Each subject maps to one
+ * of `PATTERNS`. The connection is shared with the rest of the node and is not closed here.
+ */
+@Injectable()
+export class NatsServerStrategy extends HandlerRegistry {
+  /**
+   * The transport for requests between nodes. It is connected without the application's global
+   * guards and interceptors, which could otherwise keep the cluster from forming.
+   */
+  readonly peerTransport: CustomTransportStrategy & Server = new HandlerRegistry();
+  /** Request counts by pattern, for service discovery and metrics. */
+  readonly statistics = new Map<Pattern, EndpointStatistics>();
+  /** Number of requests that were ignored because their reply subject is not allowed. */
+  unanswerable = 0;
+  private readonly subscriptions = new Map<string, Subscription>();
+  /** True once the node has stopped serving. No subject is opened afterwards. */
+  private isShut = false;
+  private readonly inboxes: Inboxes;
+  private readonly warnings = new FailedAttempts(() => performance.now());
+
+  constructor(
+    @Inject(CONNECTION) private readonly connection: NatsConnection,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
+    @Inject(CONFIGURATION) private readonly configuration: Configuration,
+    @Inject(EXTENSIONS) private readonly extensions: Extensions,
+    @Inject(LOGGER) private readonly log: Logger,
+  ) {
+    super();
+    this.inboxes = new Inboxes(configuration.nats.inboxPrefix);
   }
 
-  /** Opens this node's own administration, useful before it is ready to serve. */
+  /** Subscribes to the subjects that any node answers. Called when the node is ready to serve. */
+  openShared(): void {
+    this.subscribe(this.subjects.commands, QUEUE, PATTERNS.command);
+    this.subscribe(this.subjects.commandsBy, QUEUE, PATTERNS.command);
+    this.subscribe(this.subjects.queries, QUEUE, PATTERNS.query);
+    this.subscribe(this.subjects.watches, QUEUE, PATTERNS.watch);
+    this.subscribe(this.subjects.adminOf('_any'), QUEUE, PATTERNS.admin);
+  }
+
+  /** Subscribes to this node's own administrative subjects, which work before it is ready. */
   openAdmin(): void {
-    this.subscribe(this.subjects.adminOf(this.node), null, 'admin');
-    this.subscribe(this.subjects.peerOf(this.node), null, 'peer');
+    const { node } = this.configuration;
+    this.subscribe(this.subjects.adminOf(node), null, PATTERNS.admin);
+    this.subscribe(this.subjects.peerOf(node), null, PATTERNS.peer);
   }
 
   openLeader(partition: number): void {
-    this.subscribe(this.subjects.leaderCommand(partition), QUEUE, 'leader.command');
-    this.subscribe(this.subjects.provedCommands(partition), QUEUE, 'leader.command');
-    this.subscribe(this.subjects.leaderQuery(partition), QUEUE, 'leader.query');
+    this.subscribe(this.subjects.leaderCommand(partition), QUEUE, PATTERNS.leaderCommand);
+    this.subscribe(this.subjects.provedCommands(partition), QUEUE, PATTERNS.leaderCommand);
+    this.subscribe(this.subjects.leaderQuery(partition), QUEUE, PATTERNS.leaderQuery);
   }
 
   closeLeader(partition: number): void {
-    void this.leave(this.subjects.leaderCommand(partition));
-    void this.leave(this.subjects.provedCommands(partition));
-    void this.leave(this.subjects.leaderQuery(partition));
+    void this.unsubscribe(this.subjects.leaderCommand(partition));
+    void this.unsubscribe(this.subjects.provedCommands(partition));
+    void this.unsubscribe(this.subjects.leaderQuery(partition));
   }
 
   async closeShared(): Promise<void> {
     const { commands, commandsBy, queries, watches } = this.subjects;
     const shared = [commands, commandsBy, queries, watches, this.subjects.adminOf('_any')];
-    await Promise.all(shared.map((subject) => this.leave(subject)));
+    await Promise.all(shared.map((subject) => this.unsubscribe(subject)));
   }
 
-  /** Requests taken and not yet answered, without administration: one of them may be asking. */
+  /**
+   * Returns the number of unanswered requests. Administrative requests do not count, because one of
+   * them may be the drain that is waiting for this number to reach zero.
+   */
   pending(): number {
     let pending = 0;
-    for (const [area, { inFlight }] of this.statistics) {
-      if (area !== 'admin' && area !== 'peer') pending += inFlight;
+    for (const [pattern, { inFlight }] of this.statistics) {
+      if (pattern !== PATTERNS.admin && pattern !== PATTERNS.peer) pending += inFlight;
     }
     return pending;
   }
 
-  /** Answers what is on its way, then no more; replies have left when it resolves. */
-  async close(): Promise<void> {
-    await Promise.all([...this.subscriptions.keys()].map((subject) => this.leave(subject)));
+  /** Handles the messages that the broker has already sent, then flushes the replies. */
+  override async close(): Promise<void> {
+    await Promise.all([...this.subscriptions.keys()].map((subject) => this.unsubscribe(subject)));
     this.isShut = true;
-    // A broker that is away gets nothing.
-    await within(farewellMsMax, this.connection.flush()).catch(() => undefined);
+    await within(shutdownMsMax, this.connection.flush()).catch(() => undefined);
   }
 
   /**
-   * From this turn on nothing is served any more. What the broker sends until it knows is refused:
-   * the request surely had no effect, and whoever passed it on may ask another node at once.
+   * Stops serving immediately. Messages that are still on their way are rejected with NO_LEADER,
+   * which tells the sender that the request had no effect and can go to another node.
    */
   shut(): void {
     this.isShut = true;
-    for (const subject of [...this.subscriptions.keys()]) void this.leave(subject);
+    for (const subject of [...this.subscriptions.keys()]) void this.unsubscribe(subject);
   }
 
-  on(): void {
-    // Connection events are followed by NatsHealth; nothing is emitted here.
-  }
-
-  unwrap<T>(): T {
+  override unwrap<T>(): T {
     return this.connection as T;
   }
 
-  private subscribe(subject: string, queue: string | null, area: Area, isAgain = false): void {
+  private receive(endpoint: Endpoint, message: Msg): void {
+    if (!this.isAnswerable(endpoint, message)) {
+      this.unanswerable += 1;
+    } else if (this.isShut) {
+      const stopped = new MetadError('NO_LEADER', 'this node has stopped; ask another');
+      singleRequest(endpoint, message).reject(stopped);
+    } else if (endpoint.takesLists && isList(message.data)) {
+      handleList(endpoint, message);
+    } else {
+      endpoint.handle(singleRequest(endpoint, message));
+    }
+  }
+
+  /** Runs a request through Nest's guards, interceptors, controller and filters, and answers it. */
+  private async dispatch(handler: MessageHandler, request: NatsRequest): Promise<void> {
+    try {
+      // The controllers read the body from the request. Only an application looks at the payload.
+      const payload = this.extensions.imports.length > 0 ? request.copyOfBody() : null;
+      const result: unknown = await handler(payload, request);
+      request.reply(isObservable(result) ? await lastValueFrom(result) : result);
+    } catch (exception) {
+      request.reject(exception);
+    }
+  }
+
+  private subscribe(
+    subject: string,
+    queue: string | null,
+    pattern: Pattern,
+    isRetry = false,
+  ): void {
     if (this.isShut || this.subscriptions.has(subject)) return;
-    const statistics = this.statistics.get(area) ?? new EndpointStatistics();
-    this.statistics.set(area, statistics);
-    const endpoint: Endpoint = {
-      door: this.door,
-      handle: this.door.handlerOf(area),
-      addressOf: subjectReader(this.subjects, subject),
-      since: performance.now(),
-      isClients: area === 'command' || area === 'query' || area === 'watch',
-      takesLists: area === 'leader.command' || area === 'leader.query',
-      statistics,
-      unanswered: new Set(),
-      publish: this.publish,
-    };
+    const endpoint = this.createEndpoint(subject, pattern);
     const subscription = this.connection.subscribe(subject, {
       ...(queue !== null && { queue }),
       callback: (error, message) => {
-        if (!error) return this.take(endpoint, message);
-        // A permission that is still wanting was told of when it was first missed.
-        const isKnown = isAgain && performance.now() - endpoint.since < subscribeAgainMs;
-        if (!isKnown)
-          this.door.logger.warn({ subject, error: error.message }, 'subscription failed');
-        this.subscribeAgain(subscription, queue, area);
+        if (!error) return this.receive(endpoint, message);
+        // A missing permission is logged once, not at every retry.
+        const isLogged = isRetry && performance.now() - endpoint.since < resubscribeMs;
+        if (!isLogged) this.log.warn({ subject, error: error.message }, 'subscription failed');
+        this.resubscribe(subscription, queue, pattern);
       },
     });
     this.subscriptions.set(subject, subscription);
   }
 
-  /**
-   * The client library drops what the broker refuses once, also when it reconnects: without this
-   * a node would stay deaf after its permissions have come back.
-   */
-  private subscribeAgain(refused: Subscription, queue: string | null, area: Area): void {
-    const subject = refused.getSubject();
-    const retry = (): void => {
-      if (this.subscriptions.get(subject) !== refused) return; // It was left meanwhile.
-      this.subscriptions.delete(subject);
-      if (!this.connection.isClosed()) this.subscribe(subject, queue, area, true);
+  private createEndpoint(subject: string, pattern: Pattern): Endpoint {
+    const transport = pattern === PATTERNS.peer ? this.peerTransport : this;
+    const handler = transport.getHandlers().get(pattern);
+    invariant(handler !== undefined, 'every message pattern has a controller');
+    const statistics = this.statistics.get(pattern) ?? new EndpointStatistics();
+    this.statistics.set(pattern, statistics);
+    return {
+      settings: { requestBytesMax: this.configuration.limits.requestBytesMax, logger: this.log },
+      handle: (request) => void this.dispatch(handler, request),
+      addressOf: subjectReader(this.subjects, subject),
+      since: performance.now(),
+      isForClients: CLIENT_PATTERNS.includes(pattern),
+      takesLists: LEADER_PATTERNS.includes(pattern),
+      statistics,
+      unanswered: new Set(),
+      publish: this.publish,
     };
-    setTimeout(retry, subscribeAgainMs).unref();
   }
 
   /**
-   * What the broker has sent already is still answered: a request that is dropped here would cost
-   * its sender a time-out. Never rejects: a connection that is gone brings no more requests.
+   * Retries a subscription that the broker denied. The client library drops it for good, even
+   * across reconnects, so the node would receive nothing after its permissions were restored.
    */
-  private async leave(subject: string): Promise<void> {
+  private resubscribe(denied: Subscription, queue: string | null, pattern: Pattern): void {
+    const subject = denied.getSubject();
+    const retry = (): void => {
+      if (this.subscriptions.get(subject) !== denied) return; // The subject was closed meanwhile.
+      this.subscriptions.delete(subject);
+      if (!this.connection.isClosed()) this.subscribe(subject, queue, pattern, true);
+    };
+    setTimeout(retry, resubscribeMs).unref();
+  }
+
+  /**
+   * Drains a subscription, because a request that is dropped would cost its sender a timeout.
+   * Never rejects: a closed connection delivers no more requests anyway.
+   */
+  private async unsubscribe(subject: string): Promise<void> {
     const subscription = this.subscriptions.get(subject);
     this.subscriptions.delete(subject);
     if (subscription === undefined) return;
-    await within(farewellMsMax, subscription.drain()).catch(() => undefined);
+    await within(shutdownMsMax, subscription.drain()).catch(() => undefined);
   }
 
-  private isAnswerable({ isClients, addressOf }: Endpoint, message: Msg): boolean {
+  /** Returns whether the reply subject is one that the sender is allowed to receive replies on. */
+  private isAnswerable({ isForClients, addressOf }: Endpoint, message: Msg): boolean {
     const { inboxes } = this;
     const { subject, reply = '' } = message;
-    if (!isClients) return inboxes.isAnswerableToNodes(reply);
-    const [namespace = ''] = inboxes.areByNamespace ? addressOf(message.subject).names : [];
+    if (!isForClients) return inboxes.isAnswerableToNodes(reply);
+    const [namespace = ''] = inboxes.areByNamespace ? addressOf(subject).names : [];
     if (inboxes.isAnswerable(reply, namespace)) return true;
-    if (this.complaints.fail(namespace) === null) {
+    if (this.warnings.fail(namespace) === null) {
       const places = inboxes.placesOf(namespace);
-      this.door.logger.warn(
-        { subject, reply, places },
-        'request ignored: its answer may not go there',
-      );
+      this.log.warn({ subject, reply, places }, 'request ignored: its answer may not go there');
     }
     return false;
-  }
-
-  private take(endpoint: Endpoint, message: Msg): void {
-    if (!this.isAnswerable(endpoint, message)) {
-      this.unanswerable += 1;
-    } else if (this.isShut) {
-      const stopped = new MetadError('NO_LEADER', 'this node has stopped; ask another');
-      new NatsRequest(endpoint, message).refuse(stopped);
-    } else if (endpoint.takesLists && isList(message.data)) {
-      takeList(endpoint, message);
-    } else {
-      endpoint.handle(new NatsRequest(endpoint, message));
-    }
   }
 
   private readonly publish: Endpoint['publish'] = (reply, payload, failure) => {
@@ -206,8 +255,8 @@ export class NatsServerStrategy extends Server implements CustomTransportStrateg
       header.set('Nats-Service-Error-Code', String(failure.status));
       this.connection.publish(reply, payload, { headers: header });
     } catch (error) {
-      // Larger than the broker takes, or the connection ended just now: the caller learns nothing.
-      this.door.logger.error({ err: error, reply }, 'an answer could not be sent');
+      // The reply exceeds the broker's limit, or the connection has just closed.
+      this.log.error({ err: error, reply }, 'an answer could not be sent');
     }
   };
 }

@@ -5,7 +5,7 @@ import type { Logger } from '../../common/logger.js';
 import { NodeShares } from '../../limits/node-shares.js';
 import { systemClock } from '@metad/client';
 import { KnownKinds } from '../../consensus/known-kinds.js';
-import { CatchupQuery } from '../catchup-query.js';
+import { ReadEventsHandler } from '../read-events.handler.js';
 import { EventFeed } from '../channel/event-feed.js';
 import { WatchHub } from '../channel/watch-hub.js';
 import {
@@ -62,7 +62,7 @@ export class WatchedNode {
   isCutOff = false;
   readonly sessions: WatchSessions;
   readonly hub: WatchHub;
-  readonly catchup: CatchupQuery;
+  readonly catchup: ReadEventsHandler;
 
   constructor(
     readonly log: WatchedLog,
@@ -86,7 +86,7 @@ export class WatchedNode {
     const consensus = { serves: () => this.leads };
     const subjects = subjectsUnder('metad.v1');
     const feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
-    this.catchup = new CatchupQuery(log, log, messages, this.kinds, shares);
+    this.catchup = new ReadEventsHandler(log, log, messages, this.kinds, shares);
     this.hub = new WatchHub(log, log, messages, logger);
     const clock = { monotonic: () => this.now };
     this.sessions = new WatchSessions(this.hub, log, log, log, messages, shares, clock, logger, {

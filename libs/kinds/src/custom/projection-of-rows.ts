@@ -69,11 +69,10 @@ export function projectionOfRows(written: WrittenProjection): ProjectionDefiniti
     tables: [table],
     onFailure: 'halt',
     events: null,
-    eventClasses: [],
     applied: { since: null, generation: 0 },
     handler: {
       ...(kinds.size === 1 && only !== undefined && { kind: only }),
-      handle({ kind, before, after }, _entry, rows) {
+      handle({ kind, before, after }, rows) {
         if (kinds.has(kind))
           rows.replace(table, before ? rowsOf(before) : [], after ? rowsOf(after) : []);
       },

@@ -1,43 +1,16 @@
-import { PROLONGED } from '@metad/eventsourcing';
-import type { EventClass } from '@metad/projection';
-import type { EventsOf, KindDeclaration } from '../index.js';
-
-/** The classes of events, by name: what `@EventsHandler` of `@nestjs/cqrs` is given. */
-export type ClassesOf<Events> = {
-  readonly [Name in keyof Events & string]: new (data: Events[Name]) => {
-    readonly type: Name;
-    readonly data: Events[Name];
-  };
-};
-
-const known = new WeakMap<KindDeclaration, Readonly<Record<string, EventClass>>>();
+import { CommittedEvent, eventClassOf, PROLONGED, type EventClass } from '@metad/eventsourcing';
+import type { KindDeclaration } from '../index.js';
 
 /**
- * One class for each event that the kind declares, always the same ones: handlers are found by the
- * class of what is published.
+ * Returns a class for every event of a kind, for use in `@EventsHandler`. Kinds that are declared
+ * at run time have no classes in the source, so theirs are generated.
  */
-export function eventClassesOf<K extends KindDeclaration>(kind: K): ClassesOf<EventsOf<K>> {
-  let classes = known.get(kind);
-  if (classes === undefined) {
-    classes = Object.fromEntries(Object.keys(kind.events).map((name) => [name, classNamed(name)]));
-    known.set(kind, classes);
-  }
-  return classes as unknown as ClassesOf<EventsOf<K>>;
-}
+export const everyEventOf = ({ kind, events }: KindDeclaration): readonly EventClass[] =>
+  Object.keys(events).map((type) => eventClassOf(kind, type) ?? classNamed(type));
 
-/** The same classes as a list, for a handler of all that happens to the kind. */
-export const everyEventOf = (kind: KindDeclaration): readonly EventClass[] =>
-  Object.values(eventClassesOf(kind));
-
-/** Tells tables, and nobody else, that a lease ends later than they show. */
+/** Tells projections that a lease ends later than their rows show. Nothing else receives it. */
 export const LeaseProlonged = classNamed(PROLONGED);
 
 function classNamed(name: string): EventClass {
-  const named = {
-    [name]: class {
-      readonly type = name;
-      constructor(readonly data: Readonly<Record<string, unknown>>) {}
-    },
-  };
-  return named[name] as EventClass;
+  return Object.defineProperty(class extends CommittedEvent {}, 'name', { value: name });
 }

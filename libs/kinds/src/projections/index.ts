@@ -13,4 +13,24 @@ export const KIND_PROJECTIONS = [
 ] as const;
 
 export { projectionFor } from './projection.js';
-export { eventClassesOf } from './event-classes.js';
+export {
+  InstanceDeregistered,
+  InstanceExpired,
+  InstanceRegistered,
+  OwnershipClaimed,
+  OwnershipExpired,
+  OwnershipReleased,
+  OwnershipRenewed,
+  OwnershipTransferred,
+  ResourceAssigned,
+  ResourceReleased,
+  RoutePut,
+  RouteRemoved,
+  ShardMapCreated,
+  ShardMapDropped,
+  ShardMoved,
+  ShardSplit,
+  ShardsMerged,
+  TenantEvicted,
+  TenantPlaced,
+} from './built-in-events.js';

@@ -6,7 +6,6 @@ import { readCursors } from '../checkpoint/checkpoint-store.js';
 import { databaseTime } from '../postgres/columns.js';
 import { repositoryOf } from '../postgres/repository.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
-import { Batch } from '../processor/batch.js';
 import { seal, writeBatch } from '../processor/batch-writer.js';
 import { HandlerFailure } from '../processor/feed.js';
 import type { OrderedProcessor } from '../processor/processor.js';
@@ -154,7 +153,7 @@ export class DeadLetters {
     before: RecordChange['before'],
     actor: string,
   ): Promise<void> {
-    const batch = new Batch();
+    const batch = this.ports.processor.createBatch();
     for (const [at, letter] of letters.entries()) {
       const cursor = version.cursors.get(partitionId(letter.partition));
       if (!cursor) throw new Error(`partition ${letter.partition} is not on this node`);

@@ -1,4 +1,4 @@
-import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
+import type { CommittedEvent, StoredRecord } from '@metad/eventsourcing';
 import type { Row, TableShape } from '../table/table-shape.js';
 
 /** Where a handler puts the rows of one change. Nothing reaches the database before the batch. */
@@ -14,14 +14,14 @@ export interface RowSink {
 }
 
 /**
- * A projection: committed changes in, rows out. Instances are Nest providers declared with
- * `@Projection` over `@EventsHandler`. `handle` must depend on its arguments alone, so that a
- * rebuild gives the same rows; it is called in log order, one change at a time.
+ * A projection turns committed events into rows. Its class is marked with `@Projection` and
+ * `@EventsHandler`. `handle` is called in log order, one event at a time. It must be synchronous and
+ * depend only on its arguments, so that a rebuild produces the same rows.
  */
 export interface ProjectionHandler {
   /** The only kind whose records have rows; left out where several have. */
   readonly kind?: string;
-  handle(change: RecordChange, entry: AppliedEntry, rows: RowSink): void;
+  handle(event: CommittedEvent, rows: RowSink): void;
   /**
    * The rows of a record as it stands, when the projection is a function of the present records
    * alone. It allows a rebuild from a snapshot and verification against the state machine. Absent
@@ -62,8 +62,6 @@ export interface ProjectionDefinition {
   readonly onFailure: FailurePolicy;
   /** Names of the event classes it handles; null means every event, but no `PROLONGED`. */
   readonly events: ReadonlySet<string> | null;
-  /** The same as classes, for the copies that go to the EventBus; empty when it handles all. */
-  readonly eventClasses: readonly EventClass[];
   readonly handler: ProjectionHandler;
   /**
    * Left out where the program brings the kind. The first table of all others is filled from the
@@ -71,6 +69,3 @@ export interface ProjectionDefinition {
    */
   readonly applied?: AppliedSource;
 }
-
-/** An event as `*.events.ts` declares it: its name is the event's type. */
-export type EventClass = new (data: never) => object;

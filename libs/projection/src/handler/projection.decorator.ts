@@ -1,62 +1,52 @@
 import 'reflect-metadata';
-import { Injectable } from '@nestjs/common';
+import { CommittedEvent, type EventClass } from '@metad/eventsourcing';
+import type { TableShape } from '../table/table-shape.js';
 import type {
-  EventClass,
   FailurePolicy,
   ProjectionDefinition,
   ProjectionHandler,
 } from './projection-handler.js';
-import type { TableShape } from '../table/table-shape.js';
 
 /**
- * The key under which `@EventsHandler` of `@nestjs/cqrs` keeps its classes. The package does not
- * export it; this is the only place that knows it, and its spec fails when the package moves.
+ * The metadata key under which `@EventsHandler` stores its event classes. `@nestjs/cqrs` does not
+ * export it, so a test checks that it is still correct.
  */
-export const EVENTS_HANDLER_METADATA = '__eventsHandler__';
+const EVENTS_HANDLER_METADATA = '__eventsHandler__';
 const PROJECTION_METADATA = 'metad:projection';
 
-export interface ProjectionOptions {
+interface ProjectionOptions {
   readonly name: string;
   readonly tables: readonly TableShape[];
-  /** Default `halt`. */
+  /** The default is `halt`. */
   readonly onFailure?: FailurePolicy;
-  /** True: all events; then no `@EventsHandler` is needed. */
-  readonly everyEvent?: boolean;
-}
-
-interface ProjectionMetadata {
-  readonly options: ProjectionOptions;
-  readonly classes: readonly EventClass[] | null;
 }
 
 type HandlerClass = abstract new (...args: never[]) => ProjectionHandler;
 
 /**
- * Marks a class as a projection. Stands above `@EventsHandler`, whose list of events it takes over:
- * Nest's EventBus neither awaits nor orders its handlers, so it must not find a projection.
+ * Marks an `@EventsHandler` class as a projection: a handler whose rows are committed together with
+ * its checkpoint. `@EventsHandler(CommittedEvent)` subscribes it to all events.
  */
-export function Projection(options: ProjectionOptions) {
-  return (target: HandlerClass): void => {
-    const classes = Reflect.getOwnMetadata(EVENTS_HANDLER_METADATA, target) as
-      readonly EventClass[] | undefined;
-    if (!classes && options.everyEvent !== true) {
-      throw new TypeError(`@Projection of ${target.name} must stand above its @EventsHandler`);
-    }
-    Reflect.deleteMetadata(EVENTS_HANDLER_METADATA, target);
-    const metadata: ProjectionMetadata = { options, classes: classes ?? null };
-    Reflect.defineMetadata(PROJECTION_METADATA, metadata, target);
-    Injectable()(target);
-  };
+export function Projection(options: ProjectionOptions): (target: HandlerClass) => void {
+  return (target) => Reflect.defineMetadata(PROJECTION_METADATA, options, target);
 }
 
-/** The definition of a handler declared with `@Projection`, or null for any other object. */
+/** Returns whether a class is marked with `@Projection`. */
+export const isProjection = (type: object): boolean =>
+  Reflect.hasMetadata(PROJECTION_METADATA, type);
+
+/** Returns the classes that `@EventsHandler` lists on a class, or an empty list. */
+export const handledEventsOf = (handlerClass: object): readonly EventClass[] =>
+  (Reflect.getMetadata(EVENTS_HANDLER_METADATA, handlerClass) as EventClass[] | undefined) ?? [];
+
+/** Returns the definition of a `@Projection` instance, or null for any other object. */
 export function projectionOf(instance: object): ProjectionDefinition | null {
-  const metadata = Reflect.getMetadata(PROJECTION_METADATA, instance.constructor) as
-    ProjectionMetadata | undefined;
-  if (!metadata) return null;
-  const { name, tables, onFailure = 'halt' } = metadata.options;
-  const handler = instance as ProjectionHandler;
-  const { classes } = metadata;
-  const events = classes ? new Set(classes.map((type) => type.name)) : null;
-  return { name, tables, onFailure, events, eventClasses: classes ?? [], handler };
+  const type = instance.constructor;
+  const options = Reflect.getMetadata(PROJECTION_METADATA, type) as ProjectionOptions | undefined;
+  if (options === undefined) return null;
+  const classes = handledEventsOf(type);
+  if (classes.length === 0) throw new TypeError(`the projection ${type.name} needs @EventsHandler`);
+  const { name, tables, onFailure = 'halt' } = options;
+  const events = classes.includes(CommittedEvent) ? null : new Set(classes.map((one) => one.name));
+  return { name, tables, onFailure, events, handler: instance as ProjectionHandler };
 }

@@ -1,4 +1,4 @@
-import type { AppliedEntry, RecordChange, StoredRecord, Value } from '@metad/eventsourcing';
+import type { CommittedEvent, StoredRecord, Value } from '@metad/eventsourcing';
 import type { ProjectionHandler, RowSink, TableRows } from './projection-handler.js';
 import type { Row, TableShape } from '../table/table-shape.js';
 
@@ -15,7 +15,7 @@ export abstract class RecordProjection<V extends Value> implements ProjectionHan
   /** Pure: the same record gives the same rows on every node and in every rebuild. */
   protected abstract rows(record: StoredRecord<V>): readonly Row[];
 
-  handle({ kind, before, after }: RecordChange, _entry: AppliedEntry, rows: RowSink): void {
+  handle({ kind, before, after }: CommittedEvent, rows: RowSink): void {
     if (kind !== this.kind) return;
     const old = before ? this.rowsFor(before) : NO_ROWS;
     const made = after ? this.rowsFor(after) : NO_ROWS;

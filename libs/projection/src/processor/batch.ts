@@ -1,5 +1,11 @@
-import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
+import {
+  createEvent,
+  type AppliedEntry,
+  type RecordChange,
+  type StoredRecord,
+} from '@metad/eventsourcing';
 import type { Checkpoint, CheckpointMove, Cursor } from '../checkpoint/checkpoint.js';
+import { ProjectionDispatch, type ProjectionEventBus } from '../handler/projection-dispatch.js';
 import type { RowSink } from '../handler/projection-handler.js';
 import type { ProjectionVersion, VersionedTable } from './projection-version.js';
 import { RowBuffer } from '../table/row-buffer.js';
@@ -34,7 +40,10 @@ export class Batch {
   /** The entries themselves, when somebody wants them after the batch is written; else empty. */
   readonly collected: AppliedEntry[] = [];
 
-  constructor(private readonly collects = false) {}
+  constructor(
+    private readonly eventBus: ProjectionEventBus,
+    private readonly collects = false,
+  ) {}
 
   count(entry: AppliedEntry): void {
     this.entries += 1;
@@ -58,7 +67,10 @@ export class Batch {
     if (!this.starts.has(cursor)) this.starts.set(cursor, cursor.checkpoint());
   }
 
-  /** Lets the handler fold one change. Throws what the handler throws: then give the batch up. */
+  /**
+   * Publishes one change to a projection, whose handler adds its rows to this batch. If the handler
+   * throws, the exception propagates and the caller must discard the batch.
+   */
   fold(
     version: ProjectionVersion,
     cursor: Cursor,
@@ -67,7 +79,11 @@ export class Batch {
   ): void {
     this.touch(cursor);
     this.changes += 1;
-    version.definition.handler.handle(change, entry, this.sink.of(version, cursor));
+    const dispatch = new ProjectionDispatch(
+      version.definition.handler,
+      this.sink.of(version, cursor),
+    );
+    this.eventBus.publish(createEvent(change, entry), dispatch);
   }
 
   /** Adds the rows of a record that begins with the tables: a rebuild from a snapshot. */

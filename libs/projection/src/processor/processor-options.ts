@@ -1,5 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Clock, PartitionId } from '@metad/foundation';
+import type { ProjectionEventBus } from '../handler/projection-dispatch.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import { defaultBackOff, type BackOff } from './delivery.js';
 import type { EntrySource } from './entry-source.js';
@@ -8,6 +9,7 @@ import type { TableHints } from '../shared/table-hints.js';
 
 export interface ProcessorPorts {
   readonly source: EntrySource;
+  readonly eventBus: ProjectionEventBus;
   readonly database: SqlDatabase;
   readonly clock: Clock;
   readonly incarnation: string;
@@ -22,8 +24,6 @@ export interface ProcessorPorts {
   isCompacted?(error: unknown): boolean;
   /** Entries whose rows are in the database now, in order per partition. Must not throw. */
   onWritten?(entries: readonly AppliedEntry[]): void;
-  /** False while nobody wants `onWritten`: entries are then not kept for it. */
-  isCollecting?(): boolean;
   /** A failure that an operator should read, once per occurrence. */
   onTrouble?(reason: string, error: unknown): void;
 }

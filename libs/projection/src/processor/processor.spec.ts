@@ -4,6 +4,7 @@ import { logIndex, logTime, partitionId, term, type Clock } from '@metad/foundat
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import type { EntrySource } from './entry-source.js';
+import { directDispatch } from '../handler/projection-dispatch.js';
 import { OrderedProcessor } from './processor.js';
 import { ProjectionVersion } from './projection-version.js';
 
@@ -127,7 +128,6 @@ const definition: ProjectionDefinition = {
   tables: [],
   onFailure: 'halt',
   events: new Set(),
-  eventClasses: [],
   handler: { handle: () => undefined },
 };
 
@@ -146,6 +146,7 @@ function begin(answer: () => number, isSlow = false): void {
   troubles = [];
   processor = new OrderedProcessor(
     {
+      eventBus: directDispatch,
       source: log,
       database,
       clock,

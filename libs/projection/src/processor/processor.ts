@@ -99,6 +99,11 @@ export class OrderedProcessor {
     return this.live;
   }
 
+  /** Creates a batch for a rebuild or a retried dead letter, which use the same event bus. */
+  createBatch(): Batch {
+    return new Batch(this.ports.eventBus);
+  }
+
   /** False until the checkpoints were read, and again once they turned out not to hold. */
   get isLoaded(): boolean {
     return this.written.isKnown;
@@ -223,7 +228,7 @@ export class OrderedProcessor {
   private async loop(): Promise<void> {
     let writing: Promise<void> = Promise.resolve();
     while (!this.stopped && !this.reload) {
-      const batch = new Batch(this.ports.isCollecting?.() ?? this.ports.onWritten !== undefined);
+      const batch = new Batch(this.ports.eventBus, this.ports.onWritten !== undefined);
       try {
         await this.shared.takeOver(this.dirty, writing);
         await this.gather(batch);

@@ -1,4 +1,4 @@
-import type { AppliedEntry } from '@metad/eventsourcing';
+import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { RowSink } from '../handler/projection-handler.js';
 import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
@@ -91,7 +91,7 @@ function rowsOfPast(version: ProjectionVersion, entries: readonly AppliedEntry[]
   for (const entry of entries) {
     for (const change of [...entry.changes, ...entry.prolonged]) {
       if (!version.handles(change.type)) continue;
-      handler.handle(change, entry, made);
+      handler.handle(createEvent(change, entry), made);
       if (change.after) handler.beginWith?.(change.after, begun);
     }
   }

@@ -2,7 +2,7 @@ import { delay, logIndex, type Clock, type LogIndex, type PartitionId } from '@m
 import { loadCursors, readCursors } from '../checkpoint/checkpoint-store.js';
 import { FencedError, type Checkpoint, type Cursor } from '../checkpoint/checkpoint.js';
 import { loadParked } from '../dead-letter/parked.js';
-import { Batch } from '../processor/batch.js';
+import type { Batch } from '../processor/batch.js';
 import { seal } from '../processor/batch-writer.js';
 import { backOffDelay, defaultBackOff, deliver, describe } from '../processor/delivery.js';
 import type { EntrySource } from '../processor/entry-source.js';
@@ -126,6 +126,7 @@ export class RebuildRun {
       await loadStates(this.ports.database, this.version, {
         changesMax: this.options.changesMax ?? 2_000,
         state: await this.states(),
+        createBatch: () => this.ports.processor.createBatch(),
         write: (batch) => this.write(batch),
         turn: () => this.pace.turn(),
       });
@@ -306,7 +307,7 @@ export class RebuildRun {
     const changesMax = this.options.changesMax ?? 2_000;
     const limit = (): LogIndex => this.limit(partition);
     for (;;) {
-      const batch = new Batch();
+      const batch = this.ports.processor.createBatch();
       try {
         const limits = { changesMax, readEntriesMax: 512, limit };
         while (batch.changes < changesMax && batch.entries < changesMax * 4) {

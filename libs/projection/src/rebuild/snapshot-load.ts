@@ -1,7 +1,7 @@
 import type { PartitionId } from '@metad/foundation';
 import type { Cursor } from '../checkpoint/checkpoint.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
-import { Batch } from '../processor/batch.js';
+import type { Batch } from '../processor/batch.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
 import { RowDigest } from '../table/row-digest.js';
 import { quoted } from '../table/statements.js';
@@ -11,6 +11,7 @@ export interface SnapshotLoadPorts {
   readonly changesMax: number;
   /** The partition's state; null when there is none to begin with. */
   state(partition: PartitionId): Promise<RecordsAt | null>;
+  createBatch(): Batch;
   write(batch: Batch): Promise<void>;
   turn(): Promise<void>;
 }
@@ -25,7 +26,7 @@ export async function loadStates(
   version: ProjectionVersion,
   ports: SnapshotLoadPorts,
 ): Promise<void> {
-  let batch = new Batch();
+  let batch = ports.createBatch();
   for (const cursor of version.cursors.values()) {
     if (cursor.index > 0) continue;
     if (cursor.digest.rows > 0) await clear(database, version, cursor);
@@ -36,7 +37,7 @@ export async function loadStates(
       if (batch.changes < ports.changesMax) continue;
       await ports.turn();
       await ports.write(batch);
-      batch = new Batch();
+      batch = ports.createBatch();
     }
     batch.touch(cursor);
     cursor.index = state.index;

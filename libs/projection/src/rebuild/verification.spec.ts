@@ -60,7 +60,6 @@ function slowVersion(time: { now: number }): ProjectionVersion {
     tables: [shape],
     onFailure: 'halt',
     events: null,
-    eventClasses: [],
     handler: { handle: () => undefined, rowsOf },
   };
   return new ProjectionVersion(definition, 1);

@@ -1,12 +1,6 @@
-import { Inject, Injectable } from '@nestjs/common';
-import {
-  invalidField,
-  LIMITS,
-  MetadError,
-  parseRequest,
-  type QueryReply,
-  type QueryRequest,
-} from '@metad/contract';
+import { Inject } from '@nestjs/common';
+import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
+import { invalidField, LIMITS, MetadError, parseRequest, type QueryReply } from '@metad/contract';
 import { logIndex, type PartitionId } from '@metad/foundation';
 import type { z } from 'zod';
 import { KnownKinds } from '../consensus/known-kinds.js';
@@ -19,6 +13,7 @@ import {
   type WatchFilter,
 } from '@metad/kinds/queries';
 import { LiveEventSource } from '../events/live-event-source.js';
+import { ReadEventsQuery } from '../query/queries.js';
 import { LocalRecords } from './local-records.js';
 import { WatchShares } from './session/watch-shares.js';
 import { WatchMessages } from './watch-message.js';
@@ -43,8 +38,8 @@ interface Page {
  * the plain event feed and has missed some. Ordered within each partition. While there is more the
  * reply has a `cursor`; its `position` is where to go on in any case.
  */
-@Injectable()
-export class CatchupQuery {
+@QueryHandler(ReadEventsQuery)
+export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
   constructor(
     @Inject(LiveEventSource) private readonly source: EventSource,
     @Inject(LocalRecords) private readonly partitions: WatchedPartitions,
@@ -54,7 +49,7 @@ export class CatchupQuery {
   ) {}
 
   /** Throws INVALID_ARGUMENT, INCARNATION_CHANGED, POSITION_COMPACTED, OVERLOADED. */
-  async execute(namespace: string, request: QueryRequest): Promise<QueryReply> {
+  async execute({ namespace, request }: ReadEventsQuery): Promise<QueryReply> {
     const { params, limit = pageItems, cursor } = parseRequest(namespace, catchupParams, request);
     const { after = cursor, filter: wanted } = params as z.infer<typeof catchupParams>;
     if (after === undefined) throw invalidField('params.after', 'is required');

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
+import { ReadEventsQuery } from '../query/queries.js';
 import { partitionId } from '@metad/foundation';
 import { WatchedLog } from './testing/watched-log.js';
 import { WatchedNode } from './testing/watched-node.js';
@@ -16,7 +17,11 @@ beforeEach(() => {
 });
 
 const ask = async (request: object, namespace = 'prod') => {
-  const { items = [], position, cursor } = await node.catchup.execute(namespace, request);
+  const {
+    items = [],
+    position,
+    cursor,
+  } = await node.catchup.execute(new ReadEventsQuery(namespace, request));
   return { ids: items.map((item) => item['id']), position, cursor };
 };
 
@@ -48,10 +53,12 @@ describe('Catchup', () => {
     for (const key of keys) log.append(1, { key, value: { node: 'x'.repeat(100_000) } });
     const ids: unknown[] = [];
     for (let cursor: string | undefined = after; cursor !== undefined;) {
-      const { items = [], cursor: next } = await node.catchup.execute('prod', {
-        params: {},
-        cursor,
-      });
+      const { items = [], cursor: next } = await node.catchup.execute(
+        new ReadEventsQuery('prod', {
+          params: {},
+          cursor,
+        }),
+      );
       expect(JSON.stringify(items).length).toBeLessThanOrEqual(512 * 1024);
       ids.push(...items.map(({ id }) => id));
       cursor = next;
@@ -75,12 +82,16 @@ describe('Catchup', () => {
     [{ params: { after: 'm1.aa.1.1' } }, 'POSITION_COMPACTED'],
   ])('refuses %j with %s', async (request, code) => {
     log.compact(1, 3);
-    await expect(node.catchup.execute('prod', request)).rejects.toMatchObject({ code });
+    await expect(node.catchup.execute(new ReadEventsQuery('prod', request))).rejects.toMatchObject({
+      code,
+    });
   });
 
   it('names the first position that can still be read', async () => {
     log.compact(1, 3);
-    const refused = node.catchup.execute('prod', { params: { after: 'm1.aa.1.1,2.6' } });
+    const refused = node.catchup.execute(
+      new ReadEventsQuery('prod', { params: { after: 'm1.aa.1.1,2.6' } }),
+    );
     const details = { partition: 1, available: 'm1.aa.1.3' };
     await expect(refused).rejects.toMatchObject({ code: 'POSITION_COMPACTED', details });
     expect((await ask({ params: { after: 'm1.aa.1.3,2.6' } })).ids).toEqual(['a4', 'a5', 'a6']);

@@ -1,11 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
+import type { ErrorBody, MetadError } from '@metad/contract';
 import { logIndex, partitionId } from '@metad/foundation';
 import { openApiDocument } from '../http/openapi/openapi-document.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { informed } from '../consensus/kinds/testing/applied.js';
-import { AskedRequest } from '../transport/testing/asked-request.js';
+import { TestRequest } from '../transport/testing/test-request.js';
 import type { LeaderLookUps } from './leader-look-ups.js';
-import { QueryEntry } from './query-entry.js';
+import { RunQuery } from './queries.js';
+import { RunQueryHandler } from './run-query.handler.js';
 import type { ReadBarrier, RecordLookup } from './query-ports.js';
 import { QueryService } from './query-service.js';
 import { freeConnections } from './testing/free-connections.js';
@@ -33,25 +35,25 @@ const barrier: ReadBarrier = {
   lagMs: () => 0,
 };
 
-function entryWithCatchup(kinds = informed()): QueryEntry {
+/** Returns the reply to a query, or the body of its error. */
+async function run(query: RunQuery): Promise<Partial<ErrorBody>> {
+  const kinds = informed();
   const service = new QueryService(kinds.known, lookup, barrier, null, freeConnections);
   const leaders = { through: (answer: () => unknown) => answer() } as unknown as LeaderLookUps;
-  const entry = new QueryEntry(service, leaders, kinds, { queryAnswered: () => undefined });
-  entry.register('Catchup', async () => ({ items: [], position: '', lagMs: 0 }));
-  return entry;
+  const metrics = { queryAnswered: () => undefined };
+  const queryBus = { execute: async () => ({ items: [], position: '', lagMs: 0 }) };
+  const handler = new RunQueryHandler(service, leaders, kinds, metrics as never, queryBus as never);
+  return handler.execute(query).then(
+    (reply) => reply as object,
+    (error: MetadError) => error.toBody(),
+  );
 }
 
-async function atLeaderOf1(query: string, params: object) {
-  const asked = new AskedRequest(['1', 'query'], { namespace: 'prod', query, params });
-  await entryWithCatchup().take(asked, one);
-  return (await asked.answered).body;
-}
+const atLeaderOf1 = (query: string, params: object) =>
+  run(new RunQuery(new TestRequest(['1', 'query'], { namespace: 'prod', query, params }), one));
 
-async function atAnyNode(query: string, request: object) {
-  const asked = new AskedRequest(['prod', query], request);
-  await entryWithCatchup().take(asked);
-  return (await asked.answered).body;
-}
+const atAnyNode = (query: string, request: object) =>
+  run(new RunQuery(new TestRequest(['prod', query], request)));
 
 describe("the leader's own subject", () => {
   const commandId = '0199a0c4-5b1e-7c52-9d0e-2f6a1b3c4d5e';

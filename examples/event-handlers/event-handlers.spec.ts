@@ -1,0 +1,38 @@
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, it } from '@jest/globals';
+import { eventually } from '../../test/fixtures/eventually.js';
+import { installExample, runIn } from '../../test/fixtures/installed-example.js';
+import { WholeCluster } from '../../test/fixtures/whole-cluster.js';
+
+let folder: string | undefined;
+let cluster: WholeCluster | undefined;
+
+afterAll(async () => {
+  await cluster?.stop();
+  if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
+});
+
+it('builds against the published package and announces each move once', async () => {
+  folder = installExample('event-handlers');
+  runIn(folder, 'npm', ['run', '--silent', 'build']);
+  const file = join(folder, 'moves.log');
+  const settings = { METAD_NODE_PROGRAM: join(folder, 'dist/main.js'), MOVES_FILE: file };
+  cluster = await WholeCluster.start(2, undefined, settings);
+  for (const node of ['node-a', 'node-b', 'node-b', 'node-c']) {
+    await cluster.client.command('AssignResource', { tenantId: 'acme', resourceId: 'db-1', node });
+  }
+  await eventually('the last move is announced', () => readFileSync(file).includes('node-c'));
+  expect(readFileSync(file, 'utf8')).toBe(
+    'acme/db-1 moved from node-a to node-b\nacme/db-1 moved from node-b to node-c\n',
+  );
+});
+
+it.each(['announce-moves.handler.ts', 'moves.module.ts', 'main.ts'])(
+  'has src/%s as the guide shows it',
+  (name) => {
+    const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8');
+    const guide = read('../../docs/guides/server-modules.md');
+    expect(guide).toContain(`\`\`\`ts\n// src/${name}\n${read(`src/${name}`)}\`\`\``);
+  },
+);

@@ -1,0 +1,4 @@
+import { serve } from '@metad/server';
+import { MovesModule } from './moves.module.js';
+
+await serve({ imports: [MovesModule] });

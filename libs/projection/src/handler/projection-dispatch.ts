@@ -1,0 +1,27 @@
+import type { CommittedEvent } from '@metad/eventsourcing';
+import type { ProjectionHandler, RowSink } from './projection-handler.js';
+
+/**
+ * The dispatcher context with which an event is published to one projection. Each projection has
+ * its own checkpoint, so an event is published once for every projection that still needs it.
+ */
+export class ProjectionDispatch {
+  constructor(
+    readonly handler: ProjectionHandler,
+    /** Collects the handler's rows for the transaction that also moves the checkpoint. */
+    readonly rows: RowSink,
+  ) {}
+}
+
+/**
+ * Nest's `EventBus`, as the engine uses it. Its publisher must call the handler synchronously and
+ * let the handler's exception propagate to the caller.
+ */
+export interface ProjectionEventBus {
+  publish(event: CommittedEvent, dispatch: ProjectionDispatch): unknown;
+}
+
+/** Calls the handler without a bus, for tests and benchmarks that run the engine without Nest. */
+export const directDispatch: ProjectionEventBus = {
+  publish: (event, { handler, rows }) => handler.handle(event, rows),
+};

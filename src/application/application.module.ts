@@ -1,0 +1,34 @@
+import { Module, type DynamicModule, type Provider, type Type } from '@nestjs/common';
+import { APP_GUARD, APP_INTERCEPTOR, Reflector } from '@nestjs/core';
+import type { Extensions } from '../common/extensions.js';
+import { EventBusModule } from '../events/event-bus.module.js';
+import { ProjectionModule } from '../projection/projection.module.js';
+import { commandGuard, commandInterceptor } from './command-enhancers.js';
+import { EventDelivery } from './event-delivery.js';
+
+/** Loads the modules, guards and interceptors that an application passes to `serve()`. */
+@Module({ imports: [EventBusModule, ProjectionModule], providers: [EventDelivery] })
+export class ApplicationModule {
+  static forRoot({ imports, guards, interceptors }: Extensions): DynamicModule {
+    const providers: Provider[] = [
+      ...guards.flatMap((guard) => register(APP_GUARD, guard, commandGuard)),
+      ...interceptors.flatMap((one) => register(APP_INTERCEPTOR, one, commandInterceptor)),
+    ];
+    return { module: ApplicationModule, imports, providers };
+  }
+}
+
+/** Provides a class or an instance, and registers it globally through its adapter. */
+function register<Enhancer extends object>(
+  globalToken: string,
+  enhancer: Enhancer | Type<Enhancer>,
+  adapt: (enhancer: Enhancer, reflector: Reflector) => Enhancer,
+): Provider[] {
+  const provide = Symbol(globalToken);
+  return [
+    typeof enhancer === 'function'
+      ? { provide, useClass: enhancer }
+      : { provide, useValue: enhancer },
+    { provide: globalToken, inject: [provide, Reflector], useFactory: adapt },
+  ];
+}

@@ -1,0 +1,68 @@
+/**
+ * Adapters for the `guards` and `interceptors` of `serve()`. Unlike global ones, these apply to
+ * commands only, and they see the same RPC context whether a command came over NATS or HTTP.
+ */
+import type { CallHandler, CanActivate, ExecutionContext, NestInterceptor } from '@nestjs/common';
+import type { Reflector } from '@nestjs/core';
+import { ExecutionContextHost } from '@nestjs/core/helpers/execution-context-host.js';
+import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
+import { CommandSubmission } from '../command/command-submission.js';
+import { incomingRequestOf } from './incoming-request-of.js';
+
+/** What `switchToRpc().getContext()` returns to these guards and interceptors. */
+export interface CommandContext {
+  readonly namespace: string;
+  readonly command: string;
+  readonly via: 'nats' | 'http';
+  /** The authenticated caller, or null if there is none. */
+  readonly provedBy: string | null;
+}
+
+/** The context of each request in flight, so that all guards and interceptors share one. */
+const commandContexts = new WeakMap<object, ExecutionContext>();
+
+/** Returns null if the request is not a command. Throws if its envelope is invalid. */
+function commandContextOf(
+  context: ExecutionContext,
+  reflector: Reflector,
+): ExecutionContext | null {
+  const accepts = reflector.get(AcceptsCommands, context.getHandler());
+  const request = incomingRequestOf(context);
+  if (accepts === undefined || request === undefined) return null;
+  const known = commandContexts.get(request);
+  if (known !== undefined) return known;
+
+  const submission = new CommandSubmission(request, accepts === 'leader');
+  submission.read();
+  const { namespace, command } = submission;
+  const about: CommandContext = {
+    namespace,
+    command,
+    via: request.via,
+    provedBy: request.provedBy,
+  };
+  const args = [request.copyOfBody(), about];
+  const created = new ExecutionContextHost(args, context.getClass(), context.getHandler());
+  created.setType('rpc');
+  commandContexts.set(request, created);
+  return created;
+}
+
+/** Returns a global guard that consults `guard` for commands and allows everything else. */
+export const commandGuard = (guard: CanActivate, reflector: Reflector): CanActivate => ({
+  canActivate(context: ExecutionContext) {
+    const command = commandContextOf(context, reflector);
+    return command === null || guard.canActivate(command);
+  },
+});
+
+/** Returns a global interceptor that runs `interceptor` for commands only. */
+export const commandInterceptor = (
+  interceptor: NestInterceptor,
+  reflector: Reflector,
+): NestInterceptor => ({
+  intercept(context: ExecutionContext, next: CallHandler) {
+    const command = commandContextOf(context, reflector);
+    return command === null ? next.handle() : interceptor.intercept(command, next);
+  },
+});

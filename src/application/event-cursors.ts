@@ -1,0 +1,65 @@
+import { repositoryOf, type SqlSession } from '@metad/projection';
+import type { Repository } from 'typeorm';
+import { CREATE_EVENT_CURSOR, EventCursorEntity } from './event-cursor.entity.js';
+
+/** How long a node may deliver a partition's events without renewing its lease on the cursor. */
+export const leaseMs = 6_000;
+
+const leaseEnd = (): string => `clock_timestamp() + interval '${leaseMs} milliseconds'`;
+
+/** The delivery cursors of one incarnation, as one node reads and moves them. */
+export class EventCursors {
+  private constructor(
+    private readonly repository: Repository<EventCursorEntity>,
+    private readonly incarnation: string,
+    private readonly node: string,
+  ) {}
+
+  static async open(
+    database: SqlSession,
+    incarnation: string,
+    node: string,
+  ): Promise<EventCursors> {
+    await database.run({ text: CREATE_EVENT_CURSOR });
+    return new EventCursors(await repositoryOf(database, EventCursorEntity), incarnation, node);
+  }
+
+  /**
+   * Takes the lease on a partition's cursor and returns its index, or null if another node holds
+   * the lease. A cursor that does not exist yet is created at `initialIndex`.
+   */
+  async acquire(partition: number, initialIndex: number): Promise<number | null> {
+    const index = await this.lease(partition);
+    if (index !== null) return index;
+    const cursor = { incarnation: this.incarnation, partition, index: initialIndex };
+    await this.repository.createQueryBuilder().insert().values(cursor).orIgnore().execute();
+    return this.lease(partition);
+  }
+
+  /** Saves progress and extends the lease. Returns false if another node has taken it over. */
+  async renew(partition: number, index: number): Promise<boolean> {
+    const held = { incarnation: this.incarnation, partition, holder: this.node };
+    const { affected } = await this.repository.update(held, { index, heldUntil: leaseEnd });
+    return affected === 1;
+  }
+
+  /** Saves progress and gives up the lease. */
+  async release(partition: number, index: number): Promise<void> {
+    const held = { incarnation: this.incarnation, partition, holder: this.node };
+    await this.repository.update(held, { index, holder: null, heldUntil: null });
+  }
+
+  private async lease(partition: number): Promise<number | null> {
+    const { incarnation, node } = this;
+    const result = await this.repository
+      .createQueryBuilder()
+      .update()
+      .set({ holder: node, heldUntil: leaseEnd })
+      .where({ incarnation, partition })
+      .andWhere('(holder IS NULL OR holder = :node OR held_until < clock_timestamp())', { node })
+      .returning(['index'])
+      .execute();
+    const [row] = result.raw as { index: string }[];
+    return row === undefined ? null : Number(row.index);
+  }
+}

@@ -1,0 +1,197 @@
+/**
+ * Publishes committed events to the application's own `@EventsHandler` classes and sagas.
+ *
+ * Delivery follows the log with a cursor of its own for each partition, stored in PostgreSQL. It is
+ * therefore independent of the projections: a rebuild repeats no event, and a slow or failing
+ * handler only delays later events. Nothing is queued, because a cursor that lags reads the log.
+ *
+ * Invariants:
+ * - Only the node that holds the lease on a cursor delivers that partition's events.
+ * - Events of a partition are published in log order, each after its predecessor has been handled.
+ * - An event is published only after the running projections have committed its rows.
+ * - The cursor moves after the handlers have run. A crash may repeat events, but it skips none.
+ */
+import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
+import { EventBus } from '@nestjs/cqrs';
+import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
+import { logIndex, Rounds, type Clock, type PartitionId } from '@metad/foundation';
+import { describeFailure } from '@metad/projection';
+import type { Logger } from '../common/logger.js';
+import { Stages } from '../common/stages.js';
+import { CLOCK, LOGGER } from '../common/tokens.js';
+import { OpenedRaft } from '../consensus/opened-raft.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { ApplicationHandlers } from '../events/application-handlers.js';
+import { PositionCompacted } from '../events/event-source.js';
+import { LiveEventSource } from '../events/live-event-source.js';
+import { ProjectionService, type ReadModelSession } from '../projection/projection.service.js';
+import { EventCursors, leaseMs } from './event-cursors.js';
+
+/** The pause between two passes over the partitions. */
+const pollMs = 50;
+/** How long the events of one partition are delivered before the next partition has its turn. */
+const turnMs = 250;
+/** The pause after a failure of the database or the log. */
+const retryMs = 1_000;
+const readEntriesMax = 512;
+
+@Injectable()
+export class EventDelivery implements OnApplicationBootstrap {
+  private readonly passes: Rounds;
+  /** The last index of each partition that was in this node's log when the process started. */
+  private readonly indexAtStart = new Map<PartitionId, number>();
+  /** The highest cursor that this node has read or reached in each partition. */
+  private readonly delivered = new Map<PartitionId, number>();
+  private opened: { session: ReadModelSession; cursors: EventCursors } | null = null;
+  private firstSession: ReadModelSession | null = null;
+  private failure: { reason: string; at: number } | null = null;
+  private isStopped = false;
+
+  constructor(
+    private readonly eventBus: EventBus,
+    private readonly handlers: ApplicationHandlers,
+    private readonly source: LiveEventSource,
+    private readonly directory: PartitionDirectory,
+    private readonly raft: OpenedRaft,
+    private readonly stages: Stages,
+    @Inject(ProjectionService) private readonly projections: ProjectionService | null,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
+  ) {
+    const onError = (error: unknown): void => this.recordFailure(error);
+    this.passes = new Rounds(clock, pollMs, () => this.deliverAll(), onError);
+  }
+
+  onApplicationBootstrap(): void {
+    const { log } = this.raft;
+    for (const { partition } of log.recovered()) {
+      this.indexAtStart.set(partition, log.partition(partition).lastIndex());
+    }
+    this.stages.add({ name: 'handlers', start: async () => this.start(), stop: () => this.stop() });
+  }
+
+  private start(): void {
+    if (!this.handlers.exist) return;
+    if (this.projections !== null) return this.passes.start();
+    this.logger.warn(
+      "the application's event handlers receive no committed events, because their progress is " +
+        'stored in the database and this node has none; set DATABASE_URL',
+    );
+  }
+
+  private stop(): Promise<void> {
+    this.isStopped = true;
+    return this.passes.stop();
+  }
+
+  private async deliverAll(): Promise<void> {
+    const session = this.projections?.session ?? null;
+    const isBackingOff = this.clock.monotonic() < (this.failure?.at ?? -Infinity) + retryMs;
+    if (session === null || isBackingOff) return;
+    this.firstSession ??= session;
+    for (const partition of this.directory.map().partitions()) {
+      if (this.isStopped || !session.writes(partition)) continue;
+      const last = Math.min(this.source.head(partition), session.projectedIndex(partition));
+      if (last > (this.delivered.get(partition) ?? 0)) await this.deliver(session, partition, last);
+    }
+    this.failure = null;
+  }
+
+  /** Delivers the events of a partition up to the index `last`, for one turn. */
+  private async deliver(
+    session: ReadModelSession,
+    partition: PartitionId,
+    last: number,
+  ): Promise<void> {
+    const { clock } = this;
+    const cursors = await this.cursorsOf(session);
+    let leaseEndsAt = clock.monotonic() + leaseMs;
+    const stored = await cursors.acquire(partition, this.initialIndex(session, partition));
+    if (stored === null) return;
+    // The stored cursor is lower only if the database has lost recent transactions.
+    let index = Math.max(stored, this.delivered.get(partition) ?? 0);
+
+    const renew = async (): Promise<void> => {
+      const endsAt = clock.monotonic() + leaseMs;
+      leaseEndsAt = (await cursors.renew(partition, index)) ? endsAt : -Infinity;
+    };
+    // If renewals fail, the lease runs out and the turn ends.
+    const renewals = new Rounds(clock, leaseMs / 3, renew, () => undefined);
+    renewals.start();
+    try {
+      const { after, entries } = await this.read(partition, index, last);
+      index = after;
+      const turnEndsAt = clock.monotonic() + turnMs;
+      for (const entry of entries) {
+        if (this.isStopped || clock.monotonic() >= leaseEndsAt) break;
+        await this.publish(entry);
+        index = entry.index;
+        if (clock.monotonic() >= turnEndsAt) break;
+      }
+    } finally {
+      this.delivered.set(partition, index);
+      await renewals.stop();
+      await cursors.release(partition, index);
+    }
+  }
+
+  /** Handlers get a copy, because the entry is shared with the projections and the watches. */
+  private async publish(shared: AppliedEntry): Promise<void> {
+    if (shared.changes.length === 0) return;
+    const entry = structuredClone(shared);
+    for (const change of entry.changes) await this.eventBus.publish(createEvent(change, entry));
+  }
+
+  /** Returns the next entries after `after`, or moves `after` past entries that no longer exist. */
+  private async read(
+    partition: PartitionId,
+    after: number,
+    last: number,
+  ): Promise<{ after: number; entries: readonly AppliedEntry[] }> {
+    if (after >= last) return { after, entries: [] };
+    try {
+      const count = Math.min(readEntriesMax, last - after);
+      return { after, entries: await this.source.read(partition, logIndex(after), count, this) };
+    } catch (error) {
+      if (!(error instanceof PositionCompacted)) throw error;
+      const lowest = await this.source.lowestCursor(partition);
+      this.logger.error(
+        { partition, from: after + 1, to: lowest },
+        "the application's event handlers miss these log entries, which have been deleted; " +
+          'keep the archive longer with METAD_ARCHIVE',
+      );
+      return { after: Math.max(after, lowest), entries: [] };
+    }
+  }
+
+  /**
+   * Returns where a cursor that does not exist begins. Handlers that are new to a cluster do not
+   * receive its history, and neither do they when the schema has been dropped and created again.
+   */
+  private initialIndex(session: ReadModelSession, partition: PartitionId): number {
+    const { node, disk } = this.raft;
+    const head = this.source.head(partition);
+    const known = this.delivered.get(partition);
+    if (known !== undefined || session !== this.firstSession) return known ?? head;
+    const isFounder = this.directory.cluster().began.disks[node.self] === disk.own;
+    return this.indexAtStart.get(partition) ?? (isFounder ? 0 : head);
+  }
+
+  private async cursorsOf(session: ReadModelSession): Promise<EventCursors> {
+    if (this.opened?.session !== session) {
+      const { database, incarnation } = session;
+      const cursors = await EventCursors.open(database, incarnation, this.raft.node.self);
+      this.opened = { session, cursors };
+    }
+    return this.opened.cursors;
+  }
+
+  private recordFailure(error: unknown): void {
+    const reason = describeFailure(error);
+    if (reason !== this.failure?.reason) {
+      this.logger.warn({ reason }, 'cannot deliver events to the application; retrying');
+    }
+    this.failure = { reason, at: this.clock.monotonic() };
+    this.opened = null; // The table may have been dropped.
+  }
+}

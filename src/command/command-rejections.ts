@@ -1,0 +1,42 @@
+import { Inject, Injectable } from '@nestjs/common';
+import type { MetadError } from '@metad/contract';
+import type { Logger } from '../common/logger.js';
+import { LOGGER } from '../common/tokens.js';
+
+/**
+ * A command that this node answered with an error. From status 500 on, the command was not invalid:
+ * it could not be executed, or its outcome is unknown.
+ */
+export interface CommandRejection {
+  readonly namespace: string;
+  readonly command: string;
+  /** Null if the body could not be parsed. */
+  readonly body: Readonly<Record<string, unknown>> | null;
+  readonly error: MetadError;
+  readonly via: 'nats' | 'http';
+  readonly provedBy: string | null;
+}
+
+/** Reports rejected commands to the audit and the dashboard. */
+@Injectable()
+export class CommandRejections {
+  private readonly listeners: ((rejection: CommandRejection) => void)[] = [];
+
+  constructor(@Inject(LOGGER) private readonly logger: Pick<Logger, 'error'>) {}
+
+  onRejected(listener: (rejection: CommandRejection) => void): void {
+    this.listeners.push(listener);
+  }
+
+  /** Calls every listener. An error in a listener is logged and does not change the reply. */
+  report(rejection: CommandRejection): void {
+    for (const listener of this.listeners) {
+      try {
+        listener(rejection);
+      } catch (err) {
+        const { namespace, command } = rejection;
+        this.logger.error({ err, namespace, command }, 'failed to record a rejected command');
+      }
+    }
+  }
+}

@@ -1,0 +1,264 @@
+import { describe, expect, it } from '@jest/globals';
+import { ManualClock } from '@metad/client/testing';
+import { MetadError } from '@metad/contract';
+import { logIndex, partitionId, type PartitionId } from '@metad/foundation';
+import { DEFAULT_QUOTA } from '@metad/state-machine';
+import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
+import { apply, GPU_POOL } from '../consensus/kinds/testing/applied.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { Pace } from '../limits/pace.js';
+import { Shares } from '../limits/shares.js';
+import { TestRequest } from '../transport/testing/test-request.js';
+import { CommandRejections, type CommandRejection } from './command-rejections.js';
+import { CommandRouter, type RoutedCommand } from './command-router.js';
+import { LeaderSearches } from './leader-search.js';
+import { SubmitCommandHandler } from './submit-command.handler.js';
+import { SubmitCommand } from './submit-command.js';
+
+const commandId = '01990000-0000-7000-8000-000000000001';
+const placement = { commandId, data: { tenantId: 'acme', cell: 'eu-1' } };
+const accepted = { accepted: true, changed: true, version: 1, fence: null, index: 5, events: [] };
+const applied = { duplicate: false, outcome: { ...accepted, record: null } };
+
+interface NodeOptions {
+  /** Changes the known kinds when the node reads partition 0. */
+  readonly learn?: (known: KnownKinds) => void;
+  /** The result of a proposal. */
+  readonly propose?: () => unknown;
+  /** The leader's answer. A node that has this is a follower. */
+  readonly forward?: () => Uint8Array | MetadError;
+  readonly slots?: number;
+}
+
+/** Returns a handler with stand-ins for consensus, and what it did. */
+function node({ learn, propose = () => applied, forward, slots: max = 100 }: NodeOptions = {}) {
+  const clock = new ManualClock();
+  const proposed: string[] = [];
+  const reads: unknown[] = [];
+  const counted: string[] = [];
+  const logged: unknown[] = [];
+  const rejected: CommandRejection[] = [];
+  const known = new KnownKinds();
+  const linearize = async (partition: unknown) => {
+    reads.push(partition);
+    learn?.(known);
+    return logIndex(1);
+  };
+  const proposer = {
+    scopeOf: () => ({ incarnation: 'aa', partition: 1 }),
+    propose: async ({ namespace, command }: RoutedCommand) => {
+      proposed.push(`${namespace}/${command}`);
+      return propose();
+    },
+  };
+  const rejections = new CommandRejections({
+    error: (fields: unknown) => void logged.push(fields),
+  });
+  rejections.onRejected((rejection) => rejected.push(rejection));
+  const slots = new Shares({ name: 'commands', quota: 'commands', of: () => max, max }, clock);
+  const rate = { name: 'commands', quota: 'rate', of: () => DEFAULT_QUOTA.commandsPerSecond };
+  const searches = new LeaderSearches(clock);
+  const handler = new SubmitCommandHandler(
+    new CommandRouter(known, { partitionOf: () => 1 } as never),
+    new KindsBarrier({ linearize }, known),
+    { serves: () => forward === undefined } as never,
+    proposer as never,
+    { forward: async () => forward?.() } as never,
+    searches,
+    rejections,
+    { commandAnswered: (_command: string, outcome: string) => counted.push(outcome) } as never,
+    { open: () => slots, pace: () => new Pace(rate, clock) } as never,
+    null,
+  );
+  /** Resolves with the reply, or with the error. */
+  const execute = (request: TestRequest, partition: PartitionId | null = null) =>
+    handler.execute(new SubmitCommand(request, partition)).then(
+      (reply) => reply.toJSON(),
+      (error: MetadError) => error.toBody().error,
+    );
+  const send = (names: string[] = ['prod', 'PlaceTenant'], body: object = placement) =>
+    execute(new TestRequest(names, body));
+  const seen = { proposed, reads, counted, logged, rejected };
+  return { execute, send, clock, slots, searches, rejections, ...seen };
+}
+
+/** Returns the error for a command, which must be the same at any node and at the leader. */
+async function refusalOf(namespace: string, command: string, envelope: object) {
+  const { execute, send, proposed } = node();
+  const atAnyNode = await send([namespace, command], envelope);
+  const atLeader = new TestRequest(['1', 'cmd'], { ...envelope, namespace, command });
+  expect(await execute(atLeader, partitionId(1))).toEqual(atAnyNode);
+  expect(proposed).toEqual([]);
+  return atAnyNode;
+}
+
+describe('a command for all namespaces', () => {
+  it.each([
+    ['PlaceTenant', {}],
+    ['RenewInstances', {}],
+    ['PlaceTenant', { dryRun: true }],
+    ['Batch', {}],
+  ])('is refused, by whichever way it comes: %s %p', async (command, more) => {
+    expect(await refusalOf('_all', command, { ...placement, ...more })).toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      message: expect.stringContaining('_all'),
+      details: { faults: [{ field: 'namespace', reason: expect.stringContaining('_all') }] },
+    });
+  });
+
+  it('is accepted for a namespace with a similar name', async () => {
+    const { send, proposed } = node();
+    for (const namespace of ['_alle', 'all', '_']) await send([namespace, 'PlaceTenant']);
+    expect(proposed).toEqual(['_alle/PlaceTenant', 'all/PlaceTenant', '_/PlaceTenant']);
+  });
+});
+
+describe('a faulty command', () => {
+  it.each([
+    [{ data: {} }, 'commandId is required'],
+    [{ ...placement, commandId: 7 }, 'commandId must be a text'],
+    [{ ...placement, metta: {} }, 'metta is not a known field; did you mean meta?'],
+    [{ ...placement, dryRun: 'yes' }, 'dryRun must be true or false'],
+    [
+      { ...placement, meta: { actor: ' Token:ops' } },
+      'meta.actor must not begin with token:, person:, certificate:, nats:',
+    ],
+    [{ ...placement, data: { tenantId: 'a' } }, 'data.cell is required'],
+    [{ ...placement, data: { tenantId: 'a', cell: 7 } }, 'data.cell must be a text'],
+    [
+      { ...placement, data: { tenantId: 'a', cell: 'b', teir: 'c' } },
+      'data.teir is not a known field; did you mean tier?',
+    ],
+  ])('is told in words what is wrong: %j', async (envelope, message) => {
+    expect(await refusalOf('prod', 'PlaceTenant', envelope)).toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      message,
+    });
+  });
+
+  it('that nobody knows is told the nearest that there is', async () => {
+    expect(await refusalOf('prod', 'PlaceTennant', placement)).toMatchObject({
+      code: 'UNKNOWN_COMMAND',
+      details: { nearest: 'PlaceTenant' },
+    });
+  });
+
+  it('costs one read of partition 0, however many there are', async () => {
+    const { send, reads } = node();
+    const errors = await Promise.all(Array.from({ length: 50 }, () => send(['prod', 'Guess'])));
+    for (const error of errors) expect(error).toMatchObject({ code: 'UNKNOWN_COMMAND' });
+    expect(reads).toEqual([0]);
+  });
+
+  it('is rejected if the broker user in its subject is not a valid name', async () => {
+    const error = await node().send(['prod', 'PlaceTenant', 'ann%2Ebob']);
+    expect(error).toMatchObject({ message: expect.stringMatching(/^user must be 1 to 64 of/) });
+  });
+
+  it('cannot name two namespaces', async () => {
+    const error = await node().send(undefined, { ...placement, namespace: 'test' });
+    expect(error).toMatchObject({ message: expect.stringMatching(/^namespace differs from prod/) });
+  });
+});
+
+describe('a command of a kind that was applied a moment ago', () => {
+  const pool = { region: 'eu', pool: 'a', size: 8, state: 'ready' };
+  const names = ['prod', 'PutGpuPool'];
+
+  it('is accepted once the node has learned of the kind', async () => {
+    const { send } = node({ learn: (known) => apply(known, GPU_POOL) });
+    expect(await send(names, { commandId, data: pool })).toMatchObject({ outcome: 'applied' });
+  });
+
+  it('may use a field that was just added', async () => {
+    const fields = { ...GPU_POOL.fields, rack: { type: 'text' } };
+    const generations = [GPU_POOL, { ...GPU_POOL, fields }];
+    const { send, proposed } = node({
+      learn: (known) => apply(known, generations.shift() ?? GPU_POOL),
+    });
+    await send(names, { commandId, data: pool });
+    await send(names, { commandId, data: { ...pool, rack: 'r1' } });
+    expect(proposed).toEqual(['prod/PutGpuPool', 'prod/PutGpuPool']);
+  });
+
+  it('is validated against the new kind after one read', async () => {
+    const { send, reads } = node({ learn: (known) => apply(known, GPU_POOL) });
+    const error = await send(names, { commandId, data: { ...pool, size: -1 } });
+    expect(error).toMatchObject({ message: 'data.size must be 0 to 4096' });
+    expect(reads).toEqual([0]);
+  });
+});
+
+describe('a rejected command', () => {
+  it('is reported even if its body cannot be read', async () => {
+    const { execute, rejected } = node();
+    await execute(new TestRequest(['prod', 'PlaceTenant'], placement, { requestBytesMax: 10 }));
+    expect(rejected).toMatchObject([
+      { namespace: 'prod', command: 'PlaceTenant', body: null, error: { code: 'TOO_LARGE' } },
+    ]);
+  });
+
+  it('keeps its error if a listener throws', async () => {
+    const { send, rejections, logged } = node();
+    const err = new Error('a broken listener');
+    rejections.onRejected(() => {
+      throw err;
+    });
+    expect(await send(undefined, {})).toMatchObject({ code: 'INVALID_ARGUMENT' });
+    expect(logged).toMatchObject([{ err }]);
+  });
+});
+
+describe('a forwarded command', () => {
+  const conflict = new MetadError('VERSION_CONFLICT', 'is 7');
+
+  it("gets the leader's reply, and is counted by the leader only", async () => {
+    const { send, counted } = node({ forward: () => Buffer.from('{"outcome":"applied"}') });
+    expect([await send(), counted]).toEqual([{ outcome: 'applied' }, []]);
+  });
+
+  it('is reported as rejected here only if its caller was authenticated here', async () => {
+    const { send, execute, rejected } = node({ forward: () => conflict });
+    expect([await send(), rejected]).toEqual([conflict.toBody().error, []]);
+    await execute(new TestRequest(['prod', 'PlaceTenant'], placement, { provedBy: 'token:a' }));
+    expect(rejected).toMatchObject([{ provedBy: 'token:a', via: 'http', error: conflict }]);
+  });
+});
+
+describe('the in-flight slot of a command', () => {
+  const failing = (error: Error) => () => Promise.reject(error);
+
+  it.each<[string, NodeOptions]>([
+    ['it is applied', {}],
+    ['its result is malformed', { propose: () => null }],
+    ['its outcome is unknown', { propose: failing(new MetadError('OUTCOME_UNKNOWN', '')) }],
+    ['the leader answers', { forward: () => Buffer.from('{}') }],
+    ['the leader rejects it', { forward: () => new MetadError('NOT_FOUND', '') }],
+    ['a bug is hit', { propose: failing(new Error('a bug')) }],
+  ])('is released when %s', async (_when, options) => {
+    const { send, slots } = node(options);
+    const sent = send();
+    expect(slots.inUse()).toEqual([['prod', 1]]);
+    await sent;
+    expect(slots.inUse()).toEqual([]);
+  });
+
+  it('is held during the search for a leader, and released when none is found', async () => {
+    const propose = failing(new MetadError('NO_LEADER', '', { partition: 1 }));
+    const { send, slots, clock, searches, proposed, counted } = node({ propose });
+    const sent = send();
+    while (proposed.length < 3) await clock.advance(20);
+    expect(slots.inUse()).toEqual([['prod', 1]]);
+    searches.stop();
+    expect(await sent).toMatchObject({ code: 'NO_LEADER' });
+    expect([slots.inUse(), counted]).toEqual([[], ['NO_LEADER']]);
+  });
+
+  it('is not released by a command that was denied one', async () => {
+    const { send, slots } = node({ slots: 2, propose: () => new Promise(() => undefined) });
+    void send();
+    void send();
+    expect(await send()).toMatchObject({ code: 'OVERLOADED' });
+    expect(slots.inUse()).toEqual([['prod', 2]]);
+  });
+});

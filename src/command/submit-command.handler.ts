@@ -1,0 +1,156 @@
+/**
+ * Takes a command from its request to its reply: validate, find the partition, and propose the
+ * command to Raft if this node leads the partition, or forward it to the leader otherwise.
+ *
+ * Invariants:
+ * - A command is attempted again only after an error which guarantees that it had no effect.
+ * - A command that was sent to a leader's own subject is never forwarded, so it cannot loop.
+ * - Every in-flight slot that a command takes is released, however the command ends.
+ */
+import { Inject } from '@nestjs/common';
+import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
+import { MetadError, mustBeForOne } from '@metad/contract';
+import type { PartitionId } from '@metad/foundation';
+import { replyName, replyText, toError } from '@metad/state-machine';
+import { TRACING } from '../common/tokens.js';
+import { Consensus } from '../consensus/consensus.js';
+import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
+import { NodeShares } from '../limits/node-shares.js';
+import type { Pace } from '../limits/pace.js';
+import type { Shares } from '../limits/shares.js';
+import { Metrics } from '../telemetry/metrics.js';
+import type { Tracing } from '../telemetry/tracing/tracing.js';
+import { asMetadError } from '../transport/incoming-request.js';
+import { JsonText } from '../transport/json-text.js';
+import { CommandForwarder } from './command-forwarder.js';
+import { CommandProposer } from './command-proposer.js';
+import { CommandRejections } from './command-rejections.js';
+import { CommandRouter, type RoutedCommand } from './command-router.js';
+import { CommandSubmission } from './command-submission.js';
+import { LeaderSearches } from './leader-search.js';
+import { SubmitCommand } from './submit-command.js';
+
+/** A command takes one in-flight slot per 16 KiB of its body, which stays in memory. */
+const bytesPerSlot = 16 * 1024;
+
+@CommandHandler(SubmitCommand)
+export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
+  private readonly slots: Shares;
+  private readonly rateLimit: Pace;
+
+  constructor(
+    private readonly router: CommandRouter,
+    private readonly kinds: KindsBarrier,
+    private readonly consensus: Consensus,
+    private readonly proposer: CommandProposer,
+    private readonly forwarder: CommandForwarder,
+    private readonly searches: LeaderSearches,
+    private readonly rejections: CommandRejections,
+    private readonly metrics: Metrics,
+    limits: NodeShares,
+    @Inject(TRACING) private readonly tracing: Tracing | null,
+  ) {
+    // The Raft node limits the total number of commands in flight.
+    this.slots = limits.open('commands', 'commands', Infinity);
+    this.rateLimit = limits.pace('commands', 'commandsPerSecond');
+  }
+
+  async execute({ request, partition }: SubmitCommand): Promise<JsonText> {
+    const trace = this.tracing?.receive(request.header('traceparent'));
+    const submission = new CommandSubmission(request, partition !== null, trace);
+    let slots = 0;
+    try {
+      submission.read();
+      const { namespace, envelope, bytes } = submission;
+      mustBeForOne(namespace);
+      const needed = Math.ceil(bytes.length / bytesPerSlot);
+      this.slots.take(namespace, needed);
+      slots = needed;
+      const reply = await (partition === null
+        ? this.searches.through(() => this.attempt(submission, null), envelope.deadline)
+        : this.attempt(submission, partition));
+      trace?.end(null);
+      return reply;
+    } catch (exception) {
+      throw this.recordFailure(submission, asMetadError(exception));
+    } finally {
+      if (slots > 0) this.slots.release(submission.namespace, slots);
+    }
+  }
+
+  /** Routes the command anew on every attempt, because kinds and leaders change while it waits. */
+  private async attempt(
+    submission: CommandSubmission,
+    partition: PartitionId | null,
+    hasWaited = false,
+  ): Promise<JsonText> {
+    const { namespace, command, envelope } = submission;
+    const routed = await this.kinds.through(() => this.router.route(namespace, command, envelope));
+    if (partition !== null) this.router.mustBelongTo(partition, routed);
+    else if (!this.consensus.serves(routed.partition)) return this.forward(routed, submission);
+
+    const turn = hasWaited ? null : this.rateLimit.wait(namespace);
+    if (turn !== null) return turn.then(() => this.attempt(submission, partition, true));
+
+    submission.routed = routed;
+    if (envelope.dryRun === true) {
+      const reply = await this.proposer.dryRun(routed);
+      this.count(submission, reply.outcome);
+      return new JsonText(JSON.stringify(reply));
+    }
+    const scope = this.proposer.scopeOf(routed);
+    const { outcome, duplicate } = await this.proposer.propose(routed, submission);
+    if (!outcome.accepted) throw toError(outcome, scope);
+    this.count(submission, replyName(outcome, duplicate));
+    return new JsonText(replyText(outcome, duplicate, scope));
+  }
+
+  private async forward(
+    { partition, namespace, command }: RoutedCommand,
+    submission: CommandSubmission,
+  ): Promise<JsonText> {
+    const { bytes, request } = submission;
+    const names = { namespace, command };
+    const reply = await this.forwarder.forward(
+      partition,
+      'command',
+      names,
+      bytes,
+      request.provedBy,
+    );
+    submission.isAnsweredByLeader = true;
+    if (reply instanceof MetadError) throw reply;
+    return new JsonText(Buffer.from(reply.buffer, reply.byteOffset, reply.length).toString());
+  }
+
+  /** Counts, reports and traces a failed command. Returns the error. */
+  private recordFailure(submission: CommandSubmission, error: MetadError): MetadError {
+    const { namespace, command, body, routed, request, isAnsweredByLeader } = submission;
+    const { via, provedBy } = request;
+    this.count(submission, error.code);
+    // The leader reports its own rejections, but it does not know how a forwarded command arrived.
+    if (!isAnsweredByLeader || provedBy !== null) {
+      this.rejections.report({
+        namespace,
+        command,
+        body: body?.value ?? null,
+        error,
+        via,
+        provedBy,
+      });
+    }
+    submission.trace?.end(`${error.code}: ${error.message}`);
+    const commandId = routed?.request.commandId ?? null;
+    request.logFields = { namespace, command, commandId, partition: routed?.partition ?? null };
+    return error;
+  }
+
+  /** Only the leader counts a command, so that a forwarded command is counted once. */
+  private count(
+    { routed, isAnsweredByLeader, startedAt }: CommandSubmission,
+    outcome: string,
+  ): void {
+    if (routed === null || isAnsweredByLeader) return;
+    this.metrics.commandAnswered(routed.command, outcome, startedAt);
+  }
+}

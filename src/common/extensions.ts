@@ -1,0 +1,16 @@
+import type { CanActivate, ModuleMetadata, NestInterceptor, Type } from '@nestjs/common';
+
+/** The Nest components that an application adds to a node through `serve()`. */
+export interface Extensions {
+  /**
+   * Nest modules to load into the node. Their `@EventsHandler` classes and sagas receive committed
+   * events, and their `APP_GUARD`, `APP_INTERCEPTOR` and `APP_FILTER` providers see every request.
+   */
+  readonly imports: NonNullable<ModuleMetadata['imports']>;
+  /** Guards for commands only, as classes or instances. */
+  readonly guards: readonly (CanActivate | Type<CanActivate>)[];
+  /** Interceptors for commands only. They see the command before it is routed, and its reply. */
+  readonly interceptors: readonly (NestInterceptor | Type<NestInterceptor>)[];
+}
+
+export const EXTENSIONS = Symbol('Extensions');

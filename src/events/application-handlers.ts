@@ -1,0 +1,84 @@
+import { Inject, Injectable, type OnApplicationBootstrap, type Type } from '@nestjs/common';
+import { DiscoveryService, ModuleRef } from '@nestjs/core';
+import { UnhandledExceptionBus, type IEventHandler } from '@nestjs/cqrs';
+import type { CommittedEvent, EventClass } from '@metad/eventsourcing';
+import type { Clock } from '@metad/foundation';
+import { handledEventsOf, isProjection } from '@metad/projection';
+import type { Logger } from '../common/logger.js';
+import { CLOCK, LOGGER } from '../common/tokens.js';
+import { isCommittedEventClass } from './event-ids.js';
+
+/** How long a handler may take for one event. After that, delivery continues with the next one. */
+export const handlerMsMax = 30_000;
+
+/** The metadata key under which `@Saga` stores its properties. `@nestjs/cqrs` does not export it. */
+const SAGA_METADATA = '__saga__';
+
+interface Subscription {
+  readonly name: string;
+  readonly events: readonly EventClass[];
+  readonly resolve: () => IEventHandler | Promise<IEventHandler>;
+}
+
+/** Finds and calls the application's `@EventsHandler` classes for committed events. */
+@Injectable()
+export class ApplicationHandlers implements OnApplicationBootstrap {
+  private readonly subscriptions: Subscription[] = [];
+  private hasSagas = false;
+
+  constructor(
+    private readonly discovery: DiscoveryService,
+    private readonly moduleRef: ModuleRef,
+    private readonly exceptions: UnhandledExceptionBus,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Pick<Logger, 'error'>,
+  ) {}
+
+  /** True if the application has a handler or a saga that may want committed events. */
+  get exist(): boolean {
+    return this.subscriptions.length > 0 || this.hasSagas;
+  }
+
+  onApplicationBootstrap(): void {
+    for (const provider of this.discovery.getProviders()) {
+      const instance = provider.instance as IEventHandler | null | undefined;
+      const type = (instance?.constructor ?? provider.metatype) as Type<IEventHandler> | null;
+      if (typeof type !== 'function' || provider.isAlias || isProjection(type)) continue;
+      this.hasSagas ||= Reflect.hasMetadata(SAGA_METADATA, type);
+      const events = handledEventsOf(type).filter(isCommittedEventClass);
+      if (events.length === 0) continue;
+      const resolve = provider.isDependencyTreeStatic()
+        ? () => instance as IEventHandler
+        : () => this.moduleRef.resolve(type, undefined, { strict: false });
+      this.subscriptions.push({ name: type.name, events, resolve });
+    }
+  }
+
+  /** Resolves when every handler of the event has finished, failed or timed out. Never rejects. */
+  async handle(event: CommittedEvent): Promise<void> {
+    const subscribed = this.subscriptions.filter(({ events }) =>
+      events.some((type) => event instanceof type),
+    );
+    await Promise.all(subscribed.map((subscription) => this.call(subscription, event)));
+  }
+
+  private async call({ name, resolve }: Subscription, event: CommittedEvent): Promise<void> {
+    let cancelTimeout = (): void => undefined;
+    const timeout = new Promise<never>((_resolve, reject) => {
+      const fail = (): void => reject(new Error(`the handler took more than ${handlerMsMax} ms`));
+      cancelTimeout = this.clock.after(handlerMsMax, fail);
+    });
+    try {
+      await Promise.race([(await resolve()).handle(event), timeout]);
+    } catch (exception) {
+      const { type, partition, index } = event;
+      this.logger.error(
+        { err: exception, handler: name, event: type, partition, index },
+        'an event handler of the application failed; the event is not delivered to it again',
+      );
+      this.exceptions.publish({ cause: event, exception });
+    } finally {
+      cancelTimeout();
+    }
+  }
+}

@@ -1,0 +1,163 @@
+import 'reflect-metadata';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { Global, Injectable, Module, Scope, type Provider } from '@nestjs/common';
+import { EventBus, EventsHandler, ofType, Saga, UnhandledExceptionBus } from '@nestjs/cqrs';
+import { Test, type TestingModule } from '@nestjs/testing';
+import { ManualClock } from '@metad/client/testing';
+import { CommittedEvent, createEvent, KindEvent } from '@metad/eventsourcing';
+import { DECLARATIONS } from '@metad/kinds';
+import { Projection, ProjectionDispatch } from '@metad/projection';
+import { ignoreElements, tap, type Observable } from 'rxjs';
+import { CLOCK, LOGGER } from '../common/tokens.js';
+import * as server from '../index.js';
+import { ApplicationHandlers, handlerMsMax } from './application-handlers.js';
+import { EventBusModule } from './event-bus.module.js';
+
+@KindEvent('door')
+class Opened extends CommittedEvent {}
+
+function eventOf(type: string, kind = 'door') {
+  const change = { type, kind, key: 'front' };
+  return createEvent(change as never, { changes: [change], partition: 1, index: 7 } as never);
+}
+
+let module: TestingModule;
+afterEach(() => module.close());
+
+async function start(...providers: Provider[]) {
+  const clock = new ManualClock();
+  const logged: unknown[] = [];
+  const logger = { error: (fields: unknown) => logged.push(fields) };
+
+  @Global()
+  @Module({
+    providers: [
+      { provide: CLOCK, useValue: clock },
+      { provide: LOGGER, useValue: logger },
+    ],
+    exports: [CLOCK, LOGGER],
+  })
+  class CoreModule {}
+
+  const imports = [CoreModule, EventBusModule];
+  module = await Test.createTestingModule({ imports, providers }).compile();
+  await module.init();
+  return { bus: module.get(EventBus), clock, logged };
+}
+
+/** Returns an `@EventsHandler` class that calls `handle`. */
+function handlerOf(type: object, handle: (event: CommittedEvent) => unknown, scope?: Scope) {
+  @Injectable(scope === undefined ? {} : { scope })
+  @EventsHandler(type as never)
+  class Handler {
+    handle(event: CommittedEvent) {
+      return handle(event);
+    }
+  }
+  return Handler;
+}
+
+describe('an event that is published to a projection', () => {
+  const rows = { append: () => undefined, replace: () => undefined };
+
+  @Projection({ name: 'door', tables: [] })
+  @EventsHandler(Opened)
+  class DoorProjection {
+    readonly calls: unknown[][] = [];
+    handle(...args: unknown[]) {
+      this.calls.push(args);
+    }
+  }
+
+  it('reaches that projection synchronously, and no other handler', async () => {
+    const seen: unknown[] = [];
+    const { bus } = await start(
+      DoorProjection,
+      handlerOf(Opened, (event) => seen.push(event)),
+    );
+    const projection = module.get(DoorProjection);
+    const event = eventOf('Opened');
+    bus.publish(event, new ProjectionDispatch(projection, rows));
+    expect([projection.calls, seen]).toEqual([[[event, rows]], []]);
+    await bus.publish(event);
+    expect([projection.calls.length, seen]).toEqual([1, [event]]);
+  });
+
+  it("passes the projection's exception to the publisher", async () => {
+    const { bus } = await start(DoorProjection);
+    const handle = () => {
+      throw new Error('no row');
+    };
+    const dispatch = new ProjectionDispatch({ handle }, rows);
+    expect(() => void bus.publish(eventOf('Opened'), dispatch)).toThrow('no row');
+    expect(module.get(ApplicationHandlers).exist).toBe(false);
+  });
+});
+
+describe('an event that is published to the application', () => {
+  it('reaches the handlers of its class and of CommittedEvent once, and is awaited', async () => {
+    const seen: string[] = [];
+    const note = (name: string) => async (event: CommittedEvent) => {
+      await new Promise(setImmediate);
+      seen.push(`${name} ${event.kind} ${event.type}`);
+    };
+    const { bus } = await start(
+      handlerOf(Opened, note('one')),
+      handlerOf(CommittedEvent, note('all'), Scope.REQUEST),
+    );
+    await bus.publish(eventOf('Opened'));
+    await bus.publish(eventOf('Opened', 'window'));
+    expect(seen).toEqual(['one door Opened', 'all door Opened', 'all window Opened']);
+  });
+
+  it('reaches sagas', async () => {
+    const seen: unknown[] = [];
+    @Injectable()
+    class Sagas {
+      @Saga()
+      opened = (events: Observable<object>) =>
+        events.pipe(
+          ofType(Opened),
+          tap((event) => seen.push(event.id)),
+          ignoreElements(),
+        );
+    }
+    const { bus } = await start(Sagas);
+    await bus.publish(eventOf('Opened'));
+    expect([module.get(ApplicationHandlers).exist, seen]).toEqual([true, ['front']]);
+  });
+
+  it('is reported, not thrown, if a handler fails or hangs', async () => {
+    const { bus, clock, logged } = await start(
+      handlerOf(Opened, () => Promise.reject(new Error('no'))),
+      handlerOf(Opened, () => new Promise(() => undefined)),
+    );
+    const reported: string[] = [];
+    module
+      .get(UnhandledExceptionBus)
+      .subscribe(({ exception }) => reported.push(String(exception)));
+    const published = bus.publish(eventOf('Opened')) as Promise<void>;
+    await clock.advance(handlerMsMax);
+    await published;
+    expect(reported.sort()).toEqual(['Error: no', 'Error: the handler took more than 30000 ms']);
+    expect(logged).toMatchObject([{ event: 'Opened', index: 7 }, { event: 'Opened' }]);
+  });
+
+  it("leaves an application's own events to Nest", async () => {
+    class Rang {}
+    class Knocked {}
+    const seen: unknown[] = [];
+    const { bus } = await start(handlerOf(Rang, (event) => seen.push(event)));
+    bus.publishAll([new Rang(), new Knocked(), eventOf('Opened')]);
+    expect(seen).toEqual([expect.any(Rang)]);
+  });
+
+  it('has a class in @metad/server if its kind is built in', async () => {
+    await start();
+    const events = DECLARATIONS.flatMap(({ kind, events }) =>
+      Object.keys(events).map((type) => eventOf(type, kind)),
+    );
+    expect(events.length).toBeGreaterThan(0);
+    for (const event of events) expect(event.constructor).toBe(Reflect.get(server, event.type));
+  });
+});

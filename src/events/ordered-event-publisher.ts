@@ -1,0 +1,35 @@
+/**
+ * The publisher behind the node's `EventBus`.
+ *
+ * Nest's default publisher pushes each event into a stream, where handlers run concurrently and
+ * their errors are only logged. A projection fed that way could miss an event without noticing.
+ * This publisher calls the handlers of committed events itself, so that whoever publishes in log
+ * order also controls the order of the calls and learns how they end.
+ */
+import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
+import { EventBus, type IEvent, type IEventPublisher } from '@nestjs/cqrs';
+import { CommittedEvent } from '@metad/eventsourcing';
+import { ProjectionDispatch } from '@metad/projection';
+import { ApplicationHandlers } from './application-handlers.js';
+
+@Injectable()
+export class OrderedEventPublisher implements IEventPublisher, OnModuleInit {
+  constructor(
+    private readonly eventBus: EventBus,
+    @Inject(ApplicationHandlers) private readonly application: Pick<ApplicationHandlers, 'handle'>,
+  ) {}
+
+  onModuleInit(): void {
+    this.eventBus.publisher = this;
+  }
+
+  publish(event: IEvent, context?: unknown): Promise<void> | void {
+    if (context instanceof ProjectionDispatch) {
+      // The call is synchronous, so an exception reaches the processor and discards its batch.
+      return context.handler.handle(event as CommittedEvent, context.rows);
+    }
+    // The stream feeds sagas, and the handlers of events that an application defines itself.
+    this.eventBus.subject$.next(event);
+    if (event instanceof CommittedEvent) return this.application.handle(event as CommittedEvent);
+  }
+}

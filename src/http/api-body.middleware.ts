@@ -1,0 +1,58 @@
+import type { IncomingMessage } from 'node:http';
+import { Inject, Injectable, type NestMiddleware } from '@nestjs/common';
+import { invalidField, tooLarge } from '@metad/contract';
+import type { NextFunction, Request, Response } from 'express';
+import type { Logger } from '../common/logger.js';
+import { CONFIGURATION, LOGGER } from '../common/tokens.js';
+import type { Configuration } from '../config/configuration.js';
+import type { RequestSettings } from '../transport/incoming-request.js';
+import { HttpRequest } from './http-request.js';
+
+const JSON_TYPE = /^application\/json\s*(;|$)/i;
+
+/**
+ * Reads the body of a POST to the API. It replaces Express's JSON parser, because the log stores
+ * the exact bytes of a command, and an oversized body must be rejected without being read.
+ */
+@Injectable()
+export class ApiBodyMiddleware implements NestMiddleware {
+  private readonly settings: RequestSettings;
+
+  constructor(@Inject(CONFIGURATION) { limits }: Configuration, @Inject(LOGGER) logger: Logger) {
+    this.settings = { requestBytesMax: limits.requestBytesMax, logger };
+  }
+
+  async use(request: Request, _response: Response, next: NextFunction): Promise<void> {
+    if (request.method !== 'POST') return next();
+    // A page from another origin cannot send this type without a preflight, which is never granted.
+    if (!JSON_TYPE.test(request.headers['content-type'] ?? '')) {
+      throw invalidField('content-type', 'must be application/json');
+    }
+    const data = await readBody(request, this.settings.requestBytesMax);
+    if (data === null) return;
+    request.body = new HttpRequest(this.settings, request, data).copyOfBody();
+    next();
+  }
+}
+
+/**
+ * Resolves with the body, or with null if the client disconnects first. Rejects with TOO_LARGE as
+ * soon as the limit is exceeded. It uses events, because leaving an async iterator early would
+ * destroy the socket that the error reply needs.
+ */
+function readBody(request: IncomingMessage, bytesMax: number): Promise<Uint8Array | null> {
+  return new Promise((resolve, reject) => {
+    if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw tooLarge(bytesMax);
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    request.on('data', (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (bytes <= bytesMax) return void chunks.push(chunk);
+      request.removeAllListeners('data').pause();
+      reject(tooLarge(bytesMax));
+    });
+    request.on('end', () => resolve(Buffer.concat(chunks)));
+    request.on('error', () => resolve(null));
+    request.on('close', () => resolve(null));
+  });
+}

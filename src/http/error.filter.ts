@@ -1,0 +1,51 @@
+import {
+  BadRequestException,
+  Catch,
+  Inject,
+  NotFoundException,
+  type ArgumentsHost,
+} from '@nestjs/common';
+import { BaseExceptionFilter } from '@nestjs/core';
+import { invalidField, MetadError } from '@metad/contract';
+import type { Request, Response } from 'express';
+import type { Observable } from 'rxjs';
+import type { Logger } from '../common/logger.js';
+import { LOGGER } from '../common/tokens.js';
+import { RpcErrorFilter } from '../transport/rpc-error.filter.js';
+import { answer, pathNotFound } from './http-answer.js';
+import { HttpRequest } from './http-request.js';
+
+/**
+ * The node's global exception filter: it turns every exception into the protocol's error reply. It
+ * is registered first, so an application's own global filters take precedence over it.
+ */
+@Catch()
+export class ErrorFilter extends BaseExceptionFilter {
+  private readonly rpc = new RpcErrorFilter();
+
+  constructor(@Inject(LOGGER) private readonly logger: Logger) {
+    super();
+  }
+
+  override catch(exception: unknown, host: ArgumentsHost): Observable<never> | void {
+    if (host.getType() === 'rpc') return this.rpc.catch(exception);
+    const request = host.switchToHttp().getRequest<Request>();
+    const response = host.switchToHttp().getResponse<Response>();
+    const error = routingError(exception, request) ?? exception;
+    const isOfApi = error instanceof MetadError || request.path.startsWith('/api/v1/');
+    // Other routes, such as those of an application's controllers, get Nest's usual reply.
+    if (!isOfApi || response.headersSent) return super.catch(exception, host);
+    const settings = { requestBytesMax: 0, logger: this.logger };
+    const incoming = HttpRequest.of(request) ?? new HttpRequest(settings, request, Buffer.alloc(0));
+    const reply = incoming.formatError(error);
+    answer(response, reply.body, reply.error.status);
+  }
+}
+
+/** Returns the error for a request that Nest has rejected before any route matched. */
+function routingError(exception: unknown, request: Request): MetadError | null {
+  if (request.route !== undefined) return null;
+  if (exception instanceof NotFoundException) return pathNotFound(request);
+  if (exception instanceof BadRequestException) return invalidField('path', 'cannot be decoded');
+  return null;
+}

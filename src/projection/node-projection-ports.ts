@@ -1,0 +1,97 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { EventBus } from '@nestjs/cqrs';
+import type { Subjects } from '@metad/contract';
+import type { AppliedEntry } from '@metad/eventsourcing';
+import {
+  logIndex,
+  partitionId,
+  type Clock,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
+import type { RecordsAt } from '@metad/projection';
+import type { NatsConnection } from '@nats-io/transport-node';
+import { z } from 'zod';
+import type { Logger } from '../common/logger.js';
+import { CLOCK, CONFIGURATION, CONNECTION, LOGGER, SUBJECTS, TRACING } from '../common/tokens.js';
+import type { Configuration } from '../config/configuration.js';
+import { Consensus } from '../consensus/consensus.js';
+import { PeerAdmin } from '../consensus/membership/peer-admin.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionMachines } from '../consensus/partition-machines.js';
+import { LiveEventSource } from '../events/live-event-source.js';
+import type { Tracing } from '../telemetry/tracing/tracing.js';
+import { NodeHints } from '../transport/nats/node-hints.js';
+import type { ProjectionPorts } from './projection-ports.js';
+
+const readIndexMs = 2_000;
+/** The name under which the projections keep the log from being compacted. */
+const LOG_HOLDER = 'projection';
+
+/** A hint may name every partition of the largest possible cluster. */
+const hintedPartitionsMax = 4_096;
+const hintSchema = z.object({
+  what: z.enum(['written', 'awaited', 'switched']),
+  partitions: z.array(z.int().transform(partitionId)).max(hintedPartitionsMax),
+});
+
+/** Connects the projection engine to this node's Raft replicas, event bus and peers. */
+@Injectable()
+export class NodeProjectionPorts {
+  constructor(
+    private readonly source: LiveEventSource,
+    private readonly eventBus: EventBus,
+    private readonly consensus: Consensus,
+    private readonly directory: PartitionDirectory,
+    private readonly machines: PartitionMachines,
+    private readonly peerAdmin: PeerAdmin,
+    @Inject(CONFIGURATION) private readonly configuration: Configuration,
+    @Inject(CONNECTION) private readonly connection: NatsConnection,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
+    @Inject(TRACING) private readonly tracing: Tracing | null,
+  ) {}
+
+  /** Returns the ports for the tables in a schema. */
+  forSchema(schema: string): ProjectionPorts {
+    const { consensus, directory, tracing } = this;
+    const { node, cluster } = this.configuration;
+    return {
+      source: this.source,
+      eventBus: this.eventBus,
+      clock: this.clock,
+      node,
+      history: () => (directory.known ? directory.cluster() : null),
+      partitions: () => (directory.known ? directory.map().partitions() : []),
+      committed: (partition) => this.commitIndex(partition),
+      leaderOf: (partition) => consensus.leaderOf(partition),
+      present: (partition, kind) => this.currentRecords(partition, kind),
+      hints: new NodeHints(this.connection, this.subjects.hints(cluster, schema), hintSchema),
+      hold: (partition, index) => consensus.node.holdLog(partition, LOG_HOLDER, logIndex(index)),
+      peers: {
+        names: () => directory.members(),
+        ask: (peer, noun, verb, body) => this.peerAdmin.ask(peer, noun, verb, body),
+      },
+      ...(tracing && {
+        onWritten: (entries: readonly AppliedEntry[]) => tracing.projected(entries),
+      }),
+      onTrouble: (reason, err) => this.logger.warn({ stage: 'projection', err }, reason),
+    };
+  }
+
+  /** Returns null if the partition has no leader to ask. */
+  private commitIndex(partition: PartitionId): Promise<LogIndex | null> {
+    return this.consensus.readIndex(partition, readIndexMs).catch(() => null);
+  }
+
+  private currentRecords(partition: PartitionId, kind: string | null): RecordsAt {
+    const machine = this.machines.user(partition);
+    return {
+      index: machine.appliedIndex(),
+      term: machine.appliedTerm(),
+      time: machine.logTime(),
+      records: machine.records.records(kind),
+    };
+  }
+}

@@ -1,0 +1,62 @@
+import { QueryBus, QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
+import { nameOf, namespaceOf, type QueryReply, type QueryRequest } from '@metad/contract';
+import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
+import { Metrics } from '../telemetry/metrics.js';
+import { asMetadError } from '../transport/incoming-request.js';
+import { LeaderLookUps } from './leader-look-ups.js';
+import { ReadEventsQuery, RunQuery } from './queries.js';
+import { QueryService } from './query-service.js';
+
+/** The metric label of a query that does not exist. A caller must not be able to add labels. */
+const UNKNOWN = 'unknown';
+
+/** Reads the names of a query from its request, has it answered, and records its metrics. */
+@QueryHandler(RunQuery)
+export class RunQueryHandler implements IQueryHandler<RunQuery> {
+  constructor(
+    private readonly service: QueryService,
+    private readonly leaders: LeaderLookUps,
+    private readonly kinds: KindsBarrier,
+    private readonly metrics: Metrics,
+    private readonly queryBus: QueryBus,
+  ) {}
+
+  async execute({ request, partition }: RunQuery): Promise<QueryReply> {
+    const startedAt = performance.now();
+    let label = UNKNOWN;
+    try {
+      const { value, body } = request.read();
+      const { namespace: namespaceInBody, query: queryInBody, ...envelope } = value;
+      // On a leader's subject, only the body has the names.
+      const [inAddress = null, queryInAddress = null] = partition === null ? request.names : [];
+      const namespace = namespaceOf(inAddress, namespaceInBody);
+      const query = nameOf('query', queryInAddress, queryInBody);
+      label = query;
+      const reply = await this.kinds.through(() =>
+        partition === null
+          ? this.answerAtAnyNode(namespace, query, envelope, body)
+          : this.service.execute(namespace, query, envelope, partition),
+      );
+      this.metrics.queryAnswered(label, 'ok', startedAt);
+      return reply;
+    } catch (exception) {
+      const error = asMetadError(exception);
+      const isUnknown = error.code === 'UNKNOWN_QUERY';
+      this.metrics.queryAnswered(isUnknown ? UNKNOWN : label, error.code, startedAt);
+      throw error;
+    }
+  }
+
+  private answerAtAnyNode(
+    namespace: string,
+    query: string,
+    envelope: QueryRequest,
+    body: Uint8Array,
+  ): Promise<QueryReply> {
+    const answer = (): Promise<QueryReply> =>
+      query === 'Catchup'
+        ? this.queryBus.execute(new ReadEventsQuery(namespace, envelope))
+        : this.service.execute(namespace, query, envelope);
+    return this.leaders.through(answer, { namespace, query }, this.service.isLookUp(query), body);
+  }
+}

@@ -1,0 +1,15 @@
+/**
+ * A reply that is already encoded as JSON. Command replies are assembled from text that the state
+ * machine has cached, or arrive as text from the leader, so encoding them again would be wasted.
+ */
+export class JsonText {
+  constructor(readonly text: string) {}
+
+  toJSON(): unknown {
+    return JSON.parse(this.text);
+  }
+}
+
+/** Encodes a controller's return value as JSON. */
+export const encodeJson = (value: unknown): string =>
+  value instanceof JsonText ? value.text : JSON.stringify(value ?? null);

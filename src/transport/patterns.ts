@@ -1,0 +1,18 @@
+/**
+ * The message patterns of the controllers. A pattern names a class of requests, not a subject:
+ * `NatsServerStrategy` maps the subjects of the protocol to these patterns.
+ */
+export const PATTERNS = {
+  command: 'command',
+  query: 'query',
+  watch: 'watch',
+  admin: 'admin',
+  /** A command that was sent to the subject of one partition's leader. */
+  leaderCommand: 'leader.command',
+  /** A look-up that was sent to the subject of one partition's leader. */
+  leaderQuery: 'leader.query',
+  /** An administrative request from another node of the cluster. */
+  peer: 'peer',
+} as const;
+
+export type Pattern = (typeof PATTERNS)[keyof typeof PATTERNS];

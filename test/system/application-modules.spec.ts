@@ -1,0 +1,212 @@
+import { randomUUID } from 'node:crypto';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { eventually } from '../fixtures/eventually.js';
+import { WholeCluster } from '../fixtures/whole-cluster.js';
+
+interface Line {
+  readonly pid: number;
+  readonly id?: string;
+  readonly partition: number;
+  readonly index: number;
+  readonly holding?: string;
+  readonly note?: string;
+}
+
+const folder = mkdtempSync(join(tmpdir(), 'metad-application-'));
+const file = join(folder, 'events.jsonl');
+let cluster: WholeCluster;
+
+beforeAll(async () => {
+  writeFileSync(file, '');
+  cluster = await WholeCluster.start(3, undefined, {
+    METAD_NODE_PROGRAM: join(import.meta.dirname, '../fixtures/application-node.mjs'),
+    APPLICATION_EVENTS: file,
+  });
+});
+afterAll(async () => {
+  await cluster.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const lines = () =>
+  readFileSync(file, 'utf8')
+    .split('\n')
+    .slice(0, -1)
+    .map((line) => JSON.parse(line) as Line);
+const received = () => lines().filter(({ id }) => id !== undefined);
+
+/** The ids of all resources that the tests have assigned. */
+const assigned: string[] = [];
+
+async function assign(tenantId: string, resourceId: string) {
+  const data = { tenantId, resourceId, node: 'node-a' };
+  const body = { commandId: randomUUID(), data, meta: { actor: 'scheduler' } };
+  expect(await cluster.request('cmd.prod.AssignResource', body)).not.toHaveProperty('error');
+  assigned.push(`${tenantId}/${resourceId}`);
+}
+
+/** Assigns a resource to each of enough tenants to reach every partition. */
+const assignEverywhere = (resourceId: string) =>
+  Promise.all(Array.from({ length: 30 }, (_, tenant) => assign(`tenant-${tenant}`, resourceId)));
+
+const allDelivered = () =>
+  eventually('every event has been delivered', () => {
+    const ids = new Set(received().map(({ id }) => id));
+    return assigned.every((id) => ids.has(id));
+  });
+
+async function expectEachOnceInOrder() {
+  await allDelivered();
+  const events = received();
+  expect(events.map(({ id }) => id).sort()).toEqual([...assigned].sort());
+  for (const partition of [1, 2, 3]) {
+    const indexes = events.filter((one) => one.partition === partition).map((one) => one.index);
+    expect(indexes.length).toBeGreaterThan(0);
+    expect(indexes).toEqual([...indexes].sort((a, b) => a - b));
+  }
+}
+
+describe("an application's @EventsHandler", () => {
+  it('receives each event on one node, in log order', async () => {
+    for (const resource of ['a', 'b', 'c']) await assignEverywhere(resource);
+    await expectEachOnceInOrder();
+    expect(received()[0]).toMatchObject({ node: 'node-a', actor: 'scheduler' });
+  });
+
+  it('affects no projection by failing or by changing its event', async () => {
+    await cluster.settled();
+    const log = cluster.nodes.map((node) => readFileSync(join(cluster.folder, `${node}.log`)));
+    expect(log.join()).toContain('this handler always fails');
+    const rows = await cluster.rows('n1', 'SELECT node, count(*)::int FROM resource GROUP BY node');
+    expect(rows).toEqual([{ node: 'node-a', count: assigned.length }]);
+  });
+
+  it('loses and repeats nothing while leadership moves and nodes restart', async () => {
+    for (const node of cluster.nodes) {
+      const moves = [1, 2, 3].map((partition) =>
+        cluster.admin(node, 'partition.transfer', { partition, to: node }),
+      );
+      await Promise.all([assignEverywhere(`moved-to-${node}`), ...moves]);
+    }
+    await Promise.all([assignEverywhere('restart'), cluster.restart('n3')]);
+    await expectEachOnceInOrder();
+    expect(new Set(received().map(({ pid }) => pid)).size).toBeGreaterThan(1);
+  });
+
+  it.each(['resource', 'history'])('receives nothing again from a rebuild of %s', async (name) => {
+    const { jobId } = await cluster.admin<{ jobId: string }>('n2', 'projection.rebuild', { name });
+    await assignEverywhere(`during-${name}`);
+    await eventually('the rebuild is done', async () => {
+      return (await cluster.admin<{ state: string }>('n2', 'job.show', { jobId })).state === 'done';
+    });
+    await assignEverywhere(`after-${name}`);
+    await expectEachOnceInOrder();
+  });
+
+  it('goes on while a projection is paused, and repeats nothing when it resumes', async () => {
+    await cluster.admin('n1', 'projection.pause', { name: 'resource' });
+    await assignEverywhere('paused');
+    await allDelivered();
+    await cluster.admin('n1', 'projection.resume', { name: 'resource' });
+    await assignEverywhere('resumed');
+    await expectEachOnceInOrder();
+  });
+
+  it('receives the events of a kind that is applied at run time', async () => {
+    const fields = { name: { type: 'id' }, text: { type: 'text' } };
+    const written = { kind: 'note', about: 'Notes', key: ['name'], fields };
+    expect(await cluster.admin('n1', 'kind.apply', { written })).not.toHaveProperty('error');
+    await cluster.client.command('PutNote' as never, { name: 'a', text: 'hello' } as never);
+    await eventually('the note arrives', () => lines().some(({ note }) => note === 'hello'));
+  });
+
+  it('does not receive the history again when the schema is dropped and rebuilt', async () => {
+    await eventually('the schema is dropped', () =>
+      cluster.rows('n1', 'DROP SCHEMA metad CASCADE'),
+    );
+    await eventually('the tables are back', async () => {
+      const [row] = await cluster.rows('n1', 'SELECT count(*)::int FROM resource');
+      return row?.['count'] === assigned.length;
+    });
+    await assignEverywhere('after-drop');
+    await expectEachOnceInOrder();
+  });
+
+  it('receives an event on another node if its node is killed while handling it', async () => {
+    writeFileSync(`${file}.hold`, '');
+    await assign('acme', 'held');
+    const { pid } = await eventually('a handler has begun', () => lines().find((l) => l.holding));
+    await assign('acme', 'next');
+    // Projections do not wait for the handler.
+    await eventually('both rows are written', async () => {
+      const rows = await cluster.rows('n1', "SELECT id FROM resource WHERE tenant_id = 'acme'");
+      return rows.length === 2;
+    });
+    process.kill(pid, 'SIGKILL');
+    rmSync(`${file}.hold`);
+    await expectEachOnceInOrder();
+    expect(received().at(-1)?.pid).not.toBe(pid);
+  });
+});
+
+describe("an application's global guards, interceptors and filters", () => {
+  const place = (tenantId: string) => ({ commandId: randomUUID(), data: { tenantId, cell: 'eu' } });
+
+  async function post(path: string, body: object) {
+    const response = await fetch(`${cluster.httpOf('n1')}/api/v1/${path}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+    });
+    return { status: response.status, body: (await response.json()) as object };
+  }
+
+  beforeAll(() => cluster.settled());
+
+  it('see commands, queries and administration over NATS', async () => {
+    const interceptedAs = 'rpc';
+    const placed = await cluster.request('cmd.prod.PlaceTenant', place('acme'));
+    expect(placed).toMatchObject({ record: { id: 'acme' }, interceptedAs });
+    const found = await cluster.request('query.prod.GetTenant', { params: { tenantId: 'acme' } });
+    expect(found).toMatchObject({ item: { id: 'acme' }, interceptedAs });
+    expect(await cluster.admin('n2', 'node.describe')).toMatchObject({ node: 'n2', interceptedAs });
+  });
+
+  it('see requests over HTTP', async () => {
+    const described = await post('admin/_any/node/describe', {});
+    expect(described).toMatchObject({ status: 200, body: { node: 'n1', interceptedAs: 'http' } });
+  });
+
+  it.each([
+    ['banned', 'FORBIDDEN', 403],
+    ['anonymous', 'UNAUTHENTICATED', 401],
+  ])('reject a request for %s with %s', async (tenantId, code, status) => {
+    const error = { code, status, definite: true };
+    const query = { params: { tenantId } };
+    expect(await cluster.request('cmd.prod.PlaceTenant', place(tenantId))).toMatchObject({ error });
+    expect(await cluster.request('query.prod.GetTenant', query)).toMatchObject({ error });
+    const overHttp = await post('commands/prod/PlaceTenant', place(tenantId));
+    expect(overHttp).toMatchObject({ status, body: { error } });
+  });
+
+  it('handle their own exceptions before the filter of metad', async () => {
+    const overNats = await cluster.requestOnce('cmd.prod.PlaceTenant', place('late'));
+    expect(overNats.error).toMatchObject({ code: 'OVERLOADED', message: 'sold out' });
+    const overHttp = await post('commands/prod/PlaceTenant', place('late'));
+    expect(overHttp).toEqual({ status: 418, body: { message: 'sold out' } });
+  });
+
+  it('cannot make replicas diverge by changing a command', async () => {
+    const reply = await cluster.request('cmd.prod.PlaceTenant', place('tampered'));
+    expect(reply).toMatchObject({ record: { data: { cell: 'eu' } } });
+    await cluster.settled();
+  });
+
+  it('do not hide the cause when a body is malformed', async () => {
+    const { error } = await cluster.request('cmd.prod.PlaceTenant', '{"data":');
+    expect(error?.message).toContain('not JSON');
+  });
+});
