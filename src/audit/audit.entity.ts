@@ -1,13 +1,10 @@
-import { asNumber } from '@metad/projection';
+import { asNumber, readAs } from '@metad/projection';
 import { Column } from 'typeorm/decorator/columns/Column.js';
 import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
 import { Entity } from 'typeorm/decorator/entity/Entity.js';
 import type { AuditEvent, AuditKind, StoredAuditEvent } from './audit-event.js';
 
-const asEpochMs = {
-  from: (time: Date): number => time.getTime(),
-  to: (ms: number): Date => new Date(ms),
-};
+const asEpochMs = readAs((time: Date) => time.getTime());
 
 /** A row of the audit log. `StoredAuditEvent` describes the fields. */
 @Entity('audit')

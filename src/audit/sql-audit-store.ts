@@ -1,16 +1,29 @@
 import { failureOf, repositoryOf, sqlStateOf } from '@metad/projection';
 import type { SqlDatabase, SqlSession } from '@metad/projection';
-import type { QueryDeepPartialEntity } from 'typeorm';
 import { IsNull } from 'typeorm/find-options/operator/IsNull.js';
 import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
 import { LessThanOrEqual } from 'typeorm/find-options/operator/LessThanOrEqual.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
-import { SchemaOwnerEntity } from '../projection/schema/schema-owner.entity.js';
 import { AuditChain, trimmed, type Link } from './audit-chain.js';
 import { AUDIT_KINDS } from './audit-event.js';
 import type { AuditEvent, AuditKind, StoredAuditEvent } from './audit-event.js';
 import { Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
 import { AuditEntity } from './audit.entity.js';
+
+/**
+ * Inserts a batch, provided that this cluster owns the schema. This is a bulk write: building the
+ * statement with a repository would block the event loop while many commands are being rejected.
+ */
+const INSERT = `
+INSERT INTO audit (node, at, kind, via, actor, proved_by, action, namespace, command_id, outcome,
+  details, place, hash)
+SELECT $2, to_timestamp(e.at / 1000.0), e.kind, e.via, e.actor, e."provedBy", e.action,
+  e.namespace, e."commandId", e.outcome, e.details, e.place, e.hash
+FROM jsonb_to_recordset($1::jsonb) AS e(at double precision, kind text, via text, actor text,
+  "provedBy" text, action text, namespace text, "commandId" text, outcome text, details jsonb,
+  place bigint, hash text)
+WHERE EXISTS (SELECT FROM schema_owner WHERE incarnation = $3)
+RETURNING id::float8 AS id`;
 
 /** Raised when two processes of one node append to the same end of a chain. A retry succeeds. */
 const UNIQUE_VIOLATION = '23505';
@@ -83,17 +96,14 @@ export class SqlAuditStore implements AuditStore {
     session: SqlSession,
     events: readonly AuditEvent[],
   ): Promise<StoredAuditEvent[]> {
-    const owners = await repositoryOf(session, SchemaOwnerEntity);
-    const incarnation = this.incarnation();
-    if (incarnation === null || !(await owners.existsBy({ incarnation }))) {
-      throw new Error('the schema is not known to belong to this cluster');
-    }
     const chain = (this.chain ??= await this.loadChain(session));
     const chained = events.map((event) => chain.add(event));
-    const audit = await repositoryOf(session, AuditEntity);
-    const rows = chained.map((event) => ({ ...event, node: this.node }));
-    const { identifiers } = await audit.insert(rows as QueryDeepPartialEntity<AuditEntity>[]);
-    return chained.map((event, at) => ({ id: Number(identifiers[at]?.['id']), ...event }));
+    const values = [JSON.stringify(chained), this.node, this.incarnation()];
+    const { rows } = await session.run<{ id: number }>({ text: INSERT, values });
+    if (rows.length < events.length) {
+      throw new Error('the schema is not known to belong to this cluster');
+    }
+    return chained.map((event, at) => ({ id: rows[at]?.id ?? 0, ...event }));
   }
 
   private async loadChain(session: SqlSession): Promise<AuditChain> {

@@ -27,10 +27,10 @@ async function begin() {
   const owner = `INSERT INTO schema_owner (cluster, incarnation) VALUES ('test', 'abc')`;
   await database.run({ text: owner });
   await database.close();
-  return (node = 'n1', incarnation: string | null = 'abc') => {
+  return (node = 'n1', incarnation: string | null = 'abc', rowsMax = 100) => {
     const limits = { connectionsMax: 1, statementTimeoutMs: patienceMs };
     const opened = { url: server.url, schema, applicationName: 'metad test', ...limits };
-    return new SqlAuditStore(new PgDatabase(opened), node, () => incarnation, 100);
+    return new SqlAuditStore(new PgDatabase(opened), node, () => incarnation, rowsMax);
   };
 }
 
@@ -69,5 +69,13 @@ it.each(['other', null])('a node of incarnation %s writes nothing to the table',
   const store = (await begin())('n1', own);
   await expect(store.append([event('a')])).rejects.toThrow('not known to belong to this cluster');
   expect(await store.list(ALL)).toEqual([]);
+  await store.close();
+});
+
+it('an audit table returns every millisecond as it was hashed', async () => {
+  const store = (await begin())('n1', 'abc', 1_000);
+  const times = Array.from({ length: 1_000 }, (_, ms) => 1_764_000_000_000 + ms);
+  await store.append(times.map((at) => event('a', { at })));
+  expect((await store.list(ALL)).map(({ at }) => at).reverse()).toEqual(times);
   await store.close();
 });

@@ -24,7 +24,7 @@ export { tableFaultOf } from './processor/batch-writer.js';
 export { failureOf, sqlStateOf } from './postgres/sql-database.js';
 export type { SqlDatabase, SqlSession, SqlResult, Statement } from './postgres/sql-database.js';
 export { repositoryOf } from './postgres/repository.js';
-export { asNumber, databaseTime } from './postgres/columns.js';
+export { asNumber, databaseTime, readAs } from './postgres/columns.js';
 export { StatementNames } from './postgres/statement-names.js';
 export { PgDatabase, silenceLimits, urlOf } from './postgres/pg-database.js';
 export type { PgDatabaseOptions } from './postgres/pg-database.js';
