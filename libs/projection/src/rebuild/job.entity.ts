@@ -51,7 +51,7 @@ export class JobEntity {
   total!: number;
 
   /** Entries per second, smoothed. */
-  @Column({ type: 'double precision' })
+  @Column('double precision')
   rate!: number;
 
   @Column('bigint', { name: 'remaining_ms', nullable: true, transformer: asNumber })
@@ -63,7 +63,7 @@ export class JobEntity {
   @Column('jsonb', { nullable: true })
   report!: object | null;
 
-  @Column('timestamptz', { name: 'created_at', insert: false, transformer: asIsoString })
+  @Column({ type: 'timestamptz', name: 'created_at', insert: false, transformer: asIsoString })
   readonly createdAt!: string;
 
   /** The time of the last save. It shows whether the job's node is still alive. */
