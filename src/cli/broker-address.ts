@@ -7,6 +7,7 @@ import {
   type NatsConnection,
   type NodeConnectionOptions,
 } from '@nats-io/transport-node';
+import { requiresTls } from '@metad/foundation';
 import { brokerLogin, brokerUrls } from '../config/broker-url.js';
 import { maskedUrl } from '../config/masked-url.js';
 import { CannotConnect } from './errors.js';
@@ -64,7 +65,7 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
   }
   if (user !== undefined) Object.assign(options, { user, pass: password ?? '' });
   if (token !== undefined) options.token = token;
-  if (tlsCa !== undefined || tlsCert !== undefined) {
+  if (requiresTls(address.servers) || tlsCa !== undefined || tlsCert !== undefined) {
     const tls = { caFile: tlsCa, certFile: tlsCert, keyFile: tlsKey };
     options.tls = Object.fromEntries(Object.entries(tls).filter(([, file]) => file !== undefined));
   }

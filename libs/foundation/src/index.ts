@@ -15,3 +15,4 @@ export { NONE, withItem } from './short-list.js';
 export { FixedHistogram } from './fixed-histogram.js';
 export { parseLogLine, readableLine, sentenceOf } from './log-line.js';
 export type { LogLine } from './log-line.js';
+export { requiresTls } from './requires-tls.js';

@@ -8,10 +8,11 @@ import {
   type NatsConnection,
   type NodeConnectionOptions,
 } from '@nats-io/transport-node';
+import { requiresTls } from '@metad/foundation';
 import { newNodeInbox } from './inboxes.js';
 import type { NatsSettings } from '../../config/configuration.js';
 import type { Logger } from '../../common/logger.js';
-import { brokerLogin, brokerUrls } from '../../config/broker-url.js';
+import { brokerLogin, brokerUrls, type BrokerLogin } from '../../config/broker-url.js';
 import { makeLean } from './lean-wire.js';
 
 const reconnectWaitMs = 250;
@@ -27,7 +28,36 @@ export async function connectNats(
   name: string,
   logger: Pick<Logger, 'warn'>,
 ): Promise<NatsConnection> {
-  const options = connectionOptions(settings, name);
+  const options = connectionOptions(settings, name, logger);
+  const stopWarning = warnWhileUnreachable(options, logger);
+  try {
+    const connection = await connect(options);
+    void explainOutages(connection, options, logger);
+    return makeLean(connection);
+  } finally {
+    stopWarning();
+  }
+}
+
+/** Logs why reconnecting fails, which the NATS client does not report. Ends with the connection. */
+async function explainOutages(
+  connection: NatsConnection,
+  options: NodeConnectionOptions,
+  logger: Pick<Logger, 'warn'>,
+): Promise<void> {
+  let stopWarning = (): void => undefined;
+  for await (const { type } of connection.status()) {
+    if (type === 'disconnect' || type === 'reconnect') stopWarning();
+    if (type === 'disconnect') stopWarning = warnWhileUnreachable(options, logger);
+  }
+  stopWarning();
+}
+
+/** Periodically logs why the broker cannot be reached, until the returned function is called. */
+function warnWhileUnreachable(
+  options: NodeConnectionOptions,
+  logger: Pick<Logger, 'warn'>,
+): () => void {
   let timer = setTimeout(() => void warn(), firstWarningMs);
   let isWaiting = true;
   const warn = async (): Promise<void> => {
@@ -37,12 +67,10 @@ export async function connectNats(
     if (reason !== null) logger.warn({ servers, reason }, 'broker not reached, trying on');
     timer = setTimeout(() => void warn(), warningIntervalMs);
   };
-  try {
-    return makeLean(await connect(options));
-  } finally {
+  return () => {
     isWaiting = false;
     clearTimeout(timer);
-  }
+  };
 }
 
 /**
@@ -61,9 +89,38 @@ async function whyUnreachable(options: NodeConnectionOptions): Promise<string | 
   }
 }
 
-function connectionOptions(settings: NatsSettings, name: string): NodeConnectionOptions {
+/**
+ * Returns a function that gives the current login, which may be renewed in NATS_URL_FILE. TLS cannot
+ * be made mandatory on an open connection, so a login that newly demands it is not used.
+ */
+function followLogin(
+  urls: readonly string[],
+  latest: NatsSettings['latest'],
+  isTlsRequired: boolean,
+  logger: Pick<Logger, 'warn'>,
+): () => BrokerLogin {
+  let usable = urls;
+  let hasWarned = false;
+  return () => {
+    const current = latest === null ? usable : brokerUrls(latest());
+    if (isTlsRequired || !requiresTls(current)) usable = current;
+    else if (!hasWarned) {
+      hasWarned = true;
+      logger.warn('NATS_URL_FILE has changed to a tls:// URL: restart the node to use it');
+    }
+    return brokerLogin(usable);
+  };
+}
+
+function connectionOptions(
+  settings: NatsSettings,
+  name: string,
+  logger: Pick<Logger, 'warn'>,
+): NodeConnectionOptions {
   const { credsFile, nkeyFile, tls, latest } = settings;
-  const login = () => brokerLogin(latest === null ? settings.servers : brokerUrls(latest()));
+  const urls = latest === null ? settings.servers : brokerUrls(latest());
+  const isTlsRequired = requiresTls(urls) || tls.ca !== null || tls.cert !== null;
+  const login = followLogin(urls, latest, isTlsRequired, logger);
   const { servers, user, token } = login();
   const options: NodeConnectionOptions = {
     servers,
@@ -88,7 +145,7 @@ function connectionOptions(settings: NatsSettings, name: string): NodeConnection
     const names = [() => login().user ?? '', () => login().pass ?? ''] as const;
     options.authenticator = usernamePasswordAuthenticator(...names);
   }
-  if (tls.ca !== null || tls.cert !== null) {
+  if (isTlsRequired) {
     options.tls = {
       ...(tls.ca !== null && { caFile: tls.ca }),
       ...(tls.cert !== null && { certFile: tls.cert }),

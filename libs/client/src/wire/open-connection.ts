@@ -1,4 +1,5 @@
 import { connect, errors, type NodeConnectionOptions } from '@nats-io/transport-node';
+import { requiresTls } from '@metad/foundation';
 import { LateConnection } from './late-connection.js';
 import type { WireConnection } from './wire-connection.js';
 
@@ -21,7 +22,10 @@ export interface NatsOptions {
 }
 
 export interface OpenOptions {
-  /** `nats://…` addresses; default `nats://127.0.0.1:4222`. */
+  /**
+   * `nats://…` or `tls://…` addresses; default `nats://127.0.0.1:4222`. If any of them is a
+   * `tls://` address, every server must offer TLS.
+   */
   readonly servers?: readonly string[] | string;
   /** Passed on to the NATS client: credentials, TLS, name. */
   readonly nats?: NatsOptions;
@@ -40,7 +44,8 @@ export interface OpenedConnection extends WireConnection {
 
 /** Connects and stays connected: after the first success it reconnects for ever. */
 export async function openConnection(options: OpenOptions): Promise<OpenedConnection> {
-  const open = () => connect(natsOptionsOf(options));
+  const natsOptions = natsOptionsOf(options);
+  const open = () => connect({ ...natsOptions });
   if (options.waitForConnection !== false) return open();
   try {
     return await open();
@@ -52,6 +57,11 @@ export async function openConnection(options: OpenOptions): Promise<OpenedConnec
 
 function natsOptionsOf({ servers, nats = {} }: OpenOptions): NodeConnectionOptions {
   const given = nats as NodeConnectionOptions;
+  const urls = [servers ?? given.servers ?? []].flat();
+  const needsTls = requiresTls(urls);
+  if (needsTls && given.tls === null) {
+    throw new errors.InvalidArgumentError('a tls:// URL requires TLS, but nats.tls is null');
+  }
   return {
     timeout: 5_000, // For the greeting: a server may go away in it.
     reconnectTimeWait: 250,
@@ -60,5 +70,6 @@ function natsOptionsOf({ servers, nats = {} }: OpenOptions): NodeConnectionOptio
     maxReconnectAttempts: given.maxReconnectAttempts ?? -1,
     noAsyncTraces: true,
     ...(servers !== undefined && { servers: typeof servers === 'string' ? servers : [...servers] }),
+    ...(needsTls && { tls: { ...given.tls } }),
   };
 }
