@@ -1,10 +1,9 @@
-import { spawn, type ChildProcess } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { eventually } from '../fixtures/eventually.js';
+import { startConsul, startEtcd, type KeyStore } from '../fixtures/key-stores.js';
 import { describeWith, installed, missingMicromamba } from '../fixtures/needs.js';
-import { testPort } from '../fixtures/ports.js';
 import { Operator, type Row } from './cli-verbs/operator.js';
 
 // Keys of a real etcd and a real Consul are carried over to real nodes, and followed.
@@ -12,59 +11,9 @@ import { Operator, type Row } from './cli-verbs/operator.js';
 const GUIDE = readFileSync(join(import.meta.dirname, '../../docs/guides/import.md'), 'utf8');
 const [, MAP = ''] = /```yaml\n([\s\S]*?)```/.exec(GUIDE) ?? [];
 
-/** Another store, as its own users write to it. */
-interface Store {
-  readonly name: 'etcd' | 'consul';
-  readonly url: string;
-  put(key: string, value: string | null): Promise<void>;
-}
-
 let operator: Operator;
 let bin: string;
-const started: ChildProcess[] = [];
-const start = (program: string, ...args: string[]): void =>
-  void started.push(spawn(join(bin, program), args, { cwd: operator.folder, stdio: 'ignore' }));
-
-async function etcd(): Promise<Store> {
-  const url = `http://127.0.0.1:${await testPort()}`;
-  const peers = `http://127.0.0.1:${await testPort()}`;
-  const addresses = ['--advertise-client-urls', url, '--listen-peer-urls', peers];
-  const only = ['--initial-advertise-peer-urls', peers, '--initial-cluster', `default=${peers}`];
-  start('etcd', '--data-dir', 'etcd', '--listen-client-urls', url, ...addresses, ...only);
-  const encoded = (text: string): string => Buffer.from(text).toString('base64');
-  const put: Store['put'] = async (key, value) => {
-    const verb = value === null ? 'deleterange' : 'put';
-    const body = JSON.stringify({ key: encoded(key), ...(value && { value: encoded(value) }) });
-    const reply = await fetch(`${url}/v3/kv/${verb}`, { method: 'POST', body });
-    if (!reply.ok) throw new Error(await reply.text());
-  };
-  return { name: 'etcd', url, put };
-}
-
-async function consul(): Promise<Store> {
-  const port = await testPort();
-  const url = `http://127.0.0.1:${port}`;
-  const serf = ['-serf-lan-port', String(await testPort()), '-serf-wan-port', '-1'];
-  const others = ['-server-port', String(await testPort()), '-dns-port', '-1', '-grpc-port', '-1'];
-  start(
-    'consul',
-    'agent',
-    '-dev',
-    '-bind',
-    '127.0.0.1',
-    '-http-port',
-    String(port),
-    ...serf,
-    ...others,
-  );
-  const put: Store['put'] = async (key, value) => {
-    const method = value === null ? 'DELETE' : 'PUT';
-    // Consul's keys begin without a slash, unless somebody writes one.
-    const reply = await fetch(`${url}/v1/kv/${encodeURI(key)}`, { method, body: value });
-    if (!reply.ok) throw new Error(await reply.text());
-  };
-  return { name: 'consul', url, put };
-}
+const started: KeyStore[] = [];
 
 describeWith(missingMicromamba(), 'metactl mirror', () => {
   beforeAll(async () => {
@@ -72,21 +21,17 @@ describeWith(missingMicromamba(), 'metactl mirror', () => {
     bin = await installed(join(operator.folder, 'stores'), 'etcd', 'consul');
   });
   afterAll(async () => {
-    for (const child of started) child.kill('SIGKILL');
+    for (const store of started) await store.stop();
     await operator.stop();
   });
 
-  describe.each([etcd, consul])('from %p', (open) => {
+  describe.each([startEtcd, startConsul])('from %p', (open) => {
     it('carries keys over, follows them, and finds what changed while it was away', async () => {
-      const store = await open();
+      const store = await open(bin, operator.folder);
+      started.push(store);
       const tenants = store.name === 'etcd' ? '/tenants' : 'tenants';
       const write = (key: string, value: string | null) => store.put(`${tenants}/${key}`, value);
-      await eventually('the store takes a key', () =>
-        write('acme', 'eu-1').then(
-          () => true,
-          () => false,
-        ),
-      );
+      await write('acme', 'eu-1');
       const map = join(operator.folder, `${store.name}.yaml`);
       writeFileSync(map, MAP.replaceAll('/tenants', tenants));
       for (let at = 0; at < 1_200; at += 1) await write(`acme/db/r${at}`, `{"host":"n${at % 3}"}`);

@@ -1,12 +1,28 @@
-import { ask, SourceFault, type Batch, type KeySource } from './key-source.js';
+import { z } from 'zod';
+import {
+  ask,
+  checkRemoval,
+  SourceFault,
+  type Batch,
+  type Entry,
+  type KeySource,
+  type MirroredKeys,
+} from './key-source.js';
 
 /** Consul answers when something has changed, or after this time. */
 const waitSeconds = 55;
+/** Number of missing keys that are looked up at the same time. */
+const lookupsMax = 16;
 
-interface Pair {
-  readonly Key: string;
-  readonly Value: string | null;
-  readonly ModifyIndex: number;
+const pairs = z.array(
+  z.object({ Key: z.string(), Value: z.string().nullable(), ModifyIndex: z.number() }),
+);
+
+interface Reading {
+  readonly index: number;
+  readonly entries: readonly Entry[];
+  /** Consul 1.11 and later report that ACLs have hidden keys, except to anonymous callers. */
+  readonly isFiltered: boolean;
 }
 
 export interface ConsulOptions {
@@ -16,7 +32,13 @@ export interface ConsulOptions {
   readonly token: string | null;
 }
 
-/** Consul tells that something has changed below a prefix, not what: each batch is whole. */
+/**
+ * Consul tells that something has changed below a prefix, not what: each batch is whole.
+ *
+ * A listing silently omits the keys that the token may not read, and is a 404 if none is left, just
+ * as for an empty prefix. A read of a single key distinguishes the two cases with 403 and 404, so
+ * every mirrored key that a listing omits is read before it counts as deleted.
+ */
 export class ConsulSource implements KeySource {
   readonly name: string;
 
@@ -24,29 +46,99 @@ export class ConsulSource implements KeySource {
     this.name = `Consul at ${options.url}`;
   }
 
-  async *follow(signal: AbortSignal): AsyncGenerator<Batch> {
-    const { url, prefix, token } = this.options;
-    const headers = token === null ? {} : { 'x-consul-token': token };
-    const path = prefix.split('/').map(encodeURIComponent).join('/');
+  async *follow(signal: AbortSignal, mirrored: MirroredKeys): AsyncGenerator<Batch> {
+    const { prefix } = this.options;
     let index = 0;
     while (!signal.aborted) {
       const waiting = index === 0 ? 'consistent' : `index=${index}&wait=${waitSeconds}s`;
-      const asked = `${url}/v1/kv/${path}?recurse&${waiting}`;
-      const response = await ask(asked, { headers, signal }, 404);
-      const next = Number(response.headers.get('x-consul-index') ?? 0);
-      if (!(next > 0)) throw new SourceFault(`${url} does not say X-Consul-Index: is it Consul?`);
-      const pairs = response.status === 404 ? [] : ((await response.json()) as Pair[]);
-      if (next === index) continue;
+      const listing = await this.read(prefix, `recurse&${waiting}`, signal);
+      if (listing.index === index) continue;
       // It can go back, after a restore: then the next question must not wait for the old one.
-      index = next < index ? 0 : next;
-      const entries = pairs
-        .filter(({ Key: key }) => !key.endsWith('/')) // Consul's folders.
-        .map(({ Key: key, Value: value, ModifyIndex: at }) => ({
-          key,
-          revision: String(at),
-          value: Buffer.from(value ?? '', 'base64').toString('utf8'),
-        }));
-      yield { standing: `index ${next}`, isWhole: true, entries };
+      index = listing.index < index ? 0 : listing.index;
+      const listed = new Set(listing.entries.map(({ key }) => key));
+      const missing = [...mirrored.entries()].filter(
+        ([key]) => key.startsWith(prefix) && !listed.has(key),
+      );
+      if (listed.size === 0) await this.checkRoot(signal);
+      if (listed.size === 0 && missing.length === 0 && prefix !== '') {
+        await this.read(prefix, 'consistent', signal); // Throws if the token may not read here.
+      }
+      const entries = [...listing.entries, ...(await this.stillPresent(missing, signal))];
+      yield {
+        standing: `index ${listing.index}${listing.isFiltered ? ' (ACLs hide some keys)' : ''}`,
+        isWhole: true,
+        entries: entries.filter(({ key }) => !key.endsWith('/')), // Consul's folders.
+      };
     }
+  }
+
+  /** Returns the keys that exist after all. Throws unless each of the others was deleted. */
+  private async stillPresent(
+    missing: readonly (readonly [key: string, revision: string])[],
+    signal: AbortSignal,
+  ): Promise<Entry[]> {
+    const present: Entry[] = [];
+    for (let from = 0; from < missing.length; from += lookupsMax) {
+      const lookups = missing.slice(from, from + lookupsMax).map(async ([key, revision]) => {
+        const { index, entries } = await this.read(key, 'consistent', signal);
+        if (entries.length === 0) checkRemoval(this.name, key, revision, String(index));
+        present.push(...entries);
+      });
+      await Promise.all(lookups);
+    }
+    return present;
+  }
+
+  /**
+   * If the URL or a proxy leads into a folder of the store, Consul itself answers 404 for every
+   * key. Only at the root of the store does it reject a read without a key, with 400.
+   */
+  private async checkRoot(signal: AbortSignal): Promise<void> {
+    const { url } = this.options;
+    const response = await this.get('', signal, 400, 403, 404);
+    await response.body?.cancel();
+    if (response.status === 400) return;
+    throw new SourceFault(`${url} is not the root of Consul's API: check the URL and any proxy`);
+  }
+
+  private async read(key: string, query: string, signal: AbortSignal): Promise<Reading> {
+    const { url } = this.options;
+    const path = key.split('/').map(encodeURIComponent).join('/');
+    const response = await this.get(`${path}?${query}`, signal, 403, 404);
+    const body = await response.text().catch((error: unknown) => {
+      if (signal.aborted) throw error;
+      throw new SourceFault(`the answer of ${url} was cut off`);
+    });
+    if (response.status === 403) {
+      throw new SourceFault(
+        `this token may not read "${key}" in ${this.name} (403: ${body.trim().slice(0, 300)}): ` +
+          'check CONSUL_HTTP_TOKEN and its policies',
+      );
+    }
+    const index = Number(response.headers.get('x-consul-index') ?? 0);
+    if (!(index > 0)) throw new SourceFault(`${url} does not say X-Consul-Index: is it Consul?`);
+    return {
+      index,
+      entries: response.status === 404 ? [] : entriesIn(body, url),
+      isFiltered: response.headers.get('x-consul-results-filtered-by-acls') === 'true',
+    };
+  }
+
+  private get(path: string, signal: AbortSignal, ...alsoStatuses: number[]): Promise<Response> {
+    const { url, token } = this.options;
+    const headers = token === null ? {} : { 'x-consul-token': token };
+    return ask(`${url}/v1/kv/${path}`, { headers, signal }, ...alsoStatuses);
+  }
+}
+
+function entriesIn(body: string, url: string): Entry[] {
+  try {
+    return pairs.parse(JSON.parse(body)).map(({ Key, Value, ModifyIndex }) => ({
+      key: Key,
+      revision: String(ModifyIndex),
+      value: Buffer.from(Value ?? '', 'base64').toString('utf8'),
+    }));
+  } catch {
+    throw new SourceFault(`the answer of ${url} is not a list of keys: is it Consul?`);
   }
 }

@@ -1,5 +1,5 @@
 import { UnreadableValue, type KeyMappings, type Meant } from './key-mapping.js';
-import type { Batch, Entry, KeySource } from './key-source.js';
+import type { Batch, Entry, KeySource, MirroredKeys } from './key-source.js';
 
 /** Commands under way at once. */
 const underWayMax = 64;
@@ -31,8 +31,7 @@ export interface MirrorEvents {
 export type Carry = (meant: Meant) => Promise<string | null>;
 
 /** What was carried over already, so that a restart finds what was removed meanwhile. */
-export interface KnownKeys {
-  entries(): Iterable<readonly [key: string, revision: string]>;
+export interface KnownKeys extends MirroredKeys {
   get(key: string): string | undefined;
   /** Null: it is gone. */
   set(key: string, revision: string | null): void;
@@ -66,7 +65,7 @@ export class Mirror {
 
   /** Until `signal`; with `isOnce`, until all is here that there is now. */
   async run(source: KeySource, signal: AbortSignal, isOnce = false): Promise<void> {
-    for await (const batch of source.follow(signal)) {
+    for await (const batch of source.follow(signal, this.known)) {
       const changes = this.changesIn(batch);
       await this.bring(changes);
       // What it needed, or what needed it, may have come or gone by now.

@@ -1,0 +1,185 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { ConsulSource } from '../../src/cli/mirror/consul-source.js';
+import { KeyMappings, type Meant } from '../../src/cli/mirror/key-mapping.js';
+import type { KeySource } from '../../src/cli/mirror/key-source.js';
+import { KeysFile } from '../../src/cli/mirror/keys-file.js';
+import { Mirror } from '../../src/cli/mirror/mirror.js';
+import { eventually } from '../fixtures/eventually.js';
+import { startConsul, type KeyStore } from '../fixtures/key-stores.js';
+import { describeWith, installed, missingMicromamba } from '../fixtures/needs.js';
+
+// The mirror against a real Consul and a real etcd, with a set in place of the cluster's records.
+
+const MAPPINGS = new KeyMappings([
+  { keys: 'tenants/{tenantId}', put: 'PlaceTenant', remove: 'EvictTenant', fields: { cell: '.' } },
+]);
+
+let folder: string;
+let bin: string;
+const cleanups: (() => unknown)[] = [];
+
+async function started(start: typeof startConsul, rootToken?: string) {
+  const store = await start(bin, mkdtempSync(join(folder, 'store-')), rootToken);
+  cleanups.push(() => store.stop());
+  return store;
+}
+
+/** Starts an HTTP server and resolves with its URL. */
+async function serve(handle: (request: IncomingMessage, response: ServerResponse) => unknown) {
+  const server = createServer((request, response) => {
+    Promise.resolve(handle(request, response)).catch(() => response.destroy());
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  cleanups.push(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+/** A proxy that sends each GET to the URL that `route` returns for its path. */
+const proxy = (route: (path: string) => string) =>
+  serve(async (request, response) => {
+    const reply = await fetch(route(request.url ?? ''));
+    const headers = [...reply.headers].filter(([name]) => name.startsWith('x-consul'));
+    response.writeHead(reply.status, Object.fromEntries(headers)).end(await reply.text());
+  });
+
+/** Mirrored tenants, and a state file that is kept from one run to the next. */
+class Target {
+  tenants = new Set<unknown>();
+  standing = '';
+  state = join(mkdtempSync(join(folder, 'state-')), 'keys');
+
+  async mirror(source: KeySource, { signal = new AbortController().signal, isOnce = true } = {}) {
+    const carry = async ({ isRemoval, data }: Meant) => {
+      if (isRemoval) this.tenants.delete(data['tenantId']);
+      else this.tenants.add(data['tenantId']);
+      return null;
+    };
+    const events = { onProgress: () => undefined, onLevel: (at: string) => (this.standing = at) };
+    const known = await KeysFile.open(this.state, 'test');
+    await new Mirror(MAPPINGS, known, carry, events).run(source, signal, isOnce);
+  }
+
+  get names() {
+    return [...this.tenants].sort();
+  }
+}
+
+/** Writes two tenants to the store and mirrors them. */
+async function mirrored(store: KeyStore, source: KeySource) {
+  await store.put('tenants/acme', 'eu-1');
+  await store.put('tenants/zeta', 'eu-2');
+  const target = new Target();
+  await target.mirror(source);
+  expect(target.names).toEqual(['acme', 'zeta']);
+  return target;
+}
+
+async function expectNoRemoval(target: Target, source: KeySource, reason: RegExp) {
+  const error = await target.mirror(source).catch((thrown: unknown) => thrown);
+  expect(target.names).toEqual(['acme', 'zeta']);
+  expect(error).toMatchObject({ name: 'SourceFault', message: expect.stringMatching(reason) });
+}
+
+describeWith(missingMicromamba(), 'a mirror', () => {
+  beforeAll(async () => {
+    folder = mkdtempSync(join(tmpdir(), 'metad-mirror-sources-'));
+    bin = await installed(join(folder, 'programs'), 'etcd', 'consul');
+  });
+  afterEach(async () => {
+    for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+  });
+  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+  describe('of Consul', () => {
+    const ROOT = 'root-token';
+    const consulAt = (url: string, token: string | null = null) =>
+      new ConsulSource({ url, prefix: 'tenants/', token });
+
+    async function tokenFor(consul: KeyStore, rules: string) {
+      const create = async (what: string, body: object) => {
+        const headers = { 'x-consul-token': ROOT };
+        const request = { method: 'PUT', headers, body: JSON.stringify(body) };
+        const reply = await fetch(`${consul.url}/v1/acl/${what}`, request);
+        return (await reply.json()) as { ID: string; SecretID: string };
+      };
+      const { ID } = await create('policy', { Name: crypto.randomUUID(), Rules: rules });
+      return (await create('token', { Policies: [{ ID }] })).SecretID;
+    }
+
+    it('removes every record when the keys were really deleted', async () => {
+      const consul = await started(startConsul, ROOT);
+      const reader = await tokenFor(consul, 'key_prefix "tenants/" { policy = "read" }');
+      const source = consulAt(consul.url, reader);
+      const target = await mirrored(consul, source);
+      await consul.put('tenants/acme', null);
+      await consul.put('tenants/zeta', null);
+      await target.mirror(source);
+      expect(target.names).toEqual([]);
+      await target.mirror(source); // An empty prefix is no error at a later start either.
+    });
+
+    it('removes nothing that an ACL hides', async () => {
+      const consul = await started(startConsul, ROOT);
+      const target = await mirrored(consul, consulAt(consul.url, ROOT));
+      const none = await tokenFor(consul, 'key_prefix "other/" { policy = "read" }');
+      const some = await tokenFor(consul, 'key "tenants/acme" { policy = "read" }');
+      for (const token of [null, none, some]) {
+        await expectNoRemoval(target, consulAt(consul.url, token), /may not read.*_TOKEN/);
+      }
+      const firstRun = new Target().mirror(consulAt(consul.url));
+      await expect(firstRun).rejects.toThrow(/may not read "tenants\/"/);
+    });
+
+    it('removes nothing when a proxy or another server answers', async () => {
+      const consul = await started(startConsul);
+      const target = await mirrored(consul, consulAt(consul.url));
+      const notFound = await serve((_request, response) => response.writeHead(404).end());
+      await expectNoRemoval(target, consulAt(notFound), /X-Consul-Index/);
+      await expectNoRemoval(target, consulAt(`${consul.url}/wrong`), /X-Consul-Index/);
+      await consul.put('other', 'a later write');
+      const misrouted = await proxy((path) => `${consul.url}/v1/kv/wrong${path}`);
+      await expectNoRemoval(target, consulAt(misrouted), /not the root of Consul's API/);
+      const page = await serve((_request, response) =>
+        response.writeHead(200, { 'x-consul-index': '99' }).end('<html>'),
+      );
+      await expectNoRemoval(target, consulAt(page), /not a list of keys/);
+    });
+
+    it('removes nothing when an empty Consul has taken the place of the old one', async () => {
+      const consul = await started(startConsul);
+      const target = await mirrored(consul, consulAt(consul.url));
+      const empty = await started(startConsul);
+      await expectNoRemoval(target, consulAt(empty.url), /lost data/);
+    });
+
+    it('reports that ACLs hide keys, which only newer versions of Consul tell', async () => {
+      const headers = { 'x-consul-index': '7', 'x-consul-results-filtered-by-acls': 'true' };
+      const body = JSON.stringify([{ Key: 'tenants/acme', Value: null, ModifyIndex: 7 }]);
+      const url = await serve((_request, response) => response.writeHead(200, headers).end(body));
+      const target = new Target();
+      await target.mirror(consulAt(url));
+      expect(target.standing).toBe('index 7 (ACLs hide some keys)');
+    });
+
+    it('follows the deletion of the last key', async () => {
+      const consul = await started(startConsul);
+      const target = await mirrored(consul, consulAt(consul.url));
+      const stop = new AbortController();
+      const running = target.mirror(consulAt(consul.url), { signal: stop.signal, isOnce: false });
+      await consul.put('tenants/acme', null);
+      await eventually('one is removed', () => target.tenants.size === 1);
+      await consul.put('tenants/zeta', null);
+      await eventually('both are removed', () => target.tenants.size === 0);
+      stop.abort();
+      await running.catch((error: Error) => expect(error.name).toBe('AbortError'));
+    });
+  });
+});
