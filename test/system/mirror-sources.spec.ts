@@ -3,14 +3,16 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { ConsulSource } from '../../src/cli/mirror/consul-source.js';
+import { EtcdSource } from '../../src/cli/mirror/etcd-source.js';
 import { KeyMappings, type Meant } from '../../src/cli/mirror/key-mapping.js';
-import type { KeySource } from '../../src/cli/mirror/key-source.js';
+import type { Batch, KeySource } from '../../src/cli/mirror/key-source.js';
 import { KeysFile } from '../../src/cli/mirror/keys-file.js';
 import { Mirror } from '../../src/cli/mirror/mirror.js';
 import { eventually } from '../fixtures/eventually.js';
-import { startConsul, type KeyStore } from '../fixtures/key-stores.js';
+import { startConsul, startEtcd, type KeyStore } from '../fixtures/key-stores.js';
 import { describeWith, installed, missingMicromamba } from '../fixtures/needs.js';
 
 // The mirror against a real Consul and a real etcd, with a set in place of the cluster's records.
@@ -180,6 +182,88 @@ describeWith(missingMicromamba(), 'a mirror', () => {
       await eventually('both are removed', () => target.tenants.size === 0);
       stop.abort();
       await running.catch((error: Error) => expect(error.name).toBe('AbortError'));
+    });
+  });
+
+  describe('of etcd', () => {
+    const etcdAt = (url: string) => new EtcdSource({ url, prefix: 'tenants/', login: null });
+
+    /** A proxy to `urlOf()` that ends each watch after its first message with events. */
+    const cuttingProxy = (urlOf: () => string, onMessage?: () => void) =>
+      serve(async (request, response) => {
+        const body = await text(request);
+        const reply = await fetch(`${urlOf()}${request.url}`, { method: 'POST', body });
+        if (request.url !== '/v3/watch') return response.end(await reply.text());
+        let rest = '';
+        for await (const chunk of reply.body?.pipeThrough(new TextDecoderStream()) ?? []) {
+          const lines = (rest + chunk).split('\n');
+          rest = lines.pop() ?? '';
+          for (const line of lines) {
+            response.write(`${line}\n`);
+            onMessage?.();
+            if (line.includes('"events"')) return response.end();
+          }
+        }
+        return response.end();
+      });
+
+    /** Returns a function that resolves with the next batch of the source. */
+    function follow(url: string) {
+      const stop = new AbortController();
+      cleanups.push(() => stop.abort());
+      const batches = etcdAt(url).follow(stop.signal, new Map());
+      return async () => (await batches.next()).value as Batch;
+    }
+
+    it('resumes an interrupted watch after the last event that it received', async () => {
+      const etcd = await started(startEtcd);
+      const next = follow(await cuttingProxy(() => etcd.url));
+      expect(await next()).toMatchObject({ isWhole: true, entries: [] });
+      // etcd sends a backlog in messages of 1,000 revisions, each headed by its current revision.
+      const keys = Array.from({ length: 1_050 }, (_, at) => `tenants/t${at}`);
+      for (let at = 0; at < keys.length; at += 50) {
+        await Promise.all(keys.slice(at, at + 50).map((key) => etcd.put(key, 'eu-1')));
+      }
+      const first = await next();
+      expect(first.entries.length).toBeLessThan(keys.length);
+      await etcd.put('tenants/last', 'eu-1');
+      const received = first.entries.map(({ key }) => key);
+      while (received.at(-1) !== 'tenants/last') {
+        received.push(...(await next()).entries.map(({ key }) => key));
+      }
+      expect(received).toHaveLength(keys.length + 1);
+      expect(new Set(received)).toEqual(new Set([...keys, 'tenants/last']));
+      expect(first.standing).toBe(`revision ${first.entries.at(-1)?.revision}`);
+    });
+
+    it('does not resume a watch on an etcd that is behind it', async () => {
+      const [etcd, empty] = [await started(startEtcd), await started(startEtcd)];
+      await etcd.put('tenants/acme', 'eu-1');
+      let { url } = etcd;
+      let isWatching = false;
+      const onMessage = () => (isWatching = true);
+      const next = follow(await cuttingProxy(() => url, onMessage));
+      await next();
+      url = empty.url;
+      const resumed = next().catch((error: Error) => error.message);
+      // Without the check, the watch would skip the first of these writes and report the second.
+      await eventually('the watch is open', () => isWatching);
+      for (const name of ['one', 'two']) await empty.put(`tenants/${name}`, 'eu-1');
+      expect(await resumed).toMatch(/has gone back from revision 2 to 1/);
+    });
+
+    it('removes nothing when another server or an empty etcd answers', async () => {
+      const etcd = await started(startEtcd);
+      const target = await mirrored(etcd, etcdAt(etcd.url));
+      for (const body of ['{}', 'null', '<html>']) {
+        const other = await serve((_request, response) => response.end(body));
+        await expectNoRemoval(target, etcdAt(other), /is it etcd/);
+      }
+      await expectNoRemoval(target, etcdAt((await started(startEtcd)).url), /lost data/);
+      await etcd.put('tenants/acme', null);
+      await etcd.put('tenants/zeta', null);
+      await target.mirror(etcdAt(etcd.url));
+      expect(target.names).toEqual([]);
     });
   });
 });

@@ -1,5 +1,13 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { ask, SourceFault, type Batch, type Entry, type KeySource } from './key-source.js';
+import {
+  ask,
+  checkRemoval,
+  SourceFault,
+  type Batch,
+  type Entry,
+  type KeySource,
+  type MirroredKeys,
+} from './key-source.js';
 
 /** From the end of one watch to the next. */
 const reopenMs = 500;
@@ -23,6 +31,7 @@ interface Watched {
   readonly error?: { readonly message?: string };
   readonly result?: {
     readonly header?: Header;
+    readonly created?: boolean;
     readonly canceled?: boolean;
     readonly cancel_reason?: string;
     readonly compact_revision?: string;
@@ -47,7 +56,7 @@ export class EtcdSource implements KeySource {
     this.range = { key: encoded(options.prefix || '\0'), range_end: endOf(options.prefix) };
   }
 
-  async *follow(signal: AbortSignal): AsyncGenerator<Batch> {
+  async *follow(signal: AbortSignal, mirrored: MirroredKeys): AsyncGenerator<Batch> {
     const headers = await this.headers(signal);
     const post = (path: string, body: object): Promise<Response> =>
       ask(`${this.options.url}/v3/${path}`, {
@@ -57,10 +66,15 @@ export class EtcdSource implements KeySource {
         body: JSON.stringify(body),
       });
     const { entries, revision } = await this.all(post);
+    const listed = new Set(entries.map(({ key }) => key));
+    for (const [key, copied] of mirrored.entries()) {
+      const isMissing = key.startsWith(this.options.prefix) && !listed.has(key);
+      if (isMissing) checkRemoval(this.name, key, copied, revision);
+    }
     yield { standing: `revision ${revision}`, isWhole: true, entries };
-    let since = BigInt(revision) + 1n;
+    let reached = BigInt(revision);
     while (!signal.aborted) {
-      const create_request = { ...this.range, start_revision: String(since) };
+      const create_request = { ...this.range, start_revision: String(reached + 1n) };
       const { body } = await post('watch', { create_request });
       for await (const line of linesOf(body as AsyncIterable<Uint8Array>)) {
         const { result, error } = JSON.parse(line) as Watched;
@@ -68,11 +82,20 @@ export class EtcdSource implements KeySource {
           // Such as: what comes next has been compacted.
           throw new SourceFault(error?.message ?? result?.cancel_reason ?? 'etcd ended the watch');
         }
-        if (result.events === undefined) continue;
-        const at = result.header?.revision ?? '0';
-        const changes = result.events.map(({ type, kv }) => entryOf(kv, type === 'DELETE'));
-        yield { standing: `revision ${at}`, isWhole: false, entries: changes };
-        since = BigInt(at) + 1n;
+        const current = BigInt(result.header?.revision ?? reached);
+        if (result.created === true && current < reached) {
+          // etcd accepts a watch on a future revision, and would skip the changes until then.
+          throw new SourceFault(
+            `${this.name} has gone back from revision ${reached} to ${current}`,
+          );
+        }
+        const changes = (result.events ?? []).map(({ type, kv }) => entryOf(kv, type === 'DELETE'));
+        const last = changes.at(-1);
+        if (last === undefined) continue;
+        // The header holds the store's current revision, which is ahead of the events while etcd
+        // sends a backlog. The events of one revision always arrive in one message.
+        reached = BigInt(last.revision);
+        yield { standing: `revision ${reached}`, isWhole: false, entries: changes };
       }
       await pause(reopenMs, undefined, { signal }).catch(() => undefined);
     }
@@ -87,8 +110,12 @@ export class EtcdSource implements KeySource {
     for (let { key } = this.range, more = true; more;) {
       const at = revision === null ? {} : { revision };
       const asked = { key, range_end: this.range.range_end, limit: pageKeysMax, ...at };
-      const page = (await (await post('kv/range', asked)).json()) as Range;
-      revision ??= page.header?.revision ?? '0';
+      const response = await post('kv/range', asked);
+      const page = (await response.json().catch(() => null)) as Range | null;
+      if (page?.header?.revision === undefined) {
+        throw new SourceFault(`the answer of ${this.options.url} has no revision: is it etcd?`);
+      }
+      revision ??= page.header.revision;
       const { kvs = [] } = page;
       for (const kv of kvs) entries.push(entryOf(kv, false));
       more = page.more === true;
