@@ -1,5 +1,5 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { SimulatedDisk } from '@metad/raft/testing';
 import { stillClock } from '../contract/still-clock.js';
 
@@ -7,11 +7,22 @@ import { stillClock } from '../contract/still-clock.js';
 
 const ROOT = '/n1/';
 
+const pathOf = (name: string): string => name.replace(/\.golden$/, '').replaceAll('~', '/');
+
+/** Makes a real data directory from a golden one. */
+export function copyGoldenDirectory(folder: string, directory: string): void {
+  for (const name of readdirSync(folder)) {
+    const path = join(directory, pathOf(name));
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, readFileSync(join(folder, name)));
+  }
+}
+
 /** A disk with a golden data directory at `/n1`. */
 export function goldenDisk(folder: string): SimulatedDisk {
   const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
   for (const name of readdirSync(folder)) {
-    const path = `${ROOT}${name.replace(/\.golden$/, '').replaceAll('~', '/')}`;
+    const path = `${ROOT}${pathOf(name)}`;
     disk.open(path, 'create').write(readFileSync(join(folder, name)), 0);
   }
   return disk;

@@ -6,6 +6,7 @@ export type { ProposalObserver, DropReason } from './node/state-machine-port.js'
 export type { RaftNode, LeaderChange, PartitionStatus } from './node/raft-node-port.js';
 export type { NodeLog, LogStats } from './storage/log-port.js';
 export { openNodeLog } from './storage/wal/open-node-log.js';
+export { rejectFirstRelease } from './storage/wal/first-release.js';
 export { UnknownLogFormat } from './storage/wal/recovery/segment-scan.js';
 export { DirectoryError } from './storage/disk/directory-stamp.js';
 export { FileIdentity } from './storage/disk/file-identity.js';

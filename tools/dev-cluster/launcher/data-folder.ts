@@ -1,13 +1,17 @@
-import { mkdir, open, readFile, readlink, rm } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, readlink, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { rejectFirstRelease } from '@metad/raft';
 import { UsageError } from './launch-options.js';
 
 /**
  * The launcher's claim on its data folder, so that two of them cannot run one cluster. Returns what
- * gives it up. A claim whose process is gone is taken over.
+ * gives it up. A claim whose process is gone is taken over. A folder with data of release 12c62f1d
+ * is rejected before anything is written.
  */
 export async function claimDataFolder(folder: string): Promise<() => Promise<void>> {
   await mkdir(folder, { recursive: true });
+  const nodes = (await readdir(folder)).filter((name) => /^n\d+$/.test(name));
+  for (const name of ['.', ...nodes]) rejectFirstRelease(join(folder, name));
   const file = join(folder, 'launcher.pid');
   for (let attempt = 0; attempt < 3; attempt += 1) {
     try {

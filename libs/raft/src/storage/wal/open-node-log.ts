@@ -20,6 +20,7 @@ import type { Position } from './write/batch-writer.js';
 import { DiskWatch } from './disk-watch.js';
 import type { DiskLimits } from './disk-watch.js';
 import { FileNodeLog } from './file-node-log.js';
+import { rejectFirstRelease } from './first-release.js';
 import { KeptMarks } from './kept-marks.js';
 import { LogMarks, newLife } from './log-marks.js';
 import { PartitionLog } from './partition/partition-log.js';
@@ -65,6 +66,7 @@ export async function openNodeLog(options: NodeLogOptions): Promise<NodeLog> {
   try {
     const fileSystem = options.fileSystem ?? realFileSystem;
     fileSystem.ensureDirectory(options.directory);
+    rejectFirstRelease(options.directory, fileSystem);
     return await openUnder(fileSystem.lock(options.directory), options, fileSystem);
   } catch (fault) {
     throw directoryFault(fault, options.directory);

@@ -8,6 +8,7 @@ import {
 import type { DirectoryStamp, Owner } from '../../disk/directory-stamp.js';
 import { realFileSystem } from '../../disk/real-file-system.js';
 import type { FileSystem } from '../../file-system-port.js';
+import { rejectFirstRelease } from '../first-release.js';
 import { listSegments } from '../segments.js';
 
 /**
@@ -32,6 +33,7 @@ export interface InspectedDirectory {
 export function inspectDirectory(options: InspectOptions): InspectedDirectory {
   const { directory } = options;
   const fileSystem = options.fileSystem ?? realFileSystem;
+  rejectFirstRelease(directory, fileSystem);
   const logDirectory = `${directory}/log`;
   const segments = listSegments(fileSystem, logDirectory);
   const found = readStamp(fileSystem, directory);

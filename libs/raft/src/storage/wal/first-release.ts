@@ -1,0 +1,65 @@
+import { DirectoryError, readStamp } from '../disk/directory-stamp.js';
+import { realFileSystem } from '../disk/real-file-system.js';
+import type { FileSystem } from '../file-system-port.js';
+import { readHeader, RecordHeader, RecordType, seedOf } from './format/record.js';
+import { listSegments, readSegmentHeader, SEGMENT_HEADER_BYTES, segmentName } from './segments.js';
+
+/** The body of a `batch` record had this length in release 12c62f1d, and is longer since. */
+const OLD_BATCH_BODY_BYTES = 12;
+/** This much of each segment is searched, so that a damaged first batch does not hide the format. */
+const SEARCHED_BYTES = 64 * 1024;
+
+/**
+ * Throws `DirectoryError` if release 12c62f1d wrote this data directory. Only reads, and must be
+ * called before anything is written, including the lock file.
+ *
+ * That release used the same format numbers for different contents, so recovery would take its log
+ * for a damaged one. It is recognised by a `batch` record of the old length with a valid header
+ * checksum, which damage does not produce. Every segment is examined, because release 3d220426
+ * added segments of the current format to such directories.
+ */
+export function rejectFirstRelease(
+  directory: string,
+  fileSystem: FileSystem = realFileSystem,
+): void {
+  const { stamp } = readStamp(fileSystem, directory);
+  for (const sequence of listSegments(fileSystem, `${directory}/log`)) {
+    const bytes = readStart(fileSystem, `${directory}/log/${segmentName(sequence)}`);
+    const salt = stamp?.salt ?? readSegmentHeader(bytes)?.salt;
+    if (salt === undefined || !hasOldBatch(bytes, seedOf(salt, sequence))) continue;
+    throw new DirectoryError(
+      'OTHER_FORMAT',
+      `${directory} was written by metad release 12c62f1d, whose data format this version cannot ` +
+        'open. Nothing was changed. Keep the directory, and give this version another one',
+    );
+  }
+}
+
+function hasOldBatch(bytes: Uint8Array, seed: number): boolean {
+  const header = new RecordHeader();
+  let at = bytes.indexOf(OLD_BATCH_BODY_BYTES, SEGMENT_HEADER_BYTES);
+  while (at >= 0) {
+    const isRecord = readHeader(bytes, at, bytes.length, seed, header);
+    if (isRecord && header.type === RecordType.batch && header.bodyBytes === OLD_BATCH_BODY_BYTES) {
+      return true;
+    }
+    at = bytes.indexOf(OLD_BATCH_BODY_BYTES, at + 1);
+  }
+  return false;
+}
+
+/** Returns no bytes for a segment that a running node has removed since it was listed. */
+function readStart(fileSystem: FileSystem, path: string): Uint8Array {
+  try {
+    const file = fileSystem.open(path, 'read');
+    try {
+      const bytes = new Uint8Array(Math.min(file.size(), SEARCHED_BYTES));
+      return bytes.subarray(0, file.read(bytes, 0));
+    } finally {
+      file.close();
+    }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return new Uint8Array(0);
+    throw error;
+  }
+}
