@@ -3,24 +3,11 @@ import { Column } from 'typeorm/decorator/columns/Column.js';
 import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
 import { Entity } from 'typeorm/decorator/entity/Entity.js';
 
-/** The name begins with an underscore so that it cannot collide with the view of any kind. */
-const TABLE = '_event_cursor';
-
 /**
- * Only a node whose application has event handlers creates the table. It is not part of the
- * migrations, so that no other cluster needs a schema upgrade for it.
+ * How far the events of one partition have been delivered to the application's handlers. The name
+ * of the table begins with an underscore so that it cannot collide with the view of any kind.
  */
-export const CREATE_EVENT_CURSOR = `CREATE TABLE IF NOT EXISTS ${TABLE} (
-  incarnation text,
-  partition integer,
-  index bigint NOT NULL,
-  holder text,
-  held_until timestamptz,
-  PRIMARY KEY (incarnation, partition)
-)`;
-
-/** How far the events of one partition have been delivered to the application's handlers. */
-@Entity(TABLE)
+@Entity('_event_cursor')
 export class EventCursorEntity {
   @PrimaryColumn('text')
   incarnation!: string;

@@ -1,6 +1,19 @@
 import { repositoryOf, type SqlSession } from '@metad/projection';
 import type { Repository } from 'typeorm';
-import { CREATE_EVENT_CURSOR, EventCursorEntity } from './event-cursor.entity.js';
+import { EventCursorEntity } from './event-cursor.entity.js';
+
+/**
+ * Only a node whose application has event handlers creates the table. It is not part of the
+ * migrations, so that no other cluster needs a schema upgrade for it.
+ */
+export const CREATE_EVENT_CURSOR = `CREATE TABLE IF NOT EXISTS _event_cursor (
+  incarnation text,
+  partition integer,
+  index bigint NOT NULL,
+  holder text,
+  held_until timestamptz,
+  PRIMARY KEY (incarnation, partition)
+)`;
 
 /** How long a node may deliver a partition's events without renewing its lease on the cursor. */
 export const leaseMs = 6_000;

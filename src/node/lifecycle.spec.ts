@@ -13,14 +13,14 @@ async function linesOfOneLife(level: string): Promise<string[]> {
   const write = (line: string): void => void lines.push(line);
   const logger = pino({ level, base: { node: 'n1', cluster: 'metad' } }, { write });
   const configuration = { node: 'n1', members: ['n1', 'n2'], partitions: 8 };
-  const parts = { members: { onLeaving: () => undefined } };
-  const stage = { start: done, stop: done, onServing: () => undefined, untilServing: done, parts };
+  const membership = { onLeaving: () => undefined };
+  const stage = { start: done, stop: done, onServing: () => undefined, untilServing: done };
   const strategy = {
     openAdmin: () => undefined,
     openShared: () => setImmediate(() => lifecycle.fail(new Error('enough'))),
     close: done,
   };
-  const given = [configuration, stage, { follow: done }, logger, {}, new Stages(), strategy];
+  const given = [configuration, stage, { follow: done }, logger, {}, new Stages(), strategy, membership];
   const lifecycle: Lifecycle = new Lifecycle(...(given as unknown as Parts));
   const listens = { http: 'http://127.0.0.1:8080', probes: 'http://127.0.0.1:9080' };
   await lifecycle.untilStopped(listens);

@@ -6,6 +6,7 @@ import type { Logger } from '../common/logger.js';
 import { NatsHealth } from '../transport/nats/nats-connection.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ConsensusStage } from '../consensus/consensus-stage.js';
+import { Membership } from '../consensus/membership/membership.js';
 import { NodeFacts, type NodeState } from '../common/node-facts.js';
 import { Stages, type Stage } from '../common/stages.js';
 import { within } from '../common/within.js';
@@ -49,6 +50,7 @@ export class Lifecycle {
     private readonly facts: NodeFacts,
     private readonly stages: Stages,
     private readonly strategy: NatsServerStrategy,
+    private readonly membership: Membership,
   ) {
     this.stopReason = new Promise((resolve) => (this.stopRequested = resolve));
   }
@@ -133,7 +135,7 @@ export class Lifecycle {
     this.strategy.openShared();
     this.facts.state = 'serving';
     // Whoever asks it while it goes would wait for leaders that it no longer hears of.
-    this.consensus.parts.members.onLeaving(() => {
+    this.membership.onLeaving(() => {
       this.drain().catch((error: unknown) => this.logger.debug({ err: error }, 'cannot leave yet'));
     });
     // At whatever level: whoever starts a node waits for this line.

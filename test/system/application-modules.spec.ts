@@ -116,7 +116,7 @@ describe("an application's @EventsHandler", () => {
   });
 
   it('receives the events of a kind that is applied at run time', async () => {
-    const fields = { name: { type: 'id' }, text: { type: 'text' } };
+    const fields = { text: { type: 'text' } };
     const written = { kind: 'note', about: 'Notes', key: ['name'], fields };
     expect(await cluster.admin('n1', 'kind.apply', { written })).not.toHaveProperty('error');
     await cluster.client.command('PutNote' as never, { name: 'a', text: 'hello' } as never);
@@ -142,7 +142,7 @@ describe("an application's @EventsHandler", () => {
     await assign('acme', 'next');
     // Projections do not wait for the handler.
     await eventually('both rows are written', async () => {
-      const rows = await cluster.rows('n1', "SELECT id FROM resource WHERE tenant_id = 'acme'");
+      const rows = await cluster.rows('n1', "SELECT 1 FROM resource WHERE tenant_id = 'acme'");
       return rows.length === 2;
     });
     process.kill(pid, 'SIGKILL');

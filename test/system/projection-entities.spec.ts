@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { JobEntity, PgDatabase, repositoryOf } from '@metad/projection';
+import { CREATE_EVENT_CURSOR } from '../../src/application/event-cursors.js';
 import * as jobStore from '../../src/projection/jobs/job-store.js';
 import { ProjectionPauseEntity } from '../../src/projection/schema/projection-pause.entity.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
@@ -19,6 +20,7 @@ let model: Awaited<ReturnType<typeof openTestReadModel>>;
 beforeAll(async () => {
   postgres = await openTestDatabase();
   model = await openTestReadModel(postgres.url);
+  await model.queries.query(CREATE_EVENT_CURSOR);
 });
 afterAll(async () => {
   await model.close();
