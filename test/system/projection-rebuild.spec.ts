@@ -198,6 +198,34 @@ describe('a rebuild', () => {
     expect((await verified(live('history'))).equal).toBe(true);
   });
 
+  it('writes the last entries during the switch, also after a failed attempt', async () => {
+    work(6, 200);
+    await caughtUp();
+    const run = await begin('history', { source: 'log' });
+    await run.build();
+    // The tables in use move on after the run has caught up, just before their writers are held.
+    const exclusive = processor.exclusive.bind(processor);
+    processor.exclusive = async (body) => {
+      processor.exclusive = exclusive;
+      work(7, 50);
+      await caughtUp();
+      return exclusive(body);
+    };
+    // Sequences are not transactional, so this trigger fails only the first attempt.
+    await query(`CREATE SEQUENCE attempt;
+      CREATE FUNCTION fail_once() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        IF nextval('attempt') = 1 THEN RAISE lock_not_available; END IF;
+        RETURN NEW;
+      END $$;
+      CREATE TRIGGER fail_once BEFORE UPDATE ON projection_version
+        FOR EACH ROW WHEN (NEW.state = 'live') EXECUTE FUNCTION fail_once()`);
+    expect(await run.activate()).toBe(true);
+    expect(await query('SELECT last_value::int FROM attempt')).toEqual([{ last_value: 2 }]);
+    const count = (table: string) => query(`SELECT count(*) FROM ${table}`);
+    expect(await count('history_v2')).toEqual(await count('history_v1'));
+    expect((await verified(live('history'))).equal).toBe(true);
+  });
+
   it('is proved by the state machine as it stands, without a second replay', async () => {
     work(6, 2_000);
     await caughtUp();

@@ -27,6 +27,9 @@ export interface PgDatabaseOptions {
   readonly applicationName: string;
 }
 
+/** What a connection leads to: its own server process, a transaction pooler, or PGlite. */
+type Backend = 'direct' | 'pooler' | 'pglite';
+
 const defaultConnectTimeoutMs = 5_000;
 
 /** Where the database is now, and who this node is there. */
@@ -49,12 +52,14 @@ const clientOf = (options: PgDatabaseOptions) =>
  * connection of the server, which others use as well. Nothing may outlive a transaction there: each
  * begins with the settings that a connection of the server's own gets once, single statements too,
  * and no statement is prepared by name.
+ *
+ * PGlite has one session for all connections, so it is treated as a pooler. It also gets INSERT in
+ * place of COPY.
  */
 export class PgDatabase implements SqlDatabase {
   private readonly pool: Pool;
   private readonly settings: readonly string[];
-  /** True for connections that belong to one process of the server. */
-  private readonly direct = new WeakMap<PoolClient, boolean>();
+  private readonly backends = new WeakMap<PoolClient, Backend>();
 
   constructor(options: PgDatabaseOptions) {
     this.settings = settingsOf(options);
@@ -76,7 +81,7 @@ export class PgDatabase implements SqlDatabase {
   async run<R extends object>(statement: Statement): Promise<SqlResult<R>> {
     try {
       return await this.holding((client) =>
-        this.direct.get(client)
+        this.isDirect(client)
           ? this.runOn<R>(client, statement)
           : this.within(client, {}, (session) => session.run<R>(statement)),
       );
@@ -104,14 +109,17 @@ export class PgDatabase implements SqlDatabase {
     { frozen, durable, lockMs }: TransactionOptions,
     work: (session: SqlSession) => Promise<T>,
   ): Promise<T> {
-    const settings = this.direct.get(client) ? [] : [...this.settings];
+    const settings = this.isDirect(client) ? [] : [...this.settings];
     if (frozen) settings.push(IDLE_WITHOUT_LIMIT);
     if (durable) settings.push('synchronous_commit = on');
     if (lockMs !== undefined) settings.push(`lock_timeout = ${lockMs}`);
     const begin = frozen ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY' : 'BEGIN';
     try {
       await client.query([begin, ...settings.map((one) => `SET LOCAL ${one}`)].join('; '));
-      const result = await work({ run: (statement) => this.runOn(client, statement) });
+      const result = await work({
+        isExclusive: this.backends.get(client) === 'pglite',
+        run: (statement) => this.runOn(client, statement),
+      });
       await client.query('COMMIT');
       return result;
     } catch (error) {
@@ -122,10 +130,11 @@ export class PgDatabase implements SqlDatabase {
 
   private async runOn<R extends object>(
     client: PoolClient,
-    { name, text, values, rows: copied }: Statement,
+    { name, text, values, rows: copied, asInsert }: Statement,
   ): Promise<SqlResult<R>> {
+    if (asInsert && this.backends.get(client) === 'pglite') return this.runOn(client, asInsert());
     if (copied) return { rows: [], count: await client.query(new CopyIn(text, copied)).done };
-    const named = name && this.direct.get(client) ? { name } : {};
+    const named = name && this.isDirect(client) ? { name } : {};
     const query = { text, values: values ? [...values] : [], ...named };
     const { rows, rowCount }: QueryResult<R> = await client.query<R>(query);
     return { rows, count: rowCount ?? 0 };
@@ -140,7 +149,7 @@ export class PgDatabase implements SqlDatabase {
     };
     client.on('error', onError);
     try {
-      if (!this.direct.has(client)) await this.meet(client);
+      if (!this.backends.has(client)) await this.meet(client);
       return await work(client);
     } catch (error) {
       broken ||= !isStatementError(error);
@@ -153,10 +162,20 @@ export class PgDatabase implements SqlDatabase {
 
   /** A pooler names itself as the process to cancel, not the process that runs the statements. */
   private async meet(client: PoolClient): Promise<void> {
-    const { rows } = await client.query<{ pid: number }>('SELECT pg_backend_pid() AS pid');
+    const { rows } = await client.query<{ pid: number; version: string }>(
+      'SELECT pg_backend_pid() AS pid, version()',
+    );
+    if (rows[0]?.version.includes('PGlite')) {
+      this.backends.set(client, 'pglite');
+      return;
+    }
     const isDirect = rows[0]?.pid === (client as unknown as { processID: unknown }).processID;
     if (isDirect) await client.query(this.settings.map((one) => `SET ${one}`).join('; '));
-    this.direct.set(client, isDirect);
+    this.backends.set(client, isDirect ? 'direct' : 'pooler');
+  }
+
+  private isDirect(client: PoolClient): boolean {
+    return this.backends.get(client) === 'direct';
   }
 }
 

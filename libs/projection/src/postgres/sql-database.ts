@@ -5,6 +5,8 @@ export interface Statement {
   readonly values?: readonly unknown[];
   /** Rows of a `COPY … FROM STDIN`, in its text format; then there are no values. */
   readonly rows?: Buffer;
+  /** Returns an INSERT of the same rows, for PGlite, which cannot run `COPY … FROM STDIN`. */
+  readonly asInsert?: () => Statement;
 }
 
 export interface SqlResult<R> {
@@ -14,6 +16,11 @@ export interface SqlResult<R> {
 
 /** A connection inside a transaction, or outside of one for single statements. */
 export interface SqlSession {
+  /**
+   * True in a transaction of PGlite, which runs no other statement until that transaction ends.
+   * Waiting for another connection while such a transaction is open is a deadlock.
+   */
+  readonly isExclusive?: boolean;
   run<R extends object = Record<string, unknown>>(statement: Statement): Promise<SqlResult<R>>;
 }
 
@@ -38,6 +45,13 @@ export interface SqlDatabase extends SqlSession {
   ): Promise<T>;
   close(): Promise<void>;
 }
+
+/** Returns a database whose transactions are all part of the open transaction of `session`. */
+export const joining = (session: SqlSession): SqlDatabase => ({
+  run: (statement) => session.run(statement),
+  transaction: (work) => work(session),
+  close: async () => undefined,
+});
 
 /** What a failed statement lets the writer conclude. */
 export type SqlFailure =

@@ -3,13 +3,13 @@ import { loadCursors, readCursors } from '../checkpoint/checkpoint-store.js';
 import { FencedError, type Checkpoint, type Cursor } from '../checkpoint/checkpoint.js';
 import { loadParked } from '../dead-letter/parked.js';
 import { Batch } from '../processor/batch.js';
-import { seal } from '../processor/batch-writer.js';
+import { seal, writeBatch } from '../processor/batch-writer.js';
 import { backOffDelay, defaultBackOff, deliver, describe } from '../processor/delivery.js';
 import type { EntrySource } from '../processor/entry-source.js';
 import { feedPartition, HandlerFailure } from '../processor/feed.js';
 import type { OrderedProcessor } from '../processor/processor.js';
 import { recordKey, type ProjectionVersion } from '../processor/projection-version.js';
-import { failureOf, type SqlDatabase, type SqlSession } from '../postgres/sql-database.js';
+import { failureOf, joining, type SqlDatabase, type SqlSession } from '../postgres/sql-database.js';
 import type { RowDigest } from '../table/row-digest.js';
 import { sampleTables } from '../table/table-statistics.js';
 import type { Pace } from './pace.js';
@@ -96,6 +96,8 @@ export class RebuildRun {
   private end: LogIndex | null = null;
   /** The checkpoints of the version in use while its writers wait. */
   private held: ReadonlyMap<PartitionId, Checkpoint> | null = null;
+  /** The activating transaction while it is open, if the database runs no other beside it. */
+  private joined: SqlDatabase | null = null;
 
   constructor(
     private readonly ports: RebuildPorts,
@@ -187,11 +189,15 @@ export class RebuildRun {
    */
   activate(): Promise<boolean | null> {
     const { processor, database } = this.ports;
+    let wasJoined = false;
     return this.patiently(async () => {
+      // Batches that were part of a failed attempt have been rolled back with it.
+      if (wasJoined) await this.load();
       for (const partition of this.ports.partitions()) await this.catchUp(partition);
       return processor.exclusive(async () => {
         let equal: boolean | null = null;
         await activateVersion(database, this.version, async (session, inUse) => {
+          wasJoined = session.isExclusive === true;
           equal = await this.level(session, inUse);
         });
         processor.replace(this.version);
@@ -210,21 +216,24 @@ export class RebuildRun {
     // At once: whoever follows the other writers may still get an older answer.
     const cursors = live && !live.fault ? [...live.cursors.values()] : [];
     this.held = new Map(cursors.map((cursor) => [cursor.partition, cursor.checkpoint()]));
+    this.joined = session.isExclusive ? joining(session) : null;
     try {
       for (const partition of partitions) await this.catchUp(partition, false);
       return this.equalsLive(this.held);
     } finally {
       this.held = null;
+      this.joined = null;
     }
   }
 
   /** A version that was begun before may have letters waiting: it takes up their order, too. */
   private async load(): Promise<void> {
-    const { database, incarnation } = this.ports;
-    await this.patiently(async () => {
-      await loadCursors(database, this.version, this.ports.partitions(), incarnation);
+    const read = async (database: SqlDatabase): Promise<void> => {
+      await loadCursors(database, this.version, this.ports.partitions(), this.ports.incarnation);
       await loadParked(database, this.version);
-    });
+    };
+    if (this.joined) await read(this.joined);
+    else await this.patiently(() => read(this.ports.database));
     if (this.version.fault) throw new Error(this.version.fault.reason);
   }
 
@@ -327,6 +336,14 @@ export class RebuildRun {
   }
 
   private async write(batch: Batch): Promise<void> {
+    // A statement of the activating transaction cannot be retried; `activate` repeats all of it.
+    if (this.joined) await writeBatch({ ...this.ports, database: this.joined }, seal(batch));
+    else await this.deliver(batch);
+    this.rows += batch.changes;
+    this.pace.spend(batch.changes);
+  }
+
+  private async deliver(batch: Batch): Promise<void> {
     await deliver(
       {
         ...this.ports,
@@ -338,8 +355,6 @@ export class RebuildRun {
       },
       seal(batch),
     );
-    this.rows += batch.changes;
-    this.pace.spend(batch.changes);
   }
 
   private equalsLive(held: ReadonlyMap<PartitionId, Checkpoint>): boolean | null {

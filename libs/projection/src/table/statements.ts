@@ -2,7 +2,7 @@ import { binaryArray, type ElementType } from '../postgres/binary-array.js';
 import type { VersionedTable } from '../processor/projection-version.js';
 import type { PartitionedRow } from './row-buffer.js';
 import type { Statement } from '../postgres/sql-database.js';
-import type { Cell, Column, ColumnType } from './table-shape.js';
+import { parseRowText, type Cell, type Column, type ColumnType } from './table-shape.js';
 
 /**
  * Set-based statements: `COPY` for rows that are only added; else one array per column, unnested
@@ -75,6 +75,11 @@ const unnested = (columns: readonly Column[]): string => {
     AS n(${listed(columns)}, partition)`;
 };
 
+function insertText({ name, shape: { columns } }: VersionedTable): string {
+  return `INSERT INTO ${quoted(name)} AS t (${listed(columns)}, partition)
+    SELECT ${columns.map(stored).join(', ')}, n.partition FROM ${unnested(columns)}`;
+}
+
 function upsertText(table: VersionedTable): string {
   const { columns, keyColumns, writes } = table.shape;
   const rest = columns.slice(keyColumns).map((c) => quoted(c.name));
@@ -83,8 +88,7 @@ function upsertText(table: VersionedTable): string {
     ? rest.map((name) => `${name} = t.${name} + EXCLUDED.${name}`)
     : [...rest, 'partition'].map((name) => `${name} = EXCLUDED.${name}`);
   const key = `${listed(columns.slice(0, keyColumns))}${isAdded ? ', partition' : ''}`;
-  return `INSERT INTO ${quoted(table.name)} AS t (${listed(columns)}, partition)
-    SELECT ${columns.map(stored).join(', ')}, n.partition FROM ${unnested(columns)}
+  return `${insertText(table)}
     ON CONFLICT (${key}) DO UPDATE SET ${sets.join(', ')}`;
 }
 
@@ -147,5 +151,17 @@ export function deleteStatement(table: VersionedTable, rows: readonly Partitione
 
 /** `lines`: rows as text with their partition, each ended by a line feed. */
 export function appendStatement(table: VersionedTable, lines: string): Statement {
-  return { text: textsOf(table).upsert, rows: Buffer.from(lines) };
+  return {
+    text: textsOf(table).upsert,
+    rows: Buffer.from(lines),
+    asInsert: () => insertStatement(table, lines),
+  };
+}
+
+/** The cells are sent as strings, so the server parses them as it does for COPY. */
+function insertStatement(table: VersionedTable, lines: string): Statement {
+  const { columns } = table.shape;
+  const rows = lines.split('\n').slice(0, -1).map(parseRowText);
+  const values = Array.from({ length: columns.length + 1 }, (_, at) => rows.map((row) => row[at]));
+  return { text: insertText(table), values };
 }

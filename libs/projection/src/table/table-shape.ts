@@ -105,6 +105,13 @@ function cellText(cell: Cell): string {
     : cell;
 }
 
+/** Splits the result of `rowText` into its cells, each as a string or null. */
+export function parseRowText(text: string): (string | null)[] {
+  const unescape = (cell: string): string =>
+    cell.replace(/\\./g, (found) => UNESCAPED[found] ?? found);
+  return text.split('\t').map((cell) => (cell === '\\N' ? null : unescape(cell)));
+}
+
 const SPECIAL = /[\\\n\r\t]/;
 const EVERY_SPECIAL = /[\\\n\r\t]/g;
 const ESCAPED: Readonly<Record<string, string>> = {
@@ -113,3 +120,6 @@ const ESCAPED: Readonly<Record<string, string>> = {
   '\r': '\\r',
   '\t': '\\t',
 };
+const UNESCAPED = Object.fromEntries(
+  Object.entries(ESCAPED).map(([plain, escaped]) => [escaped, plain]),
+);
