@@ -1,8 +1,8 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { findNatsServer } from '../../test/cluster/process/nats-server.js';
-import { binOf, findPostgres, installed, usualCondaForge } from '../../tools/dev-cluster/index.js';
+import { findNatsServer, findPostgres } from '../../tools/dev-cluster/index.js';
+import { binOf, installed, usualCondaForge } from './conda-forge.js';
 import type { PeerName } from './peer.js';
 
 /** Version of an installed Debian package, for the results page. */

@@ -1,12 +1,11 @@
 import { randomUUID } from 'node:crypto';
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { seededRandom } from '@metad/foundation';
 import { eventually } from '../fixtures/eventually.js';
-import { describeWith, missingPostgres } from '../fixtures/needs.js';
 import { WholeCluster } from '../fixtures/whole-cluster.js';
 
-// The main job on real parts: three processes, a broker, PostgreSQL; their own unless NATS_URL
-// and DATABASE_URL name others. One test's rows are the next one's ground.
+// The main job on three node processes, a broker and a database (see `openTestDatabase`). The tests
+// run in order, and each uses the rows that the previous ones wrote.
 
 interface Step {
   readonly command: 'AssignResource' | 'ReleaseResource';
@@ -74,7 +73,7 @@ async function sendAll(all: readonly Step[], width: number): Promise<void> {
   await Promise.all(Array.from({ length: width }, sendInTurn));
 }
 
-describeWith(await missingPostgres(), 'three nodes, a broker and PostgreSQL', () => {
+describe('three nodes, a broker and a database', () => {
   beforeAll(async () => {
     // Small enough that every partition has compacted its log after a few hundred commands.
     cluster = await WholeCluster.start(4, undefined, { METAD_SNAPSHOT_ENTRIES: '30' });

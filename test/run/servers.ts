@@ -1,6 +1,5 @@
-import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { findPostgres } from '../../tools/dev-cluster/index.js';
+import { findNatsServer, findPostgres } from '../../tools/dev-cluster/index.js';
 import { freePort } from '../../tools/dev-cluster/process/free-port.js';
 import { NatsServer } from '../cluster/process/nats-server.js';
 import { PostgresServer } from '../cluster/process/postgres-server.js';
@@ -18,7 +17,7 @@ export interface SharedServers {
 export async function startServers(directory: string): Promise<SharedServers> {
   const env: Record<string, string> = {};
   const stops: (() => Promise<void>)[] = [];
-  if (!process.env['NATS_URL'] && hasNatsServer()) {
+  if (!process.env['NATS_URL'] && findNatsServer() !== null) {
     const clientPort = await freePort();
     const broker = await NatsServer.start({ name: 'shared', directory, clientPort });
     env['NATS_URL'] = broker.url;
@@ -39,6 +38,3 @@ export async function startServers(directory: string): Promise<SharedServers> {
   };
   return { env, stop };
 }
-
-const hasNatsServer = (): boolean =>
-  spawnSync('nats-server', ['--version'], { stdio: 'ignore' }).status === 0;

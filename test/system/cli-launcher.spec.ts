@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { chmod, mkdtemp, readFile, readdir, rm } from 'node:fs/promises';
+import { chmod, mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +9,8 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { startBroker } from '../../tools/dev-cluster/index.js';
 import { eventually } from '../fixtures/eventually.js';
 import { LauncherUnderTest, fakeNodeProgram } from '../fixtures/launcher.js';
+import { describeWith, missingNatsServer } from '../fixtures/needs.js';
+import { OwnPglite } from '../fixtures/own-pglite.js';
 import { testPort } from '../fixtures/ports.js';
 
 let folder: string;
@@ -75,6 +77,48 @@ describe('npm start', () => {
     expect(run.text).toMatch(/nothing is left running/);
     expect(await left()).toEqual([]);
     expect(await readFile(join(folder, 'n2.log'), 'utf8')).toMatch(/"msg":"drained"/);
+  });
+
+  it('uses the embedded broker and PGlite when told to, whatever the environment names', async () => {
+    const flags = ['--nodes', '1', '--broker', 'embedded', '--database', 'pglite'];
+    const run = launch(flags, { NATS_URL: `nats://127.0.0.1:${await testPort()}` });
+    await run.says(/metad ready/);
+    expect(run.text).toContain(`metad: embedded broker at nats://127.0.0.1:${natsPort}\n`);
+    expect(run.text).toContain(`metad: PGlite in ${join(folder, 'pglite')}\n`);
+    expect((await left()).some((line) => line.includes('pglite/main.js'))).toBe(true);
+    run.signal('SIGKILL');
+    await eventually('PGlite has ended too', async () => (await left()).length === 0);
+  });
+
+  it('rejects a NATS_SERVER that does not run, and shows why one does not start', async () => {
+    const program = join(folder, 'broken-server');
+    const missing = launch(undefined, { NATS_SERVER: program });
+    expect(await missing.exited()).toBe(1);
+    expect(missing.text).toContain(`NATS_SERVER is ${program}, but`);
+    const script = '#!/bin/sh\n[ "$1" = --version ] || { echo no memory; exit 3; }\n';
+    await writeFile(program, script, { mode: 0o755 });
+    const broken = launch(undefined, { NATS_SERVER: program });
+    expect(await broken.exited()).toBe(1);
+    expect(broken.text).toContain('nats-server did not start (exit code 3):\nno memory');
+  });
+
+  it('is ready only when every node has answered a list', async () => {
+    const env = { DATABASE_URL: 'postgres://unused', FAKE_SLOW_LISTS: 'n2' };
+    const run = launch(['--nodes', '2'], env);
+    await run.says(/metad ready/);
+    await run.stop();
+    const log = await readFile(join(folder, 'n2.log'), 'utf8');
+    expect(log.match(/(?<=list )\w+/g)).toEqual(['failed', 'failed', 'failed', 'answered']);
+  });
+
+  it('says that it waits for a database that is unreachable, and is ready when it comes', async () => {
+    const port = await testPort();
+    const DATABASE_URL = `postgres://postgres:sesame@127.0.0.1:${port}/postgres`;
+    const run = launch(undefined, { METAD_NODE_PROGRAM: undefined, DATABASE_URL });
+    await run.says(/waiting for n1 to answer lists: not connected to the database.*ECONNREFUSED/);
+    expect(run.text).not.toMatch(/metad ready|sesame/);
+    const database = await OwnPglite.start({ port });
+    await run.says(/metad ready/).finally(() => database.close());
   });
 
   it('takes the next port when one is taken', async () => {
@@ -189,6 +233,36 @@ describe('npm start', () => {
     await run.says(/cannot use the credentials in \/nowhere\/ops\.nk/);
     expect(await run.exited()).toBe(1);
     await broker.close();
+  });
+});
+
+describeWith(missingNatsServer(), 'npm start with nats-server installed', () => {
+  async function serverPid(): Promise<number> {
+    const log = await readFile(join(folder, 'nats-server.log'), 'utf8');
+    return Number([...log.matchAll(/^\[(\d+)\].*Server is ready/gm)].at(-1)?.[1]);
+  }
+
+  it.each(['SIGINT', 'SIGKILL'] as const)('runs it on loopback until %s', async (signal) => {
+    const run = launch();
+    await run.says(/metad ready/);
+    expect(run.text).toContain(`metad: nats-server at nats://127.0.0.1:${natsPort}\n`);
+    expect(await readFile(join(folder, 'nats-server.log'), 'utf8')).toContain(
+      `Listening for client connections on 127.0.0.1:${natsPort}`,
+    );
+    const pid = await serverPid();
+    expect(isAlive(pid)).toBe(true);
+    run.signal(signal);
+    await eventually('nats-server has ended', () => !isAlive(pid));
+  });
+
+  it('restarts it when it dies', async () => {
+    const run = launch();
+    await run.says(/metad ready/);
+    process.kill(await serverPid(), 'SIGKILL');
+    await run.says(/nats-server ended \(SIGKILL\); restarting it[^]*nats-server is running again/);
+    const pid = await serverPid();
+    expect(await run.stop()).toBe(0);
+    expect(isAlive(pid)).toBe(false);
   });
 });
 

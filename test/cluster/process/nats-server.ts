@@ -1,6 +1,6 @@
-import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { findNatsServer } from '../../../tools/dev-cluster/index.js';
 import { Child, listening } from './child.js';
 
 export interface NatsServerOptions {
@@ -23,16 +23,6 @@ export interface NatsServerOptions {
      */
     readonly advertise?: string;
   };
-}
-
-/** The nats-server of this machine, or null. */
-export function findNatsServer(): string | null {
-  const candidates = [process.env['NATS_SERVER'], 'nats-server', '/usr/sbin/nats-server'];
-  for (const name of candidates) {
-    if (name === undefined || name === '') continue;
-    if (spawnSync(name, ['--version'], { stdio: 'ignore' }).status === 0) return name;
-  }
-  return null;
 }
 
 /** One real nats-server on loopback. */

@@ -27,6 +27,7 @@ export class LocalCluster {
   readonly names: readonly string[];
   private readonly nodes = new Map<string, NodeProcess>();
   private readonly plans = new Map<string, NodePlan>();
+  private readonly addresses = new Map<string, string>();
   private readonly delays = new Map<string, number>();
   private readonly watches: Promise<void>[] = [];
   private readonly stopping = new AbortController();
@@ -47,17 +48,22 @@ export class LocalCluster {
     return join(this.options.dataDir, name, 'pid');
   }
 
-  /** Starts every node; resolves with their HTTP addresses, in order, when all serve. */
+  /** Returns the HTTP address of a node, which may change when the node restarts. */
+  httpAddress(name: string): string {
+    return this.addresses.get(name) ?? '';
+  }
+
+  /** Starts every node and resolves when all of them serve. */
   async start(
     program: string,
     infrastructure: Infrastructure,
     env: NodeJS.ProcessEnv,
-  ): Promise<string[]> {
+  ): Promise<void> {
     await mkdir(this.options.dataDir, { recursive: true });
     const secret = env['METAD_NODE_SECRET'] || (await keptSecret(this.secretFile));
     const taken = new Set<number>();
     for (const name of this.names) {
-      if (this.isStopping) return [];
+      if (this.isStopping) return;
       const first = this.options.httpPort;
       const port = first === 0 ? 0 : await nextFreePort(first, taken);
       taken.add(port);
@@ -65,7 +71,7 @@ export class LocalCluster {
       this.plans.set(name, plan);
       this.launch(plan);
     }
-    return Promise.all([...this.nodes.values()].map((node) => node.ready));
+    await Promise.all([...this.nodes.values()].map((node) => node.ready));
   }
 
   /** Drains every node, and kills what has not ended in time. Nothing is left afterwards. */
@@ -95,6 +101,10 @@ export class LocalCluster {
   private launch(plan: NodePlan): { node: NodeProcess; written: Promise<void> } {
     const node = new NodeProcess(plan, (line) => this.events.onLine(plan.name, line));
     this.nodes.set(plan.name, node);
+    node.ready.then(
+      (http) => this.addresses.set(plan.name, http),
+      () => undefined,
+    );
     this.watches.push(this.watch(node, Date.now()));
     const written = this.writePid(node);
     this.watches.push(written);

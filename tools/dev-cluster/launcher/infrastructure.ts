@@ -1,74 +1,100 @@
 import { join } from 'node:path';
 import { brokerUrls } from '../../../src/config/broker-url.js';
 import { maskedUrl } from '../../../src/config/masked-url.js';
-import {
-  NoPostgres,
-  startBroker,
-  startPostgres,
-  type PostgresOptions,
-  type PostgresPlaces,
-} from '../index.js';
+import { startBroker } from '../broker/broker.js';
+import { findNatsServer, startNatsServer } from '../broker/nats-server.js';
+import { startPglite } from '../pglite/pglite.js';
+import { startPostgres } from '../postgres/postgres.js';
 import { nextFreePort } from '../process/free-port.js';
+import type { RunningServer } from '../process/server-process.js';
+import { chooseDatabase } from './database-choice.js';
+import { shownPath } from './terminal.js';
 import type { LaunchOptions } from './launch-options.js';
 
-/** The broker and the database that the nodes use: given from outside, or brought up here. */
+/** The broker and the database that the nodes use, either given or started by the launcher. */
 export interface Infrastructure {
   readonly natsUrl: string;
-  /** Empty: no tables. */
+  /** Empty if the nodes run without tables. */
   readonly databaseUrl: string;
-  /** For the terminal: what the nodes run on. */
-  readonly summary: readonly string[];
   stop(): Promise<void>;
 }
 
-type Stop = () => Promise<void>;
-type Part = readonly [url: string, summary: string, stop: Stop];
+type Notice = (text: string) => void;
 
-const nothingToStop: Stop = async () => undefined;
+const external = (url: string): RunningServer => ({ url, stop: async () => undefined });
 
+/** Starts the servers that are not given, and reports through `onNotice` which ones are used. */
 export async function bringUp(
-  options: Pick<LaunchOptions, 'dataDir' | 'natsPort'>,
+  options: LaunchOptions,
   env: NodeJS.ProcessEnv,
-  places?: PostgresPlaces,
+  onNotice: Notice,
 ): Promise<Infrastructure> {
-  const [natsUrl, broker, stopBroker] = await bringUpBroker(options, env['NATS_URL']);
+  const broker = await bringUpBroker(options, env, onNotice);
   try {
-    const [databaseUrl, database, stopDatabase] = await bringUpDatabase(env['DATABASE_URL'], {
-      dataDir: join(options.dataDir, 'postgres'),
-      places,
-    });
+    const database = await bringUpDatabase(options, env, onNotice);
     const stop = async (): Promise<void> => {
-      await stopDatabase();
-      await stopBroker();
+      await database.stop();
+      await broker.stop();
     };
-    return { natsUrl, databaseUrl, summary: [broker, database], stop };
+    return { natsUrl: broker.url, databaseUrl: database.url, stop };
   } catch (error) {
-    await stopBroker();
+    await broker.stop();
     throw error;
   }
 }
 
 async function bringUpBroker(
-  options: Pick<LaunchOptions, 'natsPort'>,
-  given: string | undefined,
-): Promise<Part> {
-  if (given !== undefined && given !== '') {
+  { broker: chosen, natsPort, dataDir }: LaunchOptions,
+  env: NodeJS.ProcessEnv,
+  onNotice: Notice,
+): Promise<RunningServer> {
+  const given = env['NATS_URL'];
+  if (chosen === 'auto' && given) {
     const urls = brokerUrls(given).join(',');
-    return [urls, `broker at ${maskedUrl(urls)}`, nothingToStop];
+    onNotice(`broker at ${maskedUrl(urls)}`);
+    return external(urls);
   }
-  const broker = await startBroker({ port: await nextFreePort(options.natsPort) });
-  return [broker.url, `embedded broker at ${broker.url}`, () => broker.close()];
+  const program = chosen === 'embedded' ? null : findNatsServer(env);
+  const port = await nextFreePort(natsPort);
+  if (program !== null) {
+    const logFile = join(dataDir, 'nats-server.log');
+    const server = await startNatsServer({ program, port, logFile, onNotice });
+    onNotice(`nats-server at ${server.url}`);
+    return server;
+  }
+  if (chosen === 'nats-server') {
+    throw new Error('nats-server is not installed: install it, or set NATS_SERVER to its path');
+  }
+  const broker = await startBroker({ port });
+  const reason = chosen === 'auto' ? ' (nats-server is not installed)' : '';
+  onNotice(`embedded broker at ${broker.url}${reason}`);
+  return { url: broker.url, stop: () => broker.close() };
 }
 
-async function bringUpDatabase(given: string | undefined, own: PostgresOptions): Promise<Part> {
-  if (given === '') return ['', 'no tables (DATABASE_URL is empty)', nothingToStop];
-  if (given !== undefined) return [given, 'database of DATABASE_URL', nothingToStop];
-  try {
-    const postgres = await startPostgres(own);
-    return [postgres.url, `PostgreSQL in ${postgres.folder}`, () => postgres.stop()];
-  } catch (error) {
-    if (!(error instanceof NoPostgres)) throw error;
-    const meanwhile = 'Until then look-ups, commands and watches work, lists and SQL do not';
-    return ['', `${error.message}. ${meanwhile}`, nothingToStop];
+async function bringUpDatabase(
+  options: LaunchOptions,
+  env: NodeJS.ProcessEnv,
+  onNotice: Notice,
+): Promise<RunningServer> {
+  const given = env['DATABASE_URL'];
+  if (options.database === 'auto' && given !== undefined) {
+    onNotice(given === '' ? 'no tables (DATABASE_URL is empty)' : 'database of DATABASE_URL');
+    return external(given);
   }
+  const { database, reason, other } = await chooseDatabase(options);
+  const dataDir = join(options.dataDir, database);
+  if (other !== null) {
+    onNotice(
+      `${shownPath(join(options.dataDir, other))} is not used and stays as it is. The tables are ` +
+        'filled from the log; audit rows, jobs and tables that you created are not copied.',
+    );
+  }
+  if (database === 'postgres') {
+    const postgres = await startPostgres({ dataDir });
+    onNotice(`PostgreSQL in ${shownPath(postgres.folder)}`);
+    return postgres;
+  }
+  // This notice comes first because creating the database takes several seconds.
+  onNotice(`PGlite in ${shownPath(dataDir)}${reason === null ? '' : ` (${reason})`}`);
+  return startPglite({ dataDir, onNotice });
 }

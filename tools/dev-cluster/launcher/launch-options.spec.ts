@@ -10,6 +10,8 @@ describe('launch options', () => {
       program: null,
       httpPort: 8080,
       natsPort: 4222,
+      broker: 'auto',
+      database: 'auto',
       restart: true,
       verbose: false,
     });
@@ -27,12 +29,17 @@ describe('launch options', () => {
     expect(parseLaunchOptions([], empty)).toMatchObject({ partitions: 8, httpPort: 8080 });
   });
 
-  it.each([['--nodes', '0'], ['--nodes', '16'], ['--nodes', '1e3'], ['--nope'], ['stray']])(
-    'refuse %s %s',
-    (...args) => {
-      expect(() => parseLaunchOptions(args, {})).toThrow(UsageError);
-    },
-  );
+  it.each([
+    ['--nodes', '0'],
+    ['--nodes', '16'],
+    ['--nodes', '1e3'],
+    ['--broker', 'kafka'],
+    ['--database', ''],
+    ['--nope'],
+    ['stray'],
+  ])('refuse %s %s', (...args) => {
+    expect(() => parseLaunchOptions(args, {})).toThrow(UsageError);
+  });
 
   it('know when help was asked for', () => {
     expect(parseLaunchOptions(['--help'], {})).toBeNull();

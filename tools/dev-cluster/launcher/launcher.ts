@@ -1,5 +1,4 @@
 import { readdirSync } from 'node:fs';
-import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { maskedUrl } from '../../../src/config/masked-url.js';
 import { brokerOf } from '../../../src/cli/broker-address.js';
@@ -9,11 +8,13 @@ import { claimDataFolder } from './data-folder.js';
 import { bringUp, type Infrastructure } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
 import { untilAllLed } from './leaders.js';
-import type { Terminal } from './terminal.js';
+import { untilListsAnswered } from './lists.js';
+import { shownPath, type Terminal } from './terminal.js';
 
 /**
- * A whole cluster on this machine. Order up: data folder, broker, Postgres, nodes, leaders, the
- * ready line. Order down: nodes (drained), Postgres, broker, data folder.
+ * A whole cluster on this machine. The launcher claims the data folder, starts the broker, the
+ * database and the nodes, waits for leaders and for lists, and then prints the ready line. It stops
+ * them in the reverse order.
  */
 const leadersMsMax = 120_000;
 
@@ -41,15 +42,15 @@ export class Launcher {
   async start(): Promise<void> {
     this.release = await claimDataFolder(this.options.dataDir);
     const isNew = !readdirSync(this.options.dataDir).includes('n1');
-    this.bringingUp = bringUp(this.options, this.env);
+    this.bringingUp = bringUp(this.options, this.env, (text) => this.terminal.notice(text));
     const infrastructure = await this.bringingUp;
-    for (const part of infrastructure.summary) this.terminal.notice(part);
+    if (this.cluster.isStopping) return;
     this.terminal.notice(`starting ${this.options.nodes} nodes …`);
     const program = this.options.program ?? this.env['METAD_NODE_PROGRAM'] ?? nodeProgram;
-    const addresses = await this.cluster.start(program, infrastructure, this.env);
+    await this.cluster.start(program, infrastructure, this.env);
     const expected = isNew ? this.options.partitions : null;
-    const partitions = await this.awaitLeaders(infrastructure.natsUrl, expected);
-    if (!this.cluster.isStopping) this.announce(addresses, partitions, infrastructure);
+    const partitions = await this.untilReady(infrastructure, expected);
+    if (!this.cluster.isStopping) this.announce(partitions, infrastructure);
   }
 
   /** Drains and stops everything that was started. Idempotent. */
@@ -71,26 +72,36 @@ export class Launcher {
     await this.release();
   }
 
-  private async awaitLeaders(natsUrl: string, expected: number | null): Promise<number> {
+  /** Waits for leaders and, if there are tables, for lists. Returns the number of partitions. */
+  private async untilReady(
+    { natsUrl, databaseUrl }: Infrastructure,
+    expected: number | null,
+  ): Promise<number> {
+    const prefix = this.env['METAD_SUBJECT_PREFIX'] || 'metad.v1';
     const requester = await ServiceRequester.open(brokerOf(natsUrl, this.env), 'metad-launcher');
     try {
-      return await untilAllLed(requester, this.cluster.names, {
-        prefix: this.env['METAD_SUBJECT_PREFIX'] || 'metad.v1',
+      const partitions = await untilAllLed(requester, this.cluster.names, {
+        prefix,
         expected,
         timeoutMs: leadersMsMax,
         isStopping: () => this.cluster.isStopping,
       });
+      if (databaseUrl !== '') {
+        await untilListsAnswered(requester, this.cluster, {
+          prefix,
+          requiresToken: Boolean(this.env['METAD_HTTP_TOKENS_FILE']),
+          onNotice: (text) => this.terminal.notice(text),
+        });
+      }
+      return partitions;
     } finally {
       await requester.close();
     }
   }
 
-  private announce(
-    addresses: readonly string[],
-    partitions: number,
-    { natsUrl, databaseUrl }: Infrastructure,
-  ): void {
+  private announce(partitions: number, { natsUrl, databaseUrl }: Infrastructure): void {
     const nodes = this.cluster.names;
+    const addresses = nodes.map((node) => this.cluster.httpAddress(node));
     const shownUrl = maskedUrl(natsUrl);
     this.terminal.result(
       `metad ready  http=${addresses.join(',')}  nats=${shownUrl}  ` +
@@ -110,16 +121,10 @@ export class Launcher {
         `  npx metactl cmd AssignResource -n prod ${assign}`,
         ...(databaseUrl === '' ? [] : ofTables),
         '  npx metactl cluster status',
-        `  kill -9 $(cat ${shown(this.cluster.pidFile(first))})   # a failover; it comes back`,
-        `Dashboard: ${addresses[0] ?? ''}/   Logs: ${shown(this.options.dataDir)}/<node>.log`,
+        `  kill -9 $(cat ${shownPath(this.cluster.pidFile(first))})   # a failover; it comes back`,
+        `Dashboard: ${addresses[0] ?? ''}/   Logs: ${shownPath(this.options.dataDir)}/<node>.log`,
         'Ctrl-C drains the nodes and leaves nothing running.',
       ].join('\n'),
     );
   }
-}
-
-/** A path as short as it can be written from here. */
-function shown(path: string): string {
-  const short = relative(process.cwd(), path);
-  return short.startsWith('..') ? path : short;
 }

@@ -1,3 +1,4 @@
+import { relative } from 'node:path';
 import { sentenceOf, type LogLine } from '@metad/foundation';
 
 /**
@@ -34,4 +35,10 @@ export class Terminal {
     const colour = 31 + (Number(node.slice(1)) % 6);
     return `\u001b[${colour}m${node} |\u001b[0m`;
   }
+}
+
+/** Returns a path relative to the working directory if it is below that directory. */
+export function shownPath(path: string): string {
+  const short = relative(process.cwd(), path);
+  return short.startsWith('..') ? path : short;
 }

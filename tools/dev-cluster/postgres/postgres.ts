@@ -8,7 +8,7 @@ import { Client } from 'pg';
 import { freePort } from '../process/free-port.js';
 import { keptSecret } from '../process/kept-secret.js';
 import { withDeathSignal } from '../process/death-signal.js';
-import { findPostgres, type PostgresPlaces } from './binaries.js';
+import { findPostgres } from './binaries.js';
 import { isAlive, readPostmaster, reclaim } from './postmaster.js';
 import { giveTo, reachableDataFolder, unprivilegedUser } from './unprivileged-user.js';
 import type { RunAs } from './unprivileged-user.js';
@@ -23,8 +23,6 @@ export interface PostgresOptions {
   readonly dataDir: string;
   /** Default: a free one, another each time. */
   readonly port?: number;
-  /** Where its programs are looked for; default: where they usually are. */
-  readonly places?: PostgresPlaces | undefined;
 }
 
 export interface RunningPostgres {
@@ -58,7 +56,7 @@ interface Installation {
 }
 
 export async function startPostgres(options: PostgresOptions): Promise<RunningPostgres> {
-  const bin = await findPostgres(options.places);
+  const bin = await findPostgres();
   const runAs = unprivilegedUser();
   const folder = await realpath(await reachableDataFolder(resolve(options.dataDir), runAs));
   const cluster = join(folder, 'cluster');

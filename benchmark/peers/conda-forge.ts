@@ -1,9 +1,10 @@
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { mkdir, rm, symlink } from 'node:fs/promises';
-import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { programCache } from '../../tools/dev-cluster/index.js';
+import { runs } from '../../tools/dev-cluster/process/runs.js';
 
 /** How programs come from conda-forge. */
 export interface CondaForge {
@@ -16,14 +17,8 @@ export interface CondaForge {
 const installMsMax = 600_000;
 
 export function usualCondaForge(): CondaForge {
-  const own = process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache');
-  // PostgreSQL does not run as root, and nobody else may enter root's home.
-  const cache = join(process.getuid?.() === 0 ? '/var/cache' : own, 'metad');
-  return { installers: ['micromamba', 'mamba', 'conda'], cache };
+  return { installers: ['micromamba', 'mamba', 'conda'], cache: programCache() };
 }
-
-export const runs = (program: string, user = {}): boolean =>
-  spawnSync(program, ['--version'], { ...user, stdio: 'ignore' }).status === 0;
 
 /** Where the programs of this package are, or would be. */
 export const binOf = ({ cache }: CondaForge, name: string): string => join(cache, name, 'bin');

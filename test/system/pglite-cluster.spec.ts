@@ -1,0 +1,123 @@
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { MetadClient } from '@metad/client';
+import { findPostgres } from '../../tools/dev-cluster/index.js';
+import { connectTo } from '../fixtures/broker/test-broker.js';
+import { ReadersCluster } from '../fixtures/cli/readers-cluster.js';
+import { eventually, patienceMs } from '../fixtures/eventually.js';
+import { describeWith } from '../fixtures/needs.js';
+import { execute } from '../fixtures/test-database.js';
+
+// Three nodes on PGlite, over one data folder. The tests run in order.
+
+const cluster = new ReadersCluster();
+const data = join(cluster.folder, 'data');
+const NODES = ['n1', 'n2', 'n3'];
+let assigned = 0;
+
+const missingPostgres = await findPostgres().then(
+  () => null,
+  (error: Error) => error.message,
+);
+
+function sql(text: string) {
+  const settings = readFileSync(join(data, 'n1.env'), 'utf8');
+  return execute(/^DATABASE_URL="(.*)"$/m.exec(settings)?.[1] ?? '', text);
+}
+
+async function metactl(command: string): Promise<string> {
+  const shell = cluster.shell();
+  return shell.type(`metactl ${command}`).finally(() => shell.close());
+}
+
+/** Assigns one new resource after another until `isDone` returns true. */
+async function assignUntil(isDone: () => boolean): Promise<void> {
+  const nats = await connectTo(cluster.nats);
+  const client = await MetadClient.over(nats, { namespace: 'prod', timeoutMs: patienceMs });
+  do {
+    const resource = { tenantId: `t-${assigned % 9}`, resourceId: `r-${assigned}`, node: 'a' };
+    await client.command('AssignResource', resource);
+    assigned += 1;
+  } while (!isDone());
+  await client.close();
+  await nats.close();
+}
+
+async function expectCompleteTables(): Promise<void> {
+  for (const name of ['resource', 'history']) {
+    await eventually(`${name} is complete`, async () => {
+      expect(await sql(`SELECT count(*)::int FROM metad.${name}`)).toEqual([{ count: assigned }]);
+      return true;
+    });
+    expect(await metactl(`projection verify ${name} --node n1`)).toMatch(/state machine +equal/);
+  }
+}
+
+beforeAll(() => cluster.start('--broker', 'embedded', '--database', 'pglite'));
+afterAll(() => cluster.close());
+
+it('rebuilds projections while commands arrive, and audits that', async () => {
+  let isRebuilt = false;
+  const assigning = assignUntil(() => isRebuilt);
+  const reports = [
+    await metactl('projection rebuild resource --node n2'),
+    await metactl('projection rebuild history --node n2'),
+  ];
+  isRebuilt = true;
+  await assigning;
+  for (const report of reports) expect(report).toMatch(/in use +the new version/);
+  await expectCompleteTables();
+  expect(await metactl('audit list --node n2')).toContain('projection.rebuild');
+  expect(await metactl('audit verify --node n2')).toContain('the chains are whole');
+});
+
+it('loses no row when the nodes are killed in the middle of a transaction', async () => {
+  // The trigger creates the file `inside` and holds the transaction until the file `go` exists.
+  await sql(`CREATE FUNCTION public.hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+      EXECUTE format('COPY (SELECT) TO %L', current_setting('data_directory') || '/inside');
+      WHILE (pg_stat_file('go', true)).size IS NULL LOOP PERFORM pg_sleep(0.02); END LOOP;
+      RETURN NULL;
+    END $$;
+    CREATE TRIGGER hold AFTER INSERT ON metad.history_v2 EXECUTE FUNCTION public.hold()`);
+  await assignUntil(() => true);
+  await eventually('a transaction is open', () => existsSync(join(data, 'pglite/cluster/inside')));
+  for (const node of NODES) {
+    process.kill(Number(readFileSync(join(data, node, 'pid'), 'utf8')), 'SIGKILL');
+    await cluster.launcher.says(new RegExp(`${node} \\(process \\d+\\) ended`));
+  }
+  writeFileSync(join(data, 'pglite/cluster/go'), '');
+  await sql('DROP FUNCTION public.hold CASCADE');
+  for (const node of NODES) await cluster.launcher.says(new RegExp(`${node} is back`));
+  await expectCompleteTables();
+});
+
+it('keeps PGlite and its audit rows after the launcher was killed', async () => {
+  cluster.launcher.signal('SIGKILL');
+  await cluster.launcher.exited();
+  // The nodes drain by themselves and hold their data directories until then.
+  for (const node of NODES) {
+    const pid = Number(readFileSync(join(data, node, 'pid'), 'utf8'));
+    await eventually(`${node} has ended`, () => !existsSync(`/proc/${pid}`));
+  }
+  await cluster.start();
+  expect(cluster.launcher.text).toContain('metad: PGlite in');
+  await expectCompleteTables();
+  expect(await metactl('audit list --node n2')).toContain('projection.rebuild');
+});
+
+describeWith(missingPostgres, 'a data folder that changes its database', () => {
+  it.each([
+    ['postgres', 'pglite'],
+    ['pglite', 'postgres'],
+  ])('has every row in %s when it is ready, and leaves %s alone', async (database, other) => {
+    await cluster.launcher.stop();
+    await cluster.start('--database', database);
+    expect(cluster.launcher.text).toContain(`${join(data, other)} is not used`);
+    const [row] = await sql('SELECT count(*)::int, version() FROM metad.resource');
+    expect(row?.['count']).toBe(assigned);
+    expect(String(row?.['version']).includes('PGlite')).toBe(database === 'pglite');
+    await assignUntil(() => assigned % 20 === 0);
+    await expectCompleteTables();
+  });
+});

@@ -1,0 +1,38 @@
+import { runs } from '../process/runs.js';
+import { ServerProcess, type RunningServer, type ServerPlan } from '../process/server-process.js';
+
+export interface NatsServerOptions extends Pick<ServerPlan, 'program' | 'logFile' | 'onNotice'> {
+  readonly port: number;
+}
+
+/** Debian installs nats-server in /usr/sbin, which is not on an ordinary user's PATH. */
+const USUAL_PROGRAMS = ['nats-server', '/usr/sbin/nats-server'];
+
+/**
+ * Returns the program that NATS_SERVER names, else the installed nats-server, else null. Throws if
+ * NATS_SERVER names a program that does not run.
+ */
+export function findNatsServer(env: NodeJS.ProcessEnv = process.env): string | null {
+  const named = env['NATS_SERVER'];
+  if (!named) return USUAL_PROGRAMS.find((program) => runs(program)) ?? null;
+  if (runs(named)) return named;
+  throw new Error(`NATS_SERVER is ${named}, but "${named} --version" fails`);
+}
+
+/** Starts a nats-server that listens on 127.0.0.1 only, without authentication. */
+export async function startNatsServer({
+  program,
+  port,
+  logFile,
+  onNotice,
+}: NatsServerOptions): Promise<RunningServer> {
+  const server = await ServerProcess.start({
+    name: 'nats-server',
+    program,
+    args: ['--addr', '127.0.0.1', '--port', String(port)],
+    logFile,
+    readyText: 'Server is ready',
+    onNotice,
+  });
+  return { url: `nats://127.0.0.1:${port}`, stop: () => server.stop() };
+}

@@ -1,0 +1,55 @@
+/** The PGlite server process. `startPglite` starts it and supplies the arguments. */
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { PGlite } from '@electric-sql/pglite';
+import { PGLITE_READY } from './pglite.js';
+import { TransactionPooler } from './transaction-pooler.js';
+
+const [dataDir = '', port, idleTransactionMs] = process.argv.slice(2);
+
+try {
+  const database = await open();
+  const pooler = await TransactionPooler.over(database, Number(idleTransactionMs), fail);
+  const server = createServer((socket) => pooler.accept(socket));
+  await once(server.listen(Number(port), '127.0.0.1'), 'listening');
+  const stopped = once(process, 'SIGTERM');
+  process.stdout.write(`${PGLITE_READY} on 127.0.0.1:${port}\n`);
+  await stopped;
+  server.close();
+  await pooler.close();
+  await database.close();
+  process.exit(0);
+} catch (error) {
+  fail(error);
+}
+
+async function open(): Promise<PGlite> {
+  const cluster = join(dataDir, 'cluster');
+  // This file exists while the database is being created, so an interrupted attempt is discarded.
+  const incomplete = join(dataDir, 'incomplete');
+  if (existsSync(incomplete)) await rm(cluster, { recursive: true, force: true });
+  if (!existsSync(cluster)) await writeFile(incomplete, '');
+  // PGlite ignores the options of a connection, so psql could not choose the schema with PGOPTIONS.
+  const startParams = [...PGlite.defaultStartParams, '-c', 'search_path=metad,public'];
+  const database = await PGlite.create(cluster, { startParams }).catch((error: unknown) => {
+    throw new Error(
+      `cannot open ${cluster}: ${messageOf(error)}\nIf it is damaged or was written by another ` +
+        'major version of PostgreSQL, move it away. The nodes then rebuild the tables from the log.',
+    );
+  });
+  await rm(incomplete, { force: true });
+  return database;
+}
+
+function fail(error: unknown): never {
+  process.stderr.write(`${messageOf(error)}\n`);
+  process.exit(1);
+}
+
+/** The WebAssembly runtime throws objects that have a message but are not instances of `Error`. */
+function messageOf(error: unknown): string {
+  return (error as Partial<Error> | null)?.message ?? JSON.stringify(error);
+}

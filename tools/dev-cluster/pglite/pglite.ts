@@ -1,0 +1,42 @@
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { freePort } from '../process/free-port.js';
+import { ServerProcess, type RunningServer, type ServerPlan } from '../process/server-process.js';
+
+export interface PgliteOptions extends Pick<ServerPlan, 'onNotice'> {
+  /** Holds the database and its log. Created if missing. */
+  readonly dataDir: string;
+  /** Default: a free port. */
+  readonly port?: number;
+  /** How long a client may be idle in a transaction while others wait. Default: one minute. */
+  readonly idleTransactionMs?: number;
+  /** The built `main.js` of this folder. Needed only by callers that run from the sources. */
+  readonly program?: string;
+}
+
+export const PGLITE_READY = 'PGlite accepts connections';
+
+/**
+ * Starts PGlite, which is PostgreSQL compiled to WebAssembly, on 127.0.0.1. It gets its own process
+ * because a statement blocks the event loop, which the embedded broker needs for Raft's heartbeats.
+ */
+export async function startPglite({
+  dataDir,
+  port,
+  idleTransactionMs = 60_000,
+  program = fileURLToPath(new URL('./main.js', import.meta.url)),
+  onNotice,
+}: PgliteOptions): Promise<RunningServer> {
+  await mkdir(dataDir, { recursive: true, mode: 0o700 });
+  port ??= await freePort();
+  const server = await ServerProcess.start({
+    name: 'PGlite',
+    program: process.execPath,
+    args: [program, dataDir, String(port), String(idleTransactionMs)],
+    logFile: join(dataDir, 'pglite.log'),
+    readyText: PGLITE_READY,
+    onNotice,
+  });
+  return { url: `postgres://postgres@127.0.0.1:${port}/postgres`, stop: () => server.stop() };
+}
