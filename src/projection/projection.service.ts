@@ -196,8 +196,14 @@ export class ProjectionService {
 
   private async run(): Promise<void> {
     const history = await this.knownHistory();
+    if (history !== null) this.reason = 'the schema is being opened';
     for (let attempt = 0; history !== null && !this.stopped; attempt += 1) {
-      const open = await connectReadModel(this.settings, this.ports, () => this.stopped);
+      const open = await connectReadModel(
+        this.settings,
+        this.ports,
+        () => this.stopped,
+        (reason) => (this.reason = reason),
+      );
       if (!open) return;
       try {
         await this.serve(open, history);

@@ -19,17 +19,20 @@ const queryLockMs = 1_000;
 /**
  * Opens the read model however long the database is away. The node serves commands and look-ups
  * meanwhile. Null when `isStopped` came first. Throws `SchemaTooNew`, for which waiting is no cure.
+ * `onWaiting` receives the cause of every failed attempt.
  */
 export async function connectReadModel(
   settings: ProjectionSettings,
   ports: Pick<ProjectionPorts, 'clock' | 'onTrouble'>,
   isStopped: () => boolean,
+  onWaiting: (reason: string) => void,
 ): Promise<OpenReadModel | null> {
   for (let attempt = 0; !isStopped(); attempt += 1) {
     try {
       return await open(settings);
     } catch (error) {
       if (error instanceof SchemaTooNew) throw error;
+      onWaiting(describeFailure(error));
       if (attempt % 20 === 0) ports.onTrouble(describeFailure(error), error);
       await backOffDelay(ports.clock, attempt);
     }

@@ -70,7 +70,7 @@ async function checkLists(
 ): Promise<void> {
   const late = projections.find(({ state }) => !SERVING.has(state));
   if (late?.state === 'connecting') {
-    throw new Error(`not connected to the database yet (${late.reason})`);
+    throw new Error(`the database is not open yet (${late.reason})`);
   }
   if (late) throw new Error(`the projection ${late.name} is ${late.state} (${late.reason})`);
   if (!http?.startsWith('http:')) return;
