@@ -2,7 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { LeaderSearches } from '../command/leader-search.js';
 import { Consensus } from '../consensus/consensus.js';
 import { PeerAdmin } from '../consensus/membership/peer-admin.js';
-import { SYSTEM_PARTITION } from '../consensus/partition-machines.js';
+import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { droppedError } from '../consensus/proposal-outcome.js';
 
 /** Until this node has applied what partition 0 had committed before a request. */

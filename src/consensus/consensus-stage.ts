@@ -14,7 +14,8 @@ import { KindChanges } from './kinds/kind-changes.js';
 import { LeaseExpiry } from './log/lease-expiry.js';
 import { OpenedRaft } from './opened-raft.js';
 import { PartitionDirectory } from './partition-directory.js';
-import { PartitionMachines, SYSTEM_PARTITION } from './partition-machines.js';
+import { PartitionMachines } from './partition-machines.js';
+import { SYSTEM_PARTITION } from './system-partition.js';
 import { Membership } from './membership/membership.js';
 import { LevelRaises } from './membership/level-raises.js';
 import { PeerHandshake } from './membership/peer-handshake.js';
@@ -49,11 +50,6 @@ export class ConsensusStage {
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {}
-
-  /** Gives `Lifecycle` access to the membership. */
-  get parts(): { readonly members: Membership } {
-    return { members: this.members };
-  }
 
   onServing(listener: (partition: PartitionId, serving: boolean) => void): void {
     this.raft.node.onLeaderChange(({ partition, serving }) => {

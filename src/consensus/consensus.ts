@@ -9,7 +9,7 @@ import {
 import type { LogIndex, NodeName, PartitionId, Term } from '@metad/foundation';
 import type { LeaderChange, RaftNode } from '@metad/raft';
 import { RAFT_NODE } from './opened-raft.js';
-import { SYSTEM_PARTITION } from './partition-machines.js';
+import { SYSTEM_PARTITION } from './system-partition.js';
 import { AwaitedProposal, droppedError } from './proposal-outcome.js';
 
 /**

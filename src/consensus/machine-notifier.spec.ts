@@ -2,7 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { logIndex, logTime, partitionId, term } from '@metad/foundation';
 import { encodeEntry } from '@metad/state-machine';
 import { MachineNotifier } from './machine-notifier.js';
-import { PartitionMachines, SYSTEM_PARTITION } from './partition-machines.js';
+import { PartitionMachines } from './partition-machines.js';
+import { SYSTEM_PARTITION } from './system-partition.js';
 
 describe('MachineNotifier', () => {
   it('passes a change of the cluster to the kinds, the rules and the directory, in order', () => {

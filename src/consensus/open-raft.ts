@@ -35,7 +35,8 @@ import { ArchiveReader } from './log/archive-reader.js';
 import type { OpenedRaft } from './opened-raft.js';
 import type { PeerAdmin } from './membership/peer-admin.js';
 import { PeerLog } from './log/peer-log.js';
-import { SYSTEM_PARTITION, type PartitionMachines } from './partition-machines.js';
+import type { PartitionMachines } from './partition-machines.js';
+import { SYSTEM_PARTITION } from './system-partition.js';
 
 /** A chunk of 128 KiB in 8 ms: nobody waits for a snapshot, and everybody for commands. */
 const SNAPSHOT_PAUSE_MS = 8;

@@ -24,8 +24,6 @@ import { PROGRAM_KINDS } from '../common/tokens.js';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
-export { SYSTEM_PARTITION };
-
 /** Where machines report what they did. */
 export interface MachineListener {
   /** `bytes`: about what it costs to keep the entry. */

@@ -9,7 +9,7 @@ import { entryStamp } from '../entry-stamp.js';
 import { KnownKinds } from '../known-kinds.js';
 import { PeerAdmin } from '../membership/peer-admin.js';
 import { PartitionDirectory } from '../partition-directory.js';
-import { SYSTEM_PARTITION } from '../partition-machines.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
 import { droppedError } from '../proposal-outcome.js';
 import { KindCheck, type KindFindings, type KindQuestion } from './kind-check.js';
 

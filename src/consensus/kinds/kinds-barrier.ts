@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type ErrorCode } from '@metad/contract';
 import { Consensus } from '../consensus.js';
 import { KnownKinds } from '../known-kinds.js';
-import { SYSTEM_PARTITION } from '../partition-machines.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
 
 /** For the leader of partition 0 to answer, and again for what it said to be applied here. */
 const timeoutMs = 1_000;

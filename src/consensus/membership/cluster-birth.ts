@@ -6,7 +6,8 @@ import type { Logger } from '../../common/logger.js';
 import { FEATURE_LEVELS, type SystemCommand } from '@metad/state-machine';
 import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import { PartitionMachines, SYSTEM_PARTITION } from '../partition-machines.js';
+import { PartitionMachines } from '../partition-machines.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
 import { CLOCK, CONFIGURATION, LOGGER } from '../../common/tokens.js';
 import { OpenedRaft } from '../opened-raft.js';
 

@@ -6,7 +6,8 @@ import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER, NODE_NAME, VERSION } from '../../common/tokens.js';
 import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import { PartitionMachines, SYSTEM_PARTITION } from '../partition-machines.js';
+import { PartitionMachines } from '../partition-machines.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerAdmin } from './peer-admin.js';
 
 const roundMs = 60_000;

@@ -13,7 +13,8 @@ import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import { PartitionMachines, SYSTEM_PARTITION } from '../partition-machines.js';
+import { PartitionMachines } from '../partition-machines.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerHandshake } from './peer-handshake.js';
 
 const roundMs = 200;

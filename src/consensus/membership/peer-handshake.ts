@@ -4,7 +4,8 @@ import type { Hello } from '@metad/raft';
 import { CONFIGURATION } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { OpenedRaft } from '../opened-raft.js';
-import { PartitionMachines, SYSTEM_PARTITION } from '../partition-machines.js';
+import { PartitionMachines } from '../partition-machines.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerAdmin } from './peer-admin.js';
 
 const helloTimeoutMs = 1_000;

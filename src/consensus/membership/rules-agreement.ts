@@ -14,7 +14,7 @@ import { CLOCK, CONFIGURATION, LOGGER, PROGRAM_KINDS } from '../../common/tokens
 import type { Configuration } from '../../config/configuration.js';
 import { Consensus } from '../consensus.js';
 import { entryStamp } from '../entry-stamp.js';
-import { SYSTEM_PARTITION } from '../partition-machines.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerAdmin } from './peer-admin.js';
 
 const roundMs = 200;

@@ -83,7 +83,8 @@ async function checkLists(
     signal: AbortSignal.timeout(requestMs),
   });
   const body = await response.text();
-  // An application's own guard may reject the launcher, and waiting would not change that.
-  if (response.ok || response.status === 401 || response.status === 403) return;
+  // An application may reject the launcher in a guard, or run without the built-in kinds. Waiting
+  // would change neither.
+  if (response.status < 500) return;
   throw new Error((JSON.parse(body) as ErrorBody).error.message);
 }
