@@ -39,11 +39,11 @@ export class EventCursors {
 
   /**
    * Takes the lease on a partition's cursor and returns its index, or null if another node holds
-   * the lease. A cursor that does not exist yet is created at `initialIndex`.
+   * the lease. A cursor that does not exist yet is created at `initialIndex`, unless that is null.
    */
-  async acquire(partition: number, initialIndex: number): Promise<number | null> {
+  async acquire(partition: number, initialIndex: number | null): Promise<number | null> {
     const index = await this.lease(partition);
-    if (index !== null) return index;
+    if (index !== null || initialIndex === null) return index;
     const cursor = { incarnation: this.incarnation, partition, index: initialIndex };
     await this.repository.createQueryBuilder().insert().values(cursor).orIgnore().execute();
     return this.lease(partition);

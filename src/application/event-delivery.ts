@@ -40,7 +40,7 @@ export class EventDelivery implements OnApplicationBootstrap {
   private readonly passes: Rounds;
   /** The last index of each partition that was in this node's log when the process started. */
   private readonly indexAtStart = new Map<PartitionId, number>();
-  /** The highest cursor that this node has read or reached in each partition. */
+  /** How far this node has delivered each partition that it is currently responsible for. */
   private readonly delivered = new Map<PartitionId, number>();
   private opened: { session: ReadModelSession; cursors: EventCursors } | null = null;
   private firstSession: ReadModelSession | null = null;
@@ -90,7 +90,11 @@ export class EventDelivery implements OnApplicationBootstrap {
     if (session === null || isBackingOff) return;
     this.firstSession ??= session;
     for (const partition of this.directory.map().partitions()) {
-      if (this.isStopped || !session.writes(partition)) continue;
+      if (this.isStopped) return;
+      if (!session.writes(partition)) {
+        this.delivered.delete(partition);
+        continue;
+      }
       const last = Math.min(this.source.head(partition), session.projectedIndex(partition));
       if (last > (this.delivered.get(partition) ?? 0)) await this.deliver(session, partition, last);
     }
@@ -165,16 +169,19 @@ export class EventDelivery implements OnApplicationBootstrap {
   }
 
   /**
-   * Returns where a cursor that does not exist begins. Handlers that are new to a cluster do not
-   * receive its history, and neither do they when the schema has been dropped and created again.
+   * Returns where a missing cursor begins, or null if this node must not create it. Handlers that
+   * are new to a cluster do not receive its history. If the schema has been dropped, only the
+   * partition's leader still knows how far delivery had come.
    */
-  private initialIndex(session: ReadModelSession, partition: PartitionId): number {
+  private initialIndex(session: ReadModelSession, partition: PartitionId): number | null {
     const { node, disk } = this.raft;
     const head = this.source.head(partition);
     const known = this.delivered.get(partition);
-    if (known !== undefined || session !== this.firstSession) return known ?? head;
+    if (session !== this.firstSession) {
+      return node.leaderOf(partition) === node.self ? (known ?? head) : null;
+    }
     const isFounder = this.directory.cluster().began.disks[node.self] === disk.own;
-    return this.indexAtStart.get(partition) ?? (isFounder ? 0 : head);
+    return known ?? this.indexAtStart.get(partition) ?? (isFounder ? 0 : head);
   }
 
   private async cursorsOf(session: ReadModelSession): Promise<EventCursors> {

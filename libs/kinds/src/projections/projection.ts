@@ -1,12 +1,15 @@
 import { EventsHandler } from '@nestjs/cqrs';
 import type { StoredRecord, Value } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../index.js';
-import { Projection, RecordProjection, type Row } from '@metad/projection';
+import { Projection, RecordProjection, type ProjectionHandler, type Row } from '@metad/projection';
 import { everyEventOf, LeaseProlonged } from './event-classes.js';
 import { rowOf, tableOf } from '../queries/table.js';
 
 /** The projection that keeps the table of a kind. */
-export function projectionFor(kind: KindDeclaration, shape = tableOf(kind)) {
+export function projectionFor(
+  kind: KindDeclaration,
+  shape = tableOf(kind),
+): new () => ProjectionHandler {
   const toRow = rowOf(kind);
   const { keyColumns } = shape;
 
