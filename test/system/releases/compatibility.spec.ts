@@ -141,11 +141,14 @@ for (const { commit } of inPlaceReleases) {
         expectUnchanged(await observeSql(cluster, data), before.sql);
       });
 
-      it('gives the same kinds, quotas, jobs and status to both versions of metactl', async () => {
+      it('gives the same kinds, quotas, jobs and status to the current metactl', async () => {
         expect(before.metactl['job list --node n1']).toContainEqual(
           expect.objectContaining({ jobId: data.rebuildJobId, state: 'done' }),
         );
         expectUnchanged(await observeMetactl(cluster, currentBuild), before.metactl);
+      });
+
+      it("gives the same kinds, quotas, jobs and status to the release's metactl", async () => {
         expectUnchanged(await observeMetactl(cluster, release), before.metactl);
       });
 
