@@ -7,11 +7,9 @@ import { NODE_INBOXES } from '../transport/nats/inboxes.js';
 import type { ProgramKinds } from '@metad/kinds/custom';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { AdminRouter } from '../admin/admin-router.js';
-import type { CommandPipeline } from '../command/guarded-commands.module.js';
+import { EXTENSIONS, type Extensions } from '../common/extensions.js';
 import type { Configuration } from '../config/configuration.js';
-import { Door } from '../transport/door.js';
 import { Faults } from '../common/faults.js';
-import { HealthChecks } from './health/health-checks.js';
 import type { Logger } from '../common/logger.js';
 import { NodeFacts } from '../common/node-facts.js';
 import { NatsHealth } from '../transport/nats/nats-connection.js';
@@ -20,18 +18,18 @@ import { Stages } from '../common/stages.js';
 import type { Tracing } from '../telemetry/tracing/tracing.js';
 import * as tokens from '../common/tokens.js';
 
-/** What exists before the application does: made by main, handed in whole. */
-export interface Surroundings {
+/** The values that exist before the Nest application is created. */
+export interface AppOptions {
   readonly configuration: Configuration;
   readonly logger: Logger;
   readonly connection: NatsConnection;
   readonly version: string;
   readonly tracing: Tracing | null;
   readonly kinds: ProgramKinds;
-  readonly pipeline: CommandPipeline;
+  readonly extensions: Extensions;
 }
 
-/** What every stage may ask for. */
+/** Provides the configuration, the logger, the NATS connection and other shared values. */
 @Global()
 @Module({})
 export class CoreModule {
@@ -42,10 +40,13 @@ export class CoreModule {
     version,
     tracing,
     kinds,
-  }: Surroundings): DynamicModule {
+    extensions,
+  }: AppOptions): DynamicModule {
     const inbox = randomBytes(16).toString('hex');
     const providers = [
       { provide: tokens.CONFIGURATION, useValue: configuration },
+      { provide: tokens.NODE_NAME, useValue: configuration.node },
+      { provide: tokens.VERSION, useValue: version },
       { provide: tokens.LOGGER, useValue: logger },
       { provide: tokens.CLOCK, useValue: systemClock },
       { provide: tokens.CONNECTION, useValue: connection },
@@ -58,24 +59,22 @@ export class CoreModule {
         useFactory: () =>
           new NatsRequester(connection, systemClock, inbox, { inboxPrefix: NODE_INBOXES }),
       },
-      { provide: NodeFacts, useValue: new NodeFacts(configuration, version) },
-      { provide: AdminRouter, useValue: new AdminRouter() },
-      { provide: Stages, useValue: new Stages() },
-      { provide: Door, useValue: new Door(configuration.limits.requestBytesMax, logger, tracing) },
-      { provide: Faults, useValue: new Faults() },
-      { provide: HealthChecks, useValue: new HealthChecks() },
-      { provide: MemoryGauge, useValue: memoryGauge(configuration, logger) },
+      NodeFacts,
+      AdminRouter,
+      Stages,
+      { provide: EXTENSIONS, useValue: extensions },
+      Faults,
+      // Created here because it must measure its baseline before the log is recovered.
+      {
+        provide: ProcessMemory,
+        useValue: new ProcessMemory(configuration.memoryMax ?? memoryMax()),
+      },
+      MemoryGauge,
     ];
     return {
       module: CoreModule,
       providers,
-      exports: providers.map(({ provide }) => provide),
+      exports: providers,
     };
   }
 }
-
-const memoryGauge = ({ memoryMax: max }: Configuration, logger: Logger): MemoryGauge =>
-  new MemoryGauge(new ProcessMemory(max ?? memoryMax()), systemClock, (isFull, use) => {
-    if (isFull) logger.error({ use }, 'the memory is nearly full: no record may grow');
-    else logger.info({ use }, 'there is memory again: records may grow');
-  });

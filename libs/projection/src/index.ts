@@ -4,11 +4,17 @@ export type { TableShape, Column, ColumnType, Cell, Row } from './table/table-sh
 export type {
   ProjectionHandler,
   ProjectionDefinition,
-  EventClass,
   FailurePolicy,
   RowSink,
 } from './handler/projection-handler.js';
-export { Projection, projectionOf } from './handler/projection.decorator.js';
+export {
+  handledEventsOf,
+  isProjection,
+  Projection,
+  projectionOf,
+} from './handler/projection.decorator.js';
+export { directDispatch, ProjectionDispatch } from './handler/projection-dispatch.js';
+export type { ProjectionEventBus } from './handler/projection-dispatch.js';
 export { RecordProjection } from './handler/record-projection.js';
 export { ProjectionRegistry, orderDefinitions } from './handler/projection-registry.js';
 export type { EntrySource } from './processor/entry-source.js';
@@ -23,11 +29,16 @@ export { DatabaseWentBack } from './checkpoint/checkpoint.js';
 export { tableFaultOf } from './processor/batch-writer.js';
 export { failureOf, sqlStateOf } from './postgres/sql-database.js';
 export type { SqlDatabase, SqlSession, SqlResult, Statement } from './postgres/sql-database.js';
+export { repositoryOf } from './postgres/repository.js';
+export { asNumber, databaseTime, readAs } from './postgres/columns.js';
 export { StatementNames } from './postgres/statement-names.js';
 export { PgDatabase, silenceLimits, urlOf } from './postgres/pg-database.js';
 export type { PgDatabaseOptions } from './postgres/pg-database.js';
 export { RebuildRun, VerificationFailed } from './rebuild/rebuild-run.js';
 export type { RebuildSource, RebuildOptions } from './rebuild/rebuild-run.js';
+export { JobEntity } from './rebuild/job.entity.js';
+export type { JobKind, JobOptions, JobState } from './rebuild/job.entity.js';
+export { VersionEntity } from './rebuild/version.entity.js';
 export { Pace, RunCancelled, RunSuspended } from './rebuild/pace.js';
 export { verifyVersion } from './rebuild/verification.js';
 export type { VerificationReport, RecordsAt } from './rebuild/verification.js';

@@ -1,0 +1,91 @@
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { formatPosition, MetadError } from '@metad/contract';
+import { logIndex, partitionId } from '@metad/foundation';
+import { tellEntry, type Entry } from '@metad/raft';
+import { OpenedRaft } from '../../consensus/opened-raft.js';
+import { decodeEntry } from '@metad/state-machine';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { ReadOperation } from '../admin-operation.js';
+import { partition } from '../schemas.js';
+
+const readBytesMax = 256 * 1024;
+const entriesBytesMax = 256 * 1024;
+/** Room for all of them, and under the broker's usual payload of 1 MiB in base64. */
+const replyBytesMax = 384 * 1024;
+const entryOverheadBytes = 64;
+
+const from = z.int().min(1);
+const readBody = z.strictObject({ partition, from, limit: z.int().min(1).max(1_000).default(100) });
+const entriesBody = z.strictObject({
+  partition,
+  from,
+  /** Includes entries that may never have been committed. Recovery uses this. */
+  unconfirmed: z.boolean().default(false),
+});
+
+/** Reads the Raft log of a partition on this node. */
+@Injectable()
+export class LogOperations {
+  constructor(
+    private readonly raft: OpenedRaft,
+    private readonly directory: PartitionDirectory,
+  ) {}
+
+  /** Summarizes committed entries, without their data. */
+  @ReadOperation('log.read', readBody)
+  read({ partition, from, limit }: z.infer<typeof readBody>): object {
+    const { node } = this.raft;
+    const id = partitionId(partition);
+    const entries = node.readCommitted(id, logIndex(from), readBytesMax);
+    if (entries !== null) return { items: entries.slice(0, limit).map(describe) };
+    const first = node.status(id)?.firstIndex ?? logIndex(1);
+    const gone = `index ${from} of partition ${partition} was compacted`;
+    const message = `${gone}; the log begins at ${first}`;
+    const available = formatPosition(this.directory.cluster().incarnation, partition, first);
+    throw new MetadError('POSITION_COMPACTED', message, { available });
+  }
+
+  /** Returns complete entries, for backups and for a peer that received a snapshot instead. */
+  @ReadOperation('log.entries', entriesBody, { isPrivate: true })
+  async entries({ partition, from, unconfirmed }: z.infer<typeof entriesBody>): Promise<object> {
+    const { node, readArchived } = this.raft;
+    const id = partitionId(partition);
+    const first = logIndex(from);
+    const kept = unconfirmed
+      ? node.readStored(id, first, entriesBytesMax)
+      : node.readCommitted(id, first, entriesBytesMax);
+    // The entry is not lost: this replica is starting, or does not yet know that it is committed.
+    if (node.status(id) === null || kept?.length === 0) throw notYet(partition, from);
+    const found = kept ?? (await readArchived(id, first)) ?? [];
+    return { entries: withinReply(found).map(tellEntry) };
+  }
+}
+
+const notYet = (partition: number, from: number): MetadError =>
+  new MetadError('NO_LEADER', `entry ${from} of partition ${partition} is not known here yet`, {
+    partition,
+    retryAfterMs: 250,
+  });
+
+/** At least one entry, then as many as one reply carries. */
+function withinReply(entries: readonly Entry[]): readonly Entry[] {
+  let bytes = 0;
+  const fits = entries.findIndex(({ data }, at) => {
+    bytes += data.length + entryOverheadBytes;
+    return at > 0 && bytes > replyBytesMax;
+  });
+  return fits < 0 ? entries : entries.slice(0, fits);
+}
+
+function describe(entry: Entry): Record<string, unknown> {
+  const { index, term, kind } = entry;
+  return { index, term, kind, ...(kind === 'command' && describeCommand(entry.data)) };
+}
+
+function describeCommand(data: Uint8Array): Record<string, unknown> {
+  const decoded = decodeEntry(data, true);
+  if (decoded.type !== 'command') return { type: decoded.type };
+  const { commandId } = JSON.parse(decoded.body) as { commandId: string };
+  return { type: decoded.type, commandId, command: decoded.command, namespace: decoded.namespace };
+}

@@ -1,0 +1,59 @@
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { shown, type StoredAuditEvent } from './audit-event.js';
+import { AuditLog } from './audit-log.js';
+import { MetadError } from '@metad/contract';
+import { ReadOperation } from '../admin/admin-operation.js';
+
+/** A reply stays under the broker's usual payload of 1 MiB. */
+const pageCharsMax = 256 * 1024;
+
+const listBody = z.strictObject({
+  kind: z.enum(['administration', 'command', 'access']).optional(),
+  actor: z.string().min(1).max(256).optional(),
+  cursor: z
+    .string()
+    .regex(/^[1-9]\d{0,15}$/, 'is not a cursor of this list')
+    .optional(),
+  limit: z.int().min(1).max(1_000).default(100),
+});
+
+/** Reads the audit log of this node. */
+@Injectable()
+export class AuditOperations {
+  constructor(private readonly audit: AuditLog) {}
+
+  /** Returns one page, newest first. Its `cursor` selects the next page. */
+  @ReadOperation('audit.list', listBody, { isPrivate: true })
+  async list({ kind, actor, cursor, limit }: z.infer<typeof listBody>): Promise<object> {
+    const before = cursor === undefined ? null : Number(cursor);
+    // The extra row shows whether there is a next page.
+    const wanted = { before, limit: limit + 1, kind: kind ?? null, actor: actor ?? null };
+    return pageOf(await read(() => this.audit.list(wanted)), limit);
+  }
+}
+
+function pageOf(events: readonly StoredAuditEvent[], limit: number) {
+  let chars = 0;
+  const items: object[] = [];
+  let last = 0;
+  for (const event of events.slice(0, limit)) {
+    const item = shown(event);
+    chars += JSON.stringify(item).length;
+    if (items.length > 0 && chars > pageCharsMax) break;
+    items.push(item);
+    last = event.id;
+  }
+  return { items, ...(items.length < events.length && { cursor: String(last) }) };
+}
+
+async function read<Result>(list: () => Promise<Result>): Promise<Result> {
+  try {
+    return await list();
+  } catch (cause) {
+    const message = 'the audit cannot be read now: its database is away';
+    const error = new MetadError('RESTORING', message, { retryAfterMs: 1_000 });
+    error.cause = cause;
+    throw error;
+  }
+}

@@ -1,0 +1,124 @@
+import { Inject } from '@nestjs/common';
+import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
+import { invalidField, LIMITS, MetadError, parseRequest, type QueryReply } from '@metad/contract';
+import { logIndex, type PartitionId } from '@metad/foundation';
+import type { z } from 'zod';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { PositionCompacted, type EventSource } from '../events/event-source.js';
+import {
+  catchupParams,
+  changePasses,
+  parseFilter,
+  partitionsOf,
+  type WatchFilter,
+} from '@metad/kinds/queries';
+import { LiveEventSource } from '../events/live-event-source.js';
+import { ReadEventsQuery } from '../query/queries.js';
+import { LocalRecords } from './local-records.js';
+import { WatchShares } from './session/watch-shares.js';
+import { WatchMessages } from './watch-message.js';
+import type { WatchedPartitions } from './watch-ports.js';
+import { parseStart, startIn, type WatchStart } from './watch-request.js';
+
+const entriesPerRead = 256;
+/** Entries looked at in one request, so that a narrow filter does not keep a node busy. */
+const scannedMax = 10_000;
+const pageItems = 100;
+
+interface Page {
+  readonly items: Record<string, unknown>[];
+  readonly limit: number;
+  readonly reached: Map<PartitionId, number>;
+  bytes: number;
+  scanned: number;
+}
+
+/**
+ * `Catchup {after, filter?}`: the events after a position, a page at a time, for whoever follows
+ * the plain event feed and has missed some. Ordered within each partition. While there is more the
+ * reply has a `cursor`; its `position` is where to go on in any case.
+ */
+@QueryHandler(ReadEventsQuery)
+export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
+  constructor(
+    @Inject(LiveEventSource) private readonly source: EventSource,
+    @Inject(LocalRecords) private readonly partitions: WatchedPartitions,
+    private readonly messages: WatchMessages,
+    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
+    private readonly shares: WatchShares,
+  ) {}
+
+  /** Throws INVALID_ARGUMENT, INCARNATION_CHANGED, POSITION_COMPACTED, OVERLOADED. */
+  async execute({ namespace, request }: ReadEventsQuery): Promise<QueryReply> {
+    const { params, limit = pageItems, cursor } = parseRequest(namespace, catchupParams, request);
+    const { after = cursor, filter: wanted } = params as z.infer<typeof catchupParams>;
+    if (after === undefined) throw invalidField('params.after', 'is required');
+    const start = parseStart(cursor ?? after, this.partitions.incarnation());
+    const filter = parseFilter(namespace, wanted, this.kinds);
+    const page: Page = { items: [], limit, reached: new Map(), bytes: 0, scanned: 0 };
+    const partitions = partitionsOf(filter, this.partitions);
+    const read = async (): Promise<boolean> => {
+      let complete = true;
+      for (const partition of partitions) {
+        complete = (await this.readPartition(partition, start, filter, page)) && complete;
+      }
+      return complete;
+    };
+    const replays = partitions.some((partition) => {
+      const index = startIn(partition, start);
+      return index !== null && this.source.isReplayed(partition, logIndex(index));
+    });
+    const complete = await (replays ? this.shares.replays.during(namespace, read) : read());
+    const position = this.messages.positions(page.reached);
+    return { items: page.items, position, lagMs: 0, ...(!complete && { cursor: position }) };
+  }
+
+  /** True if the partition was read to its head. */
+  private async readPartition(
+    partition: PartitionId,
+    start: WatchStart,
+    filter: WatchFilter,
+    page: Page,
+  ): Promise<boolean> {
+    const head = this.source.head(partition);
+    let index: number = startIn(partition, start) ?? head;
+    page.reached.set(partition, index);
+    while (index < head) {
+      if (isFull(page)) return false;
+      for (const entry of await this.entriesAfter(partition, index, filter.namespace)) {
+        if (isFull(page)) return false;
+        const texts = entry.changes
+          .filter((change) => changePasses(filter, change))
+          .map((change) => this.messages.liveText(entry, change).bytes);
+        const bytes = texts.reduce((sum, text) => sum + text.length + 1, 0);
+        // An entry cannot be divided: only one that is larger than a page makes a larger page.
+        if (page.items.length > 0 && page.bytes + bytes > LIMITS.pageBytesMax) return false;
+        for (const text of texts) {
+          page.items.push(JSON.parse(text.toString()) as Record<string, unknown>);
+        }
+        page.bytes += bytes;
+        page.scanned += 1;
+        index = entry.index;
+        page.reached.set(partition, index);
+      }
+    }
+    return true;
+  }
+
+  private async entriesAfter(partition: PartitionId, index: number, reader: string | null) {
+    try {
+      return await this.source.read(partition, logIndex(index), entriesPerRead, reader);
+    } catch (error) {
+      if (!(error instanceof PositionCompacted)) throw error;
+      const lowest = await this.source.lowestCursor(partition);
+      const available = this.messages.position(partition, lowest);
+      const message =
+        `what follows the position in partition ${partition} is gone up to ${available}: ` +
+        'read the records, or go on from there with a hole';
+      throw new MetadError('POSITION_COMPACTED', message, { partition, available });
+    }
+  }
+}
+
+const isFull = ({ items, limit, bytes, scanned }: Page): boolean =>
+  items.length >= limit || bytes >= LIMITS.pageBytesMax || scanned >= scannedMax;
