@@ -5,10 +5,12 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { patienceMs } from '../fixtures/eventually.js';
 
 // A project of two files, an npm that writes down what it was asked, and a compiler likewise.
 
-const bin = fileURLToPath(new URL('../../src/cli/bin', import.meta.url));
+const repository = fileURLToPath(new URL('../..', import.meta.url));
+const bin = join(repository, 'src/cli/bin');
 let root: string;
 
 function put(path: string, text: string): void {
@@ -32,6 +34,12 @@ function prepare(failing = ''): { status: number | null; said: string } {
   return { status: result.status, said: result.stdout + result.stderr };
 }
 
+/** Runs a script of the fake project with the fake npm. */
+function runScript(path: string, args: string[] = [], variables = {}) {
+  const env = { ...process.env, npm_execpath: join(root, 'npm.cjs'), FAILING: '', ...variables };
+  return spawnSync(process.execPath, [join(root, path), ...args], { env, encoding: 'utf8' });
+}
+
 const NPM = `
 const { appendFileSync, mkdirSync, writeFileSync } = require('node:fs');
 appendFileSync('calls', 'npm ' + process.argv[2] + '\\n');
@@ -46,12 +54,19 @@ put('node_modules/@nestjs/cli/bin/nest.js', \`
 const { appendFileSync, mkdirSync } = require('node:fs');
 appendFileSync('calls', 'build\\\\n');
 mkdirSync('dist', { recursive: true });
-\`);`;
+\`);
+// Like npm, run the prepare script after installing.
+const script = ['tools/packages/lifecycle.mjs', 'prepare'];
+require('node:child_process').execFileSync(process.execPath, script, { timeout: ${patienceMs} });`;
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'metad-prepare-'));
   cpSync(bin, join(root, 'src/cli/bin'), { recursive: true });
+  for (const file of ['tools/packages/lifecycle.mjs', 'tools/packages/package.mjs']) {
+    cpSync(join(repository, file), join(root, file));
+  }
   put('npm.cjs', NPM);
+  put('nest-cli.json', '{}');
   put('tools/packages/bundle.mjs', '');
   put('package.json', '{"dependencies":{"needed":"^1"},"devDependencies":{"@nestjs/cli":"1"}}');
   const packages = {
@@ -116,6 +131,71 @@ describe('prepare', () => {
     symlinkSync(join(root, 'elsewhere'), join(root, 'node_modules'));
     expect(prepare()).toMatchObject({ status: 1, said: expect.stringMatching(/is a link/) });
     expect(calls()).toEqual([]);
+  });
+});
+
+describe('the prepare script in a checkout', () => {
+  const runPrepareScript = (command: string) =>
+    runScript('tools/packages/lifecycle.mjs', ['prepare'], { npm_command: command });
+
+  it('builds after npm ci, so that the next command has nothing to do', () => {
+    prepare();
+    rmSync(join(root, 'dist'), { recursive: true });
+    expect(runPrepareScript('ci').status).toBe(0);
+    expect(calls()).toEqual(['npm ci', 'build', 'build']);
+    expect(prepare()).toEqual({ status: 0, said: '' });
+  });
+
+  it('does not install development dependencies that were omitted', () => {
+    expect(runPrepareScript('ci').status).toBe(0);
+    expect(calls()).toEqual([]);
+  });
+
+  it('does not rebuild for npx', () => {
+    prepare();
+    put('libs/a/c.ts', 'export {};');
+    expect(runPrepareScript('exec').status).toBe(0);
+    expect(calls()).toEqual(['npm ci', 'build']);
+  });
+});
+
+describe('an installed package without its build', () => {
+  it.each([
+    ['metad.mjs', ['start']],
+    ['metad.mjs', ['serve']],
+    ['metactl.mjs', ['version']],
+  ])('makes %s %j fail with the cause, without installing or building', (program, args) => {
+    rmSync(join(root, 'nest-cli.json'));
+    expect(runScript(`src/cli/bin/${program}`, args)).toMatchObject({
+      status: 1,
+      stderr: expect.stringMatching(/has no build[^]*--ignore-scripts/),
+    });
+    expect(calls()).toEqual([]);
+  });
+});
+
+describe('nest build', () => {
+  it('removes the output of a source that no longer exists', () => {
+    for (const file of [
+      'package.json',
+      'nest-cli.json',
+      'tsconfig.json',
+      'tsconfig.build.json',
+      '.swcrc',
+    ]) {
+      cpSync(join(repository, file), join(root, file));
+    }
+    symlinkSync(join(repository, 'node_modules'), join(root, 'node_modules'));
+    const { compilerOptions } = JSON.parse(readFileSync(join(root, 'nest-cli.json'), 'utf8'));
+    for (const folder of compilerOptions.builder.options.filenames) {
+      mkdirSync(join(root, folder), { recursive: true });
+    }
+    put('dist/libs/a/moved.js', 'export {};');
+
+    const nest = join(root, 'node_modules/@nestjs/cli/bin/nest.js');
+    expect(spawnSync(process.execPath, [nest, 'build'], { cwd: root }).status).toBe(0);
+    expect(existsSync(join(root, 'dist/libs/a/b.js'))).toBe(true);
+    expect(existsSync(join(root, 'dist/libs/a/moved.js'))).toBe(false);
   });
 });
 

@@ -64,6 +64,15 @@ describe('the packages @metad/server and metactl', () => {
     expect(JSON.parse(manifest)).not.toHaveProperty('dependencies');
   });
 
+  it('ship neither testing kits nor code of metactl in the server', () => {
+    const paths = readdirSync(join(modules, '@metad/server/dist'), { recursive: true }).map(String);
+    expect(paths.filter((path) => path.endsWith('/testing')).sort()).toEqual([
+      'libs/eventsourcing/src/testing',
+      'src/testing',
+    ]);
+    expect(paths.filter((path) => /^src\/cli\/(metactl|mirror|undo)$/.test(path))).toEqual([]);
+  });
+
   it('know their version', () => {
     const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as {
       readonly version: string;

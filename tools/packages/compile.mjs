@@ -31,7 +31,12 @@ const COMMON_JS = {
  * `isCommonJs`: as modules that `require` can load.
  */
 export function compile({ entries, rootDir, outDir, typesOnly = false, isCommonJs = false }) {
-  const emitted = { declaration: true, emitDeclarationOnly: typesOnly, sourceMap: false };
+  const emitted = {
+    declaration: true,
+    emitDeclarationOnly: typesOnly,
+    noCheck: typesOnly,
+    sourceMap: false,
+  };
   const sources = entries.map((entry) => join(rootDir, entry));
   const wanted = { ...options, ...emitted, ...(isCommonJs && COMMON_JS), paths, rootDir, outDir };
   const program = ts.createProgram(sources, wanted);

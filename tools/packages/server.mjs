@@ -1,49 +1,43 @@
 /**
- * The package `@metad/server`, of what `npm run build` has built: a node as a library, with the
- * types of what it exports, and `metad`. What it depends on, and in which versions, is said by
- * this repository's own package.json alone.
+ * The package `@metad/server`: the root package without `metactl`, made from the current build.
+ * Its files, exports and dependencies are derived from the root package.json.
  */
 import { cpSync, readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
-import { compile } from './compile.mjs';
+import { join } from 'node:path';
+import { emitDeclarations, libraryExports } from './declarations.mjs';
 import { about, packageOf, repository } from './package.mjs';
 
-const built = join(repository, 'dist');
-const ENTRIES = { '.': 'src/index', './testing': 'src/testing/index' };
-/** What only `metactl` needs, which is a package of its own. */
-const OF_METACTL = ['cli-table3', 'commander'];
+/** The dependencies and files that only `metactl` needs. */
+const METACTL_DEPENDENCIES = ['cli-table3', 'commander'];
+const METACTL_FILES = [
+  'src/cli/bin/metactl.mjs',
+  'dist/src/cli/metactl',
+  'dist/src/cli/mirror',
+  'dist/src/cli/undo',
+];
 
-// Of the kits for tests, an application needs the one for its rules.
-const isLeftOut = (path) =>
-  (path.endsWith('.map') && !path.includes('bundled')) ||
-  /^(src\/cli\/metactl|libs\/(?!eventsourcing).*\/testing)$/.test(relative(built, path));
-
-/** Writes it into `target`. */
+/** Writes the package into `target`. `npm pack` applies the exclusions in `files`. */
 export function serverPackage(target) {
-  for (const folder of ['src', 'libs', 'migrations', 'tools/dev-cluster']) {
-    const filter = (path) => !isLeftOut(path);
-    cpSync(join(built, folder), join(target, 'dist', folder), { recursive: true, filter });
-  }
-  for (const file of ['metad.mjs', 'run.mjs', 'prepare.mjs']) {
-    cpSync(join(repository, 'src/cli/bin', file), join(target, 'src/cli/bin', file));
+  const files = about.files.filter((path) => /^!?(src|dist)\//.test(path));
+  const excluded = METACTL_FILES.map((path) => join(repository, path));
+  const filter = (path) => !excluded.includes(path);
+  for (const path of files.filter((each) => !each.startsWith('!'))) {
+    cpSync(join(repository, path), join(target, path), { recursive: true, filter });
   }
   cpSync(join(repository, 'deploy/systemd'), join(target, 'systemd'), { recursive: true });
-  const entries = Object.values(ENTRIES).map((entry) => `${entry}.ts`);
-  compile({ entries, rootDir: repository, outDir: join(target, 'dist'), typesOnly: true });
+  emitDeclarations(target);
 
-  const exported = Object.entries(ENTRIES).map(([name, entry]) => [
-    name,
-    { types: `./dist/${entry}.d.ts`, default: `./dist/${entry}.js` },
-  ]);
-  const needed = Object.entries(about.dependencies).filter(([name]) => !OF_METACTL.includes(name));
+  const dependencies = Object.entries(about.dependencies).filter(
+    ([name]) => !METACTL_DEPENDENCIES.includes(name),
+  );
   packageOf(target, {
     name: '@metad/server',
     description: about.description,
     engines: about.engines,
     bin: { metad: about.bin.metad },
-    files: ['dist', 'src', 'systemd'],
-    exports: Object.fromEntries(exported),
-    dependencies: Object.fromEntries(needed),
+    files: ['systemd', ...files],
+    exports: libraryExports,
+    dependencies: Object.fromEntries(dependencies),
     texts: {
       'README.md': readFileSync(join(repository, 'docs/guides/rules-in-typescript.md'), 'utf8'),
     },

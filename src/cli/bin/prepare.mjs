@@ -11,7 +11,16 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const SOURCES = ['src', 'libs', 'migrations', 'tools', 'benchmark', 'test/cluster', 'test/run'];
+const SOURCES = [
+  'src',
+  'libs',
+  'migrations',
+  'tools',
+  'benchmark',
+  'test/cluster',
+  'test/run',
+  'test/reference',
+];
 const SETTINGS = [
   'package.json',
   'package-lock.json',
@@ -20,6 +29,12 @@ const SETTINGS = [
   'nest-cli.json',
   '.swcrc',
 ];
+
+/**
+ * The environment variable that marks an installation started by `prepare()`. The package's own
+ * `prepare` script then does nothing, because its caller holds the lock and builds afterwards.
+ */
+export const NESTED_INSTALL = 'METAD_NESTED_INSTALL';
 
 /** The folder of the whole project, seen from this file. */
 export const projectRoot = fileURLToPath(new URL('../../..', import.meta.url));
@@ -114,7 +129,13 @@ function install(root) {
   }
   say('installing dependencies (once)');
   // A lock file that does not fit this machine's npm is no reason to give up.
-  const flags = ['--include=dev', '--no-audit', '--no-fund', '--loglevel=error'];
+  const flags = [
+    '--include=dev',
+    '--include=optional',
+    '--no-audit',
+    '--no-fund',
+    '--loglevel=error',
+  ];
   if (npm(root, ['ci', ...flags])) return;
   say('npm ci failed, trying npm install');
   if (!npm(root, ['install', '--no-save', ...flags])) {
@@ -133,13 +154,28 @@ function build(root) {
   }
 }
 
-/** The npm that started us, if it did, else the one on the PATH. Its output goes to stderr. */
+/** Runs the npm that started this process, or else the one on the PATH. Output goes to stderr. */
 function npm(root, args) {
   const self = process.env.npm_execpath;
   const isScript = self !== undefined && /\.[cm]?js$/.test(self) && existsSync(self);
   const [command, first] = isScript ? [process.execPath, [self]] : ['npm', []];
-  const options = { cwd: root, stdio: ['ignore', 2, 2], shell: process.platform === 'win32' };
+  const options = {
+    cwd: root,
+    env: installEnvironment(),
+    stdio: ['ignore', 2, 2],
+    shell: process.platform === 'win32',
+  };
   return spawnSync(command, [...first, ...args], options).status === 0;
+}
+
+/**
+ * npm passes its flags to scripts as environment variables. Those of an outer command such as
+ * `npm install --global` or `npm pack --dry-run` must not apply to the checkout's own installation.
+ */
+function installEnvironment() {
+  const outerFlags = /^npm_config_(global|location|dry_run|allow_scripts)$/i;
+  const inherited = Object.entries(process.env).filter(([name]) => !outerFlags.test(name));
+  return { ...Object.fromEntries(inherited), [NESTED_INSTALL]: '1' };
 }
 
 function readJson(path) {

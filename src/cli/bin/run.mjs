@@ -1,14 +1,18 @@
-/** Runs a built program after making sure that there is one. Plain JavaScript, no dependencies. */
+/** Starts a compiled program. This file is plain JavaScript and has no dependencies. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { prepare, projectRoot } from './prepare.mjs';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 
-/** `when`: prepare always (what a developer starts), or only if nothing is built. */
+const root = fileURLToPath(new URL('../../..', import.meta.url));
+
+/**
+ * Runs `program`, a path below `dist`. A source checkout is first installed and built, either
+ * 'always' or only 'if missing', as `when` says. An installed package is never modified.
+ */
 export async function run(program, when) {
-  const file = join(projectRoot, 'dist', program);
+  const file = join(root, 'dist', program);
   try {
-    if (when === 'always' || !existsSync(file)) prepare();
+    if (when === 'always' || !existsSync(file)) await ensureBuilt(file);
   } catch (error) {
     process.stderr.write(`metad: ${error.message}\n`);
     process.exitCode = 1;
@@ -16,4 +20,18 @@ export async function run(program, when) {
   }
   process.setSourceMapsEnabled(true);
   await import(pathToFileURL(file).href);
+}
+
+async function ensureBuilt(file) {
+  const isSourceCheckout = existsSync(join(root, 'nest-cli.json'));
+  if (isSourceCheckout) {
+    const { prepare } = await import('./prepare.mjs');
+    prepare();
+  } else if (!existsSync(file)) {
+    throw new Error(
+      `this installation has no build: ${file} is missing.\n` +
+        'The "prepare" script builds metad when npm packs it or installs it from git. Uninstall ' +
+        'metad and install it again without --ignore-scripts, or install a tarball from "npm pack".',
+    );
+  }
 }
