@@ -186,7 +186,9 @@ describe('nest build', () => {
       cpSync(join(repository, file), join(root, file));
     }
     symlinkSync(join(repository, 'node_modules'), join(root, 'node_modules'));
-    const { compilerOptions } = JSON.parse(readFileSync(join(root, 'nest-cli.json'), 'utf8'));
+    const { compilerOptions } = JSON.parse(readFileSync(join(root, 'nest-cli.json'), 'utf8')) as {
+      compilerOptions: { builder: { options: { filenames: string[] } } };
+    };
     for (const folder of compilerOptions.builder.options.filenames) {
       mkdirSync(join(root, folder), { recursive: true });
     }

@@ -92,7 +92,7 @@ describe.each([
           '--pack-destination',
           scratch,
         ),
-      );
+      ) as [{ filename: string }];
       return npm(folder, 'install', '--ignore-scripts', join(scratch, filename));
     },
   },
@@ -123,7 +123,9 @@ describe.each([
       const metactl = (...words: string[]) => run(folder, join(bin, 'metactl'), words, target);
       const fields = ['tenantId=acme', 'resourceId=db-1', 'node=node-a'];
       expect(await metactl('cmd', 'AssignResource', '--set', ...fields)).toMatch(/^applied: /);
-      const record = JSON.parse(await metactl('get', 'resource', 'acme/db-1', '-o', 'json'));
+      const record: unknown = JSON.parse(
+        await metactl('get', 'resource', 'acme/db-1', '-o', 'json'),
+      );
       expect(record).toMatchObject({ item: { data: { node: 'node-a' } } });
     } finally {
       await cluster.stop();
@@ -163,8 +165,8 @@ describe.each([
     const imported = sources.flatMap((path) => {
       const text = readFileSync(join(dist, path), 'utf8');
       const extension = path.endsWith('.d.ts') ? '.d.ts' : '.js';
-      return [...text.matchAll(/(?:from |import\(?\s?)['"](\.[^'"]*)\.js['"]/g)].map(([, name]) =>
-        join(dirname(path), `${name}${extension}`),
+      return [...text.matchAll(/(?:from |import\(?\s?)['"](\.[^'"]*)\.js['"]/g)].map(
+        ([, name = '']) => join(dirname(path), `${name}${extension}`),
       );
     });
     expect(imported).toContain('src/serve.js');
