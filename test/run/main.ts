@@ -1,81 +1,42 @@
-import { spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { mkdtempSync, chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { seededRandom } from '@metad/foundation';
-import { withDeathSignal } from '../../tools/dev-cluster/process/death-signal.js';
 import { packageRoot } from '../cluster/process/metad-node.js';
+import { runJest } from './jest.js';
 import { readOptions } from './options.js';
 import { startServers } from './servers.js';
 import { Staller } from './staller.js';
-import { summarize, type RunSummary, type SuiteResult } from './summary.js';
+import { summarize, type RunSummary } from './summary.js';
 
 /**
- * Runs one of the two sets of tests, and says in the end what to look at.
+ * Runs one of the two test sets and prints a summary. Every suite runs exactly once.
  *
- *     npm test                what needs no luck and no server
- *     npm run test:system     real processes, nats-server, PostgreSQL, a browser
+ *     main.js quick [options]     the quick set (`npm test`)
+ *     main.js system [options]    the system set (`npm run test:system`)
+ *     main.js report <file>...    prints one summary for runs that were saved with --keep
  *
- *     --stall [seed]     stops random processes of the suites for seconds at a time meanwhile
- *     --second-chance    runs up to three suites that failed once more, by themselves
- *     --no-skips         a test that was skipped is a failure
- *     --keep <file>      keeps the summary, to be told with others: `main.js tell <file> …`
+ *     --stall [seed]    suspends random test processes for a few seconds at a time
+ *     --no-skips        counts a skipped test as a failure
+ *     --keep <file>     saves the results for `main.js report`
  *
- * Everything else goes to Jest: paths select suites, `-t` selects tests.
+ * All other arguments are passed to Jest: paths select suites, and `-t` selects tests.
  */
 const root = packageRoot();
-const secondChancesMax = 3;
-/** The quick set draws the same every time; a failure of the other names its seed. */
+/** The quick set uses a fixed seed. The system set uses a random one and prints it on failure. */
 const quickSeed = 1;
 
-function tell(runs: readonly RunSummary[]): void {
+function report(runs: readonly RunSummary[]): void {
   const { lines, isGreen } = summarize(runs);
   process.stdout.write(`\n${lines.join('\n')}\n`);
   process.exitCode = isGreen ? 0 : 1;
 }
 
-/** Runs Jest; resolves with what it wrote down. A run that could not begin counts as a failure. */
-async function jest(
-  args: readonly string[],
-  folder: string,
-  env: NodeJS.ProcessEnv,
-): Promise<readonly SuiteResult[]> {
-  const file = join(folder, 'results.json');
-  const flags = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
-  const program = join(root, 'node_modules/jest/bin/jest.js');
-  const output = ['--json', `--outputFile=${file}`];
-  const [command = '', ...rest] = withDeathSignal('TERM', [
-    process.execPath,
-    ...flags,
-    program,
-    ...args,
-    ...output,
-  ]);
-  const child = spawn(command, rest, {
-    cwd: root,
-    env: { ...process.env, ...env },
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
-  const startTime = Date.now();
-  const code = await new Promise<number | null>((resolve) => child.once('close', resolve));
-  try {
-    const { testResults } = JSON.parse(readFileSync(file, 'utf8')) as {
-      testResults: SuiteResult[];
-    };
-    rmSync(file);
-    return testResults;
-  } catch {
-    const status = 'failed';
-    const name = `jest ended with ${code} and no results`;
-    return [{ name, status, startTime, endTime: Date.now(), assertionResults: [] }];
-  }
-}
-
 async function run(args: readonly string[]): Promise<RunSummary> {
-  const drawn = randomInt(1, 1_000_000);
-  const { set, stallSeed, keep, ...options } = readOptions(args, drawn);
-  const seed = Number(process.env['METAD_SEED'] ?? (set === 'quick' ? quickSeed : drawn));
+  const randomSeed = randomInt(1, 1_000_000);
+  const { set, stallSeed, keep, allowsSkips, jest } = readOptions(args, randomSeed);
+  const seed = Number(process.env['METAD_SEED'] ?? (set === 'quick' ? quickSeed : randomSeed));
   const folder = mkdtempSync(join(tmpdir(), 'metad-test-run-'));
   chmodSync(folder, 0o711); // PostgreSQL runs as another user.
   const servers = set === 'system' ? await startServers(folder) : null;
@@ -83,14 +44,15 @@ async function run(args: readonly string[]): Promise<RunSummary> {
   const startedAt = performance.now();
   const staller = stallSeed === null ? null : new Staller(seededRandom(stallSeed));
   try {
-    const suites = await jest(options.jest, folder, env);
-    const failed = suites.filter(({ status }) => status === 'failed').map(({ name }) => name);
-    const isAgain =
-      options.hasSecondChance && failed.length > 0 && failed.length <= secondChancesMax;
-    const alone = ['--runInBand', '--runTestsByPath', ...failed];
-    const again = isAgain ? await jest(alone, folder, env) : [];
+    const { suites, error } = await runJest({
+      program: join(root, 'node_modules/jest/bin/jest.js'),
+      args: jest,
+      cwd: root,
+      env,
+      resultsFile: join(folder, 'results.json'),
+    });
     const seconds = (performance.now() - startedAt) / 1_000;
-    const summary = { set, seed, seconds, suites, again, allowsSkips: options.allowsSkips };
+    const summary = { set, seed, seconds, suites, error, allowsSkips };
     if (keep !== null) writeFileSync(keep, JSON.stringify(summary));
     return summary;
   } finally {
@@ -101,9 +63,15 @@ async function run(args: readonly string[]): Promise<RunSummary> {
   }
 }
 
-const [what, ...rest] = process.argv.slice(2);
-if (what === 'tell') {
-  tell(rest.map((file) => JSON.parse(readFileSync(file, 'utf8')) as RunSummary));
-} else {
-  tell([await run([what ?? '', ...rest])]);
+/** Reads a file written by --keep. A missing or damaged file counts as a failed run. */
+function readSavedRun(file: string): RunSummary {
+  try {
+    return JSON.parse(readFileSync(file, 'utf8')) as RunSummary;
+  } catch (cause) {
+    const error = `the run saved no results (${String(cause)})`;
+    return { set: file, seed: 0, seconds: 0, suites: [], error, allowsSkips: false };
+  }
 }
+
+const args = process.argv.slice(2);
+report(args[0] === 'report' ? args.slice(1).map(readSavedRun) : [await run(args)]);

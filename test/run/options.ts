@@ -1,19 +1,18 @@
 export interface RunOptions {
   readonly set: 'quick' | 'system';
-  /** Draws whom to stop and for how long; null: nobody is stopped. */
+  /** The seed that decides which processes are suspended and for how long, or null for none. */
   readonly stallSeed: number | null;
-  readonly hasSecondChance: boolean;
   readonly allowsSkips: boolean;
-  /** Where the summary is kept for later, or null. */
+  /** The file in which the results are saved, or null. */
   readonly keep: string | null;
-  /** Everything else: paths and flags for Jest. */
+  /** The remaining arguments, which are passed to Jest. */
   readonly jest: readonly string[];
 }
 
-export function readOptions([set, ...args]: readonly string[], drawn: number): RunOptions {
+export function readOptions([set, ...args]: readonly string[], randomSeed: number): RunOptions {
   if (set !== 'quick' && set !== 'system') throw new Error('name a set of tests: quick or system');
   const jest = [...args];
-  /** Takes a flag out, with its value if that matches; null when the flag is not there. */
+  /** Removes a flag and its value, if one matches. Returns the value, or null without the flag. */
   const take = (flag: string, value: RegExp | null = null): string | null => {
     const at = jest.indexOf(flag);
     if (at < 0) return null;
@@ -24,8 +23,7 @@ export function readOptions([set, ...args]: readonly string[], drawn: number): R
   const stall = take('--stall', /^\d+$/);
   return {
     set,
-    stallSeed: stall === null ? null : Number(stall || drawn),
-    hasSecondChance: take('--second-chance') !== null,
+    stallSeed: stall === null ? null : Number(stall || randomSeed),
     allowsSkips: take('--no-skips') === null,
     keep: take('--keep', /./),
     jest,

@@ -1,6 +1,6 @@
 /**
- * Drops the error objects from Jest's results; their messages stay. The error of an `execFileSync`
- * that timed out refers to itself, and Jest would then write no results for any suite.
+ * Removes the error objects from Jest's results and keeps their messages. The error of an
+ * `execFileSync` call that timed out is circular, and Jest would fail to write any results as JSON.
  */
 module.exports = (results) => {
   for (const suite of results.testResults) {

@@ -5,8 +5,8 @@ const gapMs = { least: 500, most: 4_000 };
 const stallMs = { least: 1_000, most: 10_000 };
 
 /**
- * Stops random processes below this one for seconds at a time, as a busy machine does: a worker of
- * Jest, a node, a broker, a database. What a test expects may then come late, but must come.
+ * Imitates an overloaded machine by suspending random descendants of this process (Jest workers,
+ * nodes, brokers and databases) for seconds at a time. Tests may take longer, but must still pass.
  */
 export class Staller {
   stalls = 0;
@@ -57,20 +57,20 @@ function send(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch {
-    // It has ended by itself.
+    // The process has already exited.
   }
 }
 
-/** The processes that this one has started, and theirs. */
+/** Returns the ids of all descendants of this process. */
 function descendants(): readonly number[] {
   const parents = new Map<number, number>();
   for (const name of readdirSync('/proc').filter((each) => /^\d+$/.test(each))) {
     try {
-      // `pid (name) state ppid …`, and the name may hold a parenthesis.
+      // The format is `pid (name) state ppid ...`, and the name may contain a parenthesis.
       const stat = readFileSync(`/proc/${name}/stat`, 'utf8');
       parents.set(Number(name), Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1]));
     } catch {
-      // It has ended meanwhile.
+      // The process exited after /proc was listed.
     }
   }
   const isBelow = (pid: number): boolean => {

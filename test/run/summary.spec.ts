@@ -14,7 +14,7 @@ const run = (more: Partial<RunSummary>): RunSummary => ({
   seed: 7,
   seconds: 9,
   suites: [],
-  again: [],
+  error: null,
   allowsSkips: true,
   ...more,
 });
@@ -30,13 +30,22 @@ describe('the summary of test runs', () => {
     expect(lines.at(-1)).toBe('3 passed, 1 failed');
   });
 
-  it('takes the word of the second chance, and says who needed one', () => {
+  it('is red when a suite fails in one run and passes in another', () => {
     const { lines, isGreen } = summarize([
-      run({ suites: [suite('a', 'failed')], again: [suite('a', 'passed')] }),
+      run({ suites: [suite('a', 'failed')] }),
+      run({ suites: [suite('a', 'passed')] }),
     ]);
-    expect(isGreen).toBe(true);
-    expect(lines).toContain('needed a second chance, mend them next:');
-    expect(lines.at(-1)).toBe('1 passed, 0 failed');
+    expect([isGreen, lines.at(-1)]).toEqual([false, '1 passed, 1 failed']);
+  });
+
+  it.each([
+    ['Jest crashed', run({ suites: [suite('b', 'passed')], error: 'Jest crashed' })],
+    ['no suite ran', run({})],
+  ])('is red when %s in one run, although no test failed', (reason, broken) => {
+    const { lines, isGreen } = summarize([run({ suites: [suite('a', 'passed')] }), broken]);
+    expect(isGreen).toBe(false);
+    expect(lines).toContain(`  system: ${reason}`);
+    expect(lines.at(-1)).toMatch(/ passed, 1 failed$/);
   });
 
   it('shows what was skipped, and counts it as failed where no skips are allowed', () => {
@@ -55,12 +64,11 @@ describe('the summary of test runs', () => {
 });
 
 describe('the options of a test run', () => {
-  it('are taken out of what Jest gets', () => {
+  it('are removed from the arguments for Jest', () => {
     const args = ['system', '--stall', '--no-skips', 'test/a', '--keep', 'f', '-t', 'one'];
     expect(readOptions(args, 42)).toEqual({
       set: 'system',
       stallSeed: 42,
-      hasSecondChance: false,
       allowsSkips: false,
       keep: 'f',
       jest: ['test/a', '-t', 'one'],

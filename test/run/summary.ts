@@ -1,6 +1,6 @@
 import { relative } from 'node:path';
 
-/** What Jest writes down about one suite, as far as it is used here. */
+/** The fields of Jest's JSON result for one suite that the summary uses. */
 export interface SuiteResult {
   readonly name: string;
   readonly status: string;
@@ -12,14 +12,14 @@ export interface SuiteResult {
   }[];
 }
 
-/** One run of one set, told in the end, alone or beside others. */
+/** The results of one run of one test set. */
 export interface RunSummary {
   readonly set: string;
   readonly seed: number;
   readonly seconds: number;
   readonly suites: readonly SuiteResult[];
-  /** Suites that failed at first and were run once more, as they ended then. */
-  readonly again: readonly SuiteResult[];
+  /** A failure that belongs to no suite, such as a crash of Jest, or null. */
+  readonly error: string | null;
   readonly allowsSkips: boolean;
 }
 
@@ -27,63 +27,58 @@ const slowestShown = 10;
 
 const countOf = ({ assertionResults }: SuiteResult, status: string): number =>
   assertionResults.filter((test) => test.status === status).length;
-/** A suite that did not even load has no tests to count. */
+/** A suite that failed to load has no failed tests, so it counts as one failure. */
 const failuresOf = (suite: SuiteResult): number =>
   Math.max(countOf(suite, 'failed'), suite.status === 'failed' ? 1 : 0);
 const nameOf = ({ name }: SuiteResult): string => relative(process.cwd(), name);
 const secondsOf = ({ startTime, endTime }: SuiteResult): number => (endTime - startTime) / 1_000;
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0);
 
-/** Each suite as it ended when it was run last. */
-function lastWord({ suites, again }: RunSummary): readonly SuiteResult[] {
-  const later = new Map(again.map((suite) => [suite.name, suite]));
-  return suites.map((suite) => later.get(suite.name) ?? suite);
-}
-
-/** The lines of the summary, the last one `N passed, N failed`, and whether all is well. */
+/** Returns the lines of the summary, which end with `N passed, N failed`, and the verdict. */
 export function summarize(runs: readonly RunSummary[]): { lines: string[]; isGreen: boolean } {
   const lines = runs.map(
     ({ set, seconds, suites }) => `${set}: ${suites.length} suites in ${seconds.toFixed(0)} s`,
   );
-  const all = runs.flatMap((run) => lastWord(run).map((suite) => ({ run, suite })));
-  const slowest = all
-    .map(({ suite }) => suite)
-    .sort((a, b) => secondsOf(b) - secondsOf(a))
-    .slice(0, slowestShown);
-  lines.push('', 'slowest suites:');
-  lines.push(...slowest.map((s) => `${secondsOf(s).toFixed(1).padStart(7)} s  ${nameOf(s)}`));
+  const addSection = (title: string, items: readonly string[]): void => {
+    if (items.length > 0) lines.push('', title, ...items.map((item) => `  ${item}`));
+  };
+  const suites = runs.flatMap((run) => run.suites);
 
-  const skipped = all.flatMap(({ suite }) =>
-    suite.assertionResults
-      .filter(({ status }) => status === 'pending')
-      .map(({ fullName }) => `  ${nameOf(suite)}: ${fullName}`),
+  const slowest = suites.toSorted((a, b) => secondsOf(b) - secondsOf(a)).slice(0, slowestShown);
+  addSection(
+    'slowest suites:',
+    slowest.map((suite) => `${secondsOf(suite).toFixed(1).padStart(5)} s  ${nameOf(suite)}`),
   );
-  if (skipped.length > 0) lines.push('', 'skipped:', ...skipped);
+  addSection('skipped:', suites.flatMap(skippedTests));
+  addSection('failed suites, each with the command that repeats it:', runs.flatMap(repeatCommands));
+  const errors = runs.flatMap(errorsOf);
+  addSection('failed runs:', errors);
 
-  const second = runs.flatMap(({ again }) => again.map(nameOf));
-  if (second.length > 0) lines.push('', 'needed a second chance, mend them next:');
-  lines.push(...second.map((name) => `  ${name}`));
-
-  const failed = all.filter(({ suite }) => failuresOf(suite) > 0);
-  if (failed.length > 0) lines.push('', 'failed, and how to repeat it:');
-  for (const { run, suite } of failed) lines.push(`  ${repeating(run, suite)}`);
-
-  const counts = ['passed', 'pending'].map((status) =>
-    sum(all.map(({ suite }) => countOf(suite, status))),
-  );
-  const [passed = 0, pending = 0] = counts;
-  const refused = sum(
-    runs.filter((run) => !run.allowsSkips).flatMap((run) => run.suites.map(pendingOf)),
-  );
-  const failures = sum(all.map(({ suite }) => failuresOf(suite))) + refused;
-  const skips = pending - refused;
-  lines.push('', `${passed} passed, ${failures} failed${skips > 0 ? `, ${skips} skipped` : ''}`);
-  return { lines, isGreen: failures === 0 && passed > 0 };
+  const passed = sum(suites.map((suite) => countOf(suite, 'passed')));
+  const skipsIn = (some: readonly RunSummary[]): number =>
+    some.flatMap((run) => run.suites).flatMap(skippedTests).length;
+  const skipped = skipsIn(runs.filter((run) => run.allowsSkips));
+  const forbiddenSkips = skipsIn(runs.filter((run) => !run.allowsSkips));
+  const failed = sum(suites.map(failuresOf)) + forbiddenSkips + errors.length;
+  lines.push('', `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
+  return { lines, isGreen: failed === 0 && passed > 0 };
 }
 
-const pendingOf = (suite: SuiteResult): number => countOf(suite, 'pending');
+function skippedTests(suite: SuiteResult): string[] {
+  return suite.assertionResults
+    .filter(({ status }) => status === 'pending')
+    .map(({ fullName }) => `${nameOf(suite)}: ${fullName}`);
+}
 
-function repeating({ set, seed }: RunSummary, suite: SuiteResult): string {
+function repeatCommands({ set, seed, suites }: RunSummary): string[] {
   const command = set === 'quick' ? 'npm test' : 'npm run test:system';
-  return `METAD_SEED=${seed} ${command} -- ${nameOf(suite)}`;
+  return suites
+    .filter((suite) => failuresOf(suite) > 0)
+    .map((suite) => `METAD_SEED=${seed} ${command} -- ${nameOf(suite)}`);
+}
+
+/** A run without suites is an error, so that another run's passed tests cannot hide it. */
+function errorsOf({ set, suites, error }: RunSummary): string[] {
+  if (error !== null) return [`${set}: ${error}`];
+  return suites.length === 0 ? [`${set}: no suite ran`] : [];
 }

@@ -1,0 +1,48 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { runJest } from './jest.js';
+
+let folder: string;
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'metad-run-jest-'));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+/** Runs a stand-in for Jest that writes `results`, if there are any, and then runs `ending`. */
+function runStandIn(results: string | null, ending: string) {
+  const program = join(folder, 'jest.cjs');
+  const write = `require('fs').writeFileSync(
+    process.argv.at(-1).replace('--outputFile=', ''), ${JSON.stringify(results)});`;
+  writeFileSync(program, `${results === null ? '' : write}${ending}`);
+  const resultsFile = join(folder, 'results.json');
+  return runJest({ program, args: [], cwd: folder, env: {}, resultsFile });
+}
+
+const resultsWith = (status: string) => JSON.stringify({ testResults: [{ status }] });
+
+describe('a run of Jest', () => {
+  it.each([
+    ['passed', 0],
+    ['failed', 1],
+  ])('returns a suite that %s without an error of its own', async (status, code) => {
+    expect(await runStandIn(resultsWith(status), `process.exit(${code})`)).toEqual({
+      suites: [{ status }],
+      error: null,
+    });
+  });
+
+  it.each([
+    [null, 'process.exit(0)', 'Jest exited with code 0 and wrote no results'],
+    ['{"testRes', 'process.exit(1)', 'Jest exited with code 1 and wrote no results'],
+    [null, 'process.kill(process.pid, 9)', 'Jest was killed by SIGKILL and wrote no results'],
+    [
+      resultsWith('passed'),
+      'process.exit(7)',
+      'Jest exited with code 7, but reported no failed suite',
+    ],
+  ])('fails with the results %s after %s', async (results, ending, error) => {
+    expect(await runStandIn(results, ending)).toMatchObject({ error });
+  });
+});
