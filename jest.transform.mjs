@@ -1,9 +1,9 @@
 /**
- * TypeScript for Jest, by swc. A suite runs in a context of its own, in which every look-up of a
- * global name (`Math`, `Map` …) goes through an interceptor of that context: suites that compute,
- * such as the simulation, spend up to 40 % of their time in these. So each module gets constants
- * of its own for what the language itself defines; nothing that a test may replace (timers,
- * `Date`, `fetch`, `process`) is among them.
+ * Compiles TypeScript for Jest with swc. Jest runs each suite in its own VM context, where every
+ * lookup of a global name such as `Math` or `Map` passes through an interceptor. CPU-bound suites
+ * such as the simulation spend up to 40% of their time there, so this transformer copies the
+ * built-in globals into constants of each module. Globals that a test may replace (timers, `Date`,
+ * `fetch`, `process`) are not copied.
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -44,7 +44,7 @@ const version = createHash('sha256')
   .update(readFileSync(import.meta.filename))
   .digest('hex');
 
-/** In front of the first line, so that lines keep their numbers. */
+/** Puts the constants at the start of the first line, so that line numbers do not change. */
 function withConstants(code) {
   const used = NAMES.filter((name) => new RegExp(`\\b${name}\\b`).test(code));
   return used.length === 0 ? code : `const { ${used.join(', ')} } = globalThis; ${code}`;
