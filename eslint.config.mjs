@@ -1,29 +1,29 @@
+import js from '@eslint/js';
+import { defineConfig, globalIgnores } from 'eslint/config';
+import globals from 'globals';
 import tseslint from 'typescript-eslint';
 
-export default tseslint.config(
+const JAVASCRIPT = ['**/*.{js,mjs,cjs}'];
+const TESTS = ['**/*.{spec,test}.ts', 'test/**'];
+
+export default defineConfig(
+  globalIgnores(['**/dist/', 'coverage/', 'data/', 'benchmark/out/']),
+  js.configs.recommended,
+  tseslint.configs.recommendedTypeChecked,
   {
-    ignores: [
-      '**/dist/',
-      'coverage/',
-      'node_modules/',
-      'data/',
-      'benchmark/out/',
-      'examples/own-kinds/src/',
-    ],
-  },
-  ...tseslint.configs.recommendedTypeChecked.map((config) => ({
-    ...config,
-    files: ['**/*.{ts,tsx}'],
-  })),
-  {
-    files: ['**/*.{ts,tsx}'],
     languageOptions: {
       parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname },
     },
     rules: {
-      // Every promise is awaited or owned (`void` marks the owned ones).
-      '@typescript-eslint/no-floating-promises': ['error', { ignoreVoid: true }],
-      '@typescript-eslint/no-explicit-any': 'error',
+      // Every promise is awaited, or marked with `void` where that is deliberately not done.
+      '@typescript-eslint/no-floating-promises': [
+        'error',
+        {
+          ignoreVoid: true,
+          // Node's test runner awaits its tests itself.
+          allowForKnownSafeCalls: [{ from: 'package', package: 'node:test', name: 'test' }],
+        },
+      ],
       '@typescript-eslint/consistent-type-imports': 'error',
       '@typescript-eslint/no-unused-vars': [
         'error',
@@ -36,26 +36,46 @@ export default tseslint.config(
       ],
       eqeqeq: 'error',
       'no-console': 'error',
+      // Code that handles terminal output matches control characters on purpose.
+      'no-control-regex': 'off',
     },
   },
   {
-    // The parts that every replica must compute alike: no clock, no dice, no promises, no locale.
+    files: JAVASCRIPT,
+    languageOptions: {
+      globals: globals.nodeBuiltin,
+      parserOptions: { projectService: false, project: 'tsconfig.scripts.json' },
+    },
+  },
+  {
+    files: ['**/*.cjs'],
+    languageOptions: { sourceType: 'commonjs', globals: globals.node },
+    rules: { '@typescript-eslint/no-require-imports': 'off' },
+  },
+  {
+    // This example's own tsconfig.json needs the installed package; the root one uses the source.
+    files: ['examples/own-kinds/src/**/*.ts'],
+    languageOptions: { parserOptions: { projectService: false, project: 'tsconfig.json' } },
+  },
+  {
+    // Every replica must compute the same result, so this code may not depend on the clock,
+    // randomness, promises or the locale.
     files: [
       'libs/raft/src/core/**/*.ts',
       'libs/state-machine/src/**/*.ts',
       'libs/kinds/src/rules/**/*.decider.ts',
     ],
-    ignores: ['**/*.spec.ts'],
+    ignores: TESTS,
     rules: {
       'no-restricted-globals': [
         'error',
         ...['Date', 'Promise', 'Intl', 'performance', 'process', 'setTimeout', 'setInterval'].map(
-          (name) => ({ name, message: 'Time, chance and I/O are inputs here.' }),
+          (name) => ({ name, message: 'Pass time, randomness and I/O results in as arguments.' }),
         ),
       ],
       'no-restricted-properties': [
         'error',
-        { object: 'Math', property: 'random', message: 'Chance comes in as a seed.' },
+        { object: 'Math', property: 'random', message: 'Use a seeded random number generator.' },
         { property: 'localeCompare', message: 'Order must not depend on the locale.' },
         { property: 'toLocaleString', message: 'Text must not depend on the locale.' },
         { property: 'toLocaleLowerCase', message: 'Text must not depend on the locale.' },
@@ -63,18 +83,27 @@ export default tseslint.config(
     },
   },
   {
-    files: ['**/*.spec.ts', 'test/**/*.ts', 'libs/*/src/testing/**/*.ts'],
+    // Tests and JavaScript files need no type annotations, so the rules that need them are off.
+    files: [...TESTS, ...JAVASCRIPT],
     rules: {
-      '@typescript-eslint/unbound-method': 'off',
+      '@typescript-eslint/no-base-to-string': 'off',
+      '@typescript-eslint/no-explicit-any': 'off',
+      '@typescript-eslint/no-unsafe-argument': 'off',
+      '@typescript-eslint/no-unsafe-assignment': 'off',
+      '@typescript-eslint/no-unsafe-call': 'off',
+      '@typescript-eslint/no-unsafe-member-access': 'off',
+      '@typescript-eslint/no-unsafe-return': 'off',
+      '@typescript-eslint/restrict-plus-operands': 'off',
+      '@typescript-eslint/restrict-template-expressions': 'off',
     },
   },
   {
-    files: [
-      'src/cli/**/*.ts',
-      'tools/**/*.ts',
-      'benchmark/**/*.ts',
-      'libs/raft/src/testing/**/*.ts',
-    ],
+    files: [...TESTS, ...JAVASCRIPT, 'libs/*/src/testing/**/*.ts'],
+    rules: { '@typescript-eslint/unbound-method': 'off' },
+  },
+  {
+    // Command-line programs print to the console.
+    files: [...JAVASCRIPT, 'src/cli/**', 'tools/**', 'benchmark/**', 'libs/raft/src/testing/**'],
     rules: { 'no-console': 'off' },
   },
 );

@@ -155,9 +155,8 @@ describeWith(missingNatsServer(), 'each user', () => {
     const options = { namespace: 'acme', timeoutMs: patienceMs };
     const client = await MetadClient.over(connection, options);
     const name = { tenantId: 'acme', resourceId: 'db-1' };
-    const changes = client
-      .watch({ kind: 'resource' }, { from: 'snapshot' })
-      [Symbol.asyncIterator]();
+    const watch = client.watch({ kind: 'resource' }, { from: 'snapshot' });
+    const changes = watch[Symbol.asyncIterator]();
     expect((await changes.next()).value).toMatchObject({ event: 'snapshot-end' });
     await client.command('AssignResource', { ...name, node: 'node-a' });
     expect((await changes.next()).value).toMatchObject({ type: 'ResourceAssigned' });

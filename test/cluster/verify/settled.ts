@@ -27,7 +27,7 @@ export async function settle(
       settleMsMax,
     );
   } catch (error) {
-    throw new Error(`${String(error)}; ${behind}`);
+    throw new Error(`${String(error)}; ${behind}`, { cause: error });
   }
 }
 

@@ -41,7 +41,7 @@ export async function projectionsCaughtUp(
     try {
       await eventually(`the projections of n${node + 1}`, caughtUp, catchUpMsMax);
     } catch (error) {
-      throw new Error(`${String(error)}; behind: ${behind}`);
+      throw new Error(`${String(error)}; behind: ${behind}`, { cause: error });
     }
   }
 }

@@ -31,7 +31,7 @@ export function recordsChapter(operator: () => Operator): void {
       const story = ['resource', 'acme/story', '-n', 'prod', ...fresh()];
       const lines = (await metactl('history', ...story)).out.trimEnd().split('\n');
       const told = lines.map((line) =>
-        /^(\S+Z)  ResourceAssigned  version (\d+)  by suite$/.exec(line),
+        /^(\S+Z) {2}ResourceAssigned {2}version (\d+) {2}by suite$/.exec(line),
       );
       const cells = told.filter((line) => line !== null).map(([, at, version]) => [version, at]);
       expect(cells.map(([version]) => version)).toEqual(

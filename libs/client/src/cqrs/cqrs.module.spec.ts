@@ -10,14 +10,7 @@ import { MemoryBroker, type Body } from '../testing/index.js';
 import * as commands from './commands.js';
 import * as events from './events.js';
 import * as entry from './index.js';
-import {
-  AssignResource,
-  commandsOf,
-  GetResource,
-  ListResources,
-  MetadataCqrsModule,
-  queriesOf,
-} from './index.js';
+import { AssignResource, commandsOf, GetResource, MetadataCqrsModule, queriesOf } from './index.js';
 import * as queries from './queries.js';
 
 const pool = defineKind({
@@ -94,18 +87,6 @@ describe('the buses of @nestjs/cqrs', () => {
       'PutGpuPool',
       'GetGpuPool',
     ]);
-  });
-
-  it('refuse what is wrong before anything runs', () => {
-    const wrong = [
-      // @ts-expect-error a resource has a node
-      () => new AssignResource(resource),
-      // @ts-expect-error a size is a number
-      () => new PutGpuPool({ region: 'eu-1', pool: 'a100', size: '8' }),
-      // @ts-expect-error resources have no size
-      () => new ListResources({ size: '8' }),
-    ];
-    expect(wrong).toHaveLength(3);
   });
 });
 

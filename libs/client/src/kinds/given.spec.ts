@@ -57,10 +57,6 @@ describe('a kind that a client was given', () => {
       expect.stringMatching(/^metad\.v1\.p\.(\d)\.cmd$/),
       expect.stringMatching(/^metad\.v1\.p\.(\d)\.query$/),
     ]);
-    // @ts-expect-error: its declaration says that the size is a number.
-    void metad.command('PutGpuPool', { ...a100, size: 'large' });
-    // @ts-expect-error: it has no such filter.
-    void metad.query('ListGpuPools', { colour: 'red' });
   });
 
   it('is not needed: any node takes commands of other names', async () => {

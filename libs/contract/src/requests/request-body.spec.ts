@@ -52,7 +52,7 @@ describe('a request body', () => {
     '0.12345678901234567890',
     '1e300',
     '"9223372036854775807"',
-    '"a, 9223372036854775807 \\\" 9223372036854775807"',
+    '"a, 9223372036854775807 \\" 9223372036854775807"',
   ])('keeps %s', (value) => {
     expect(JSON.stringify(parse(`{"a": ${value}}`).value['a'])).toBe(
       JSON.stringify(JSON.parse(value)),

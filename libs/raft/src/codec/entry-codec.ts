@@ -69,7 +69,7 @@ export function readEntries(reader: ByteReader): Entry[] {
   }
   if (count === 1) return [readAlone(reader, first)];
   const entries: Entry[] = [];
-  let slabEnd = 0;
+  let slabEnd: number;
   for (let from = 0; from < count; from = slabEnd) {
     slabEnd = from + 1;
     let bytes = lengths[from] as number;

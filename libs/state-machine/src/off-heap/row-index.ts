@@ -76,7 +76,7 @@ export class RowIndex {
     const added = this.buckets;
     const split = added - (mask + 1);
     let [stays, moves] = [NONE, NONE];
-    for (let link = this.head(split), next = NONE; link !== NONE; link = next) {
+    for (let link = this.head(split), next: number; link !== NONE; link = next) {
       next = this.next(link);
       if ((this.hashOf(link) & (mask * 2 + 1)) === added) {
         this.setNext(link, moves);

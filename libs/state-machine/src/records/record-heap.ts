@@ -134,7 +134,7 @@ export class RecordHeap {
   private empty(number: number): void {
     const chunk = this.chunk(number);
     const { view } = chunk;
-    for (let at = 0, next = 0; this.chunks[number] === chunk; at = next) {
+    for (let at = 0, next: number; this.chunks[number] === chunk; at = next) {
       invariant(at < chunk.end, 'what lives in a chunk is found by walking it');
       next = endAt(view, at + PREFIX_BYTES);
       if (view.getUint32(at + DIED, true) === 0) this.move(view.getUint32(at, true));
