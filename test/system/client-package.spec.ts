@@ -60,7 +60,7 @@ const metad = await new MemoryMetad().client('prod');
 const error = await metad.query('GetTenant', { tenantId: 'nobody' }).catch((thrown) => thrown);
 await metad.close();
 const isOne = other.MetadError === MetadError && error instanceof MetadError;
-console.log(JSON.stringify({ isOne, holdsService: /decide|zod/.test(loaded) }));
+console.log(JSON.stringify({ isOne, holdsService: /state-machine|zod/.test(loaded) }));
 `;
 
 describe('the package @metad/client', () => {
@@ -73,14 +73,11 @@ describe('the package @metad/client', () => {
       'README.md',
       'dist/client',
       'dist/contract',
-      'dist/decide',
       'dist/eventsourcing',
       'dist/foundation',
       'dist/kinds',
-      'dist/memory',
       'dist/package.json',
-      'dist/partition',
-      'dist/requests',
+      'dist/state-machine',
       'package.json',
     ]);
   });

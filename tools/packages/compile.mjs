@@ -17,7 +17,7 @@ const libraries = Object.fromEntries(
 const paths = Object.fromEntries(Object.entries(libraries).map(([name, path]) => [name, [path]]));
 
 /** Names of modules of this repository, wherever code or types have them. */
-const NAMES = /(['"])(@metad\/[a-z/]+|\.[^'"\n]*\.js)\1/g;
+const NAMES = /(['"])(@metad\/[a-z/-]+|\.[^'"\n]*\.js)\1/g;
 
 const COMMON_JS = {
   module: ts.ModuleKind.CommonJS,
