@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient, type WireConnection } from '@metad/client';
+import { searchMsMax } from '../../src/command/leader-search.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { whileStopped } from '../fixtures/process-under-test.js';
 import { WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
@@ -18,6 +19,12 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.stop());
 
+/** Whether a node reported that there is no leader before it had searched for the full time. */
+function isHasty({ error }: Reply): boolean {
+  const isLeaderless = error?.code === 'NOT_LEADER' || error?.code === 'NO_LEADER';
+  return isLeaderless && !(Number(error.details['searchedMs']) >= searchMsMax);
+}
+
 /** What bare requests were answered, and how often. */
 class Answers {
   readonly counts = new Map<string, number>();
@@ -27,11 +34,9 @@ class Answers {
   readonly stale: unknown[] = [];
 
   add(reply: Reply): void {
-    const { error } = reply;
-    const answer = error?.code ?? 'done';
+    const answer = reply.error?.code ?? 'done';
     this.counts.set(answer, (this.counts.get(answer) ?? 0) + 1);
-    const isLeaderless = answer === 'NOT_LEADER' || answer === 'NO_LEADER';
-    if (isLeaderless && !(Number(error?.details['searchedMs']) >= 2_000)) this.hasty.push(reply);
+    if (isHasty(reply)) this.hasty.push(reply);
   }
 
   get done(): number {
@@ -84,7 +89,7 @@ async function askByHttp(answers: Answers, http: string, isOver: () => boolean):
 async function move(answers: Answers, turn: number): Promise<void> {
   const partition = 1 + (turn % partitions);
   const to = cluster.nodes[turn % cluster.nodes.length];
-  answers.add(await once('admin._any.partition.transfer', { partition, to }));
+  answers.add(await cluster.requestOnce('admin._any.partition.transfer', { partition, to }));
 }
 
 describe('while leaders move all the time, a bare request', () => {
@@ -137,30 +142,53 @@ describe('while leaders move all the time, a bare request', () => {
   );
 });
 
-describe('a bare request that its leader has taken along', () => {
-  it('is answered by the next leader, with what became of it', async () => {
+describe('a bare request whose leader never answers', () => {
+  /** Waits until `node` knows a leader of the partition other than `former`. */
+  const leaderOf = (partition: number, node: string, former: string | null = null) =>
+    eventually(`${node} knows a leader of partition ${partition}`, async () => {
+      const { leader } = (await cluster.partitions(node)).find((p) => p.partition === partition)!;
+      return leader !== former && leader;
+    });
+
+  it('is answered by the next leader, with its outcome', async () => {
     const written = await cluster.request('cmd.prod.AssignResource', {
       commandId: randomUUID(),
       data: { ...resource(1), node: 'one' },
     });
-    const [, , partition] = String(written['position']).split('.');
-    const led = (await cluster.partitions('n1')).find((one) => one.partition === Number(partition));
-    const leader = led?.leader ?? '';
+    const partition = Number(String(written['position']).split('.')[2]);
+    const leader = await leaderOf(partition, 'n1');
     const { pid } = await cluster.admin<{ pid: number }>(leader, 'node.describe');
-    const door = cluster.httpOf(cluster.nodes.find((name) => name !== leader) ?? '');
-    const reply = (path: string, body: object): Promise<Reply> =>
-      fetch(`${door}/api/v1/${path}`, {
+    const other = cluster.nodes.find((name) => name !== leader)!;
+    const post = (path: string, body: object): Promise<Reply> =>
+      fetch(`${cluster.httpOf(other)}/api/v1/${path}`, {
         method: 'POST',
         headers: { 'Content-Type': 'application/json' },
         body: JSON.stringify(body),
       }).then((response) => response.json() as Promise<Reply>);
-    // It stands still, so that it receives requests, and answers none.
-    await whileStopped([pid], async () => {
+    const said = cluster.launcher.text.length;
+
+    // The suspended leader receives requests and answers none.
+    const [moved, found] = await whileStopped([pid], async () => {
       const data = { ...resource(1), node: 'two' };
-      const moved = reply('commands/prod/AssignResource', { commandId: randomUUID(), data });
-      const found = reply('queries/prod/GetResource', { params: resource(1) });
-      expect(await moved).toMatchObject({ outcome: 'applied', record: { data: { node: 'two' } } });
-      expect(await found).toMatchObject({ item: { id: 't-1/db-1' } });
+      const replies = Promise.all([
+        post('commands/prod/AssignResource', { commandId: randomUUID(), data }),
+        post('queries/prod/GetResource', { params: resource(1) }),
+      ]);
+      await leaderOf(partition, other, leader);
+      // While the former leader is connected, the broker gives it a random share of the retries.
+      process.kill(pid, 'SIGKILL');
+      return replies;
+    });
+    await cluster.launcher.says(new RegExp(`${leader} is back`), said);
+
+    // The node may have sent the command to the new leader twice.
+    const outcome = expect.stringMatching(/^(applied|duplicate)$/);
+    expect(moved).toMatchObject({ outcome, record: { data: { node: 'two' } } });
+    // A query waits 2 s for a leader, and replacing a silent leader can take longer than that.
+    const hasWaited = found.error?.code === 'NO_LEADER' && !isHasty(found);
+    if (!hasWaited) expect(found).toMatchObject({ item: { id: 't-1/db-1' } });
+    expect(await cluster.request('query.prod.GetResource', { params: resource(1) })).toMatchObject({
+      item: { version: moved['version'], data: { node: 'two' } },
     });
   });
 });
