@@ -18,7 +18,8 @@ import { WrittenHistory } from './written-history.js';
 // A cluster is backed up under load and then lost. What is restored from that is compared with what
 // its clients were told, at random moments; some of these go on as clusters.
 
-const moments = 100;
+const groups = Array.from({ length: 10 }, (_, at) => at + 1);
+const momentsPerGroup = 10;
 const writers = 8;
 const members = ['n1', 'n2', 'n3'];
 const main = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
@@ -76,8 +77,8 @@ const randomMoment = (): number => {
 };
 
 describe('a backup made under load', () => {
-  it(`is restored to ${moments} random moments as clients saw them`, async () => {
-    for (let round = 0; round < moments; round += 1) {
+  it.each(groups)('is restored to random moments as clients saw them (group %i)', async () => {
+    for (let round = 0; round < momentsPerGroup; round += 1) {
       const moment = randomMoment();
       expect(await tenantsIn(backup, moment)).toEqual(history.at(moment));
     }
