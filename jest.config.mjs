@@ -1,28 +1,27 @@
 /**
- * One configuration for every suite. `npm test` runs the quick set and `npm run test:system` the other
- * one; `npm run jest -- <path>` runs any suite.
+ * The Jest configuration for all suites. `npm test` and `npm run test:system` each select a set
+ * with METAD_TEST_SET (see jest.sets.mjs); `npm run jest -- <path>` runs any suite in full.
  */
 import { readFileSync } from 'node:fs';
+import { ROOTS, SHARED, SYSTEM_ONLY } from './jest.sets.mjs';
 
-const SYSTEM = ['test/system/', 'examples/'];
-/** Long suites of which each set runs a part: see test/fixtures/share.ts. */
-const SHARED = ['test/contract/.*(matrix|flips)', 'test/property/', 'test/simulation/seeds'];
 const set = process.env.METAD_TEST_SET;
 const { paths } = JSON.parse(
   readFileSync(new URL('tsconfig.json', import.meta.url)),
 ).compilerOptions;
 
+const suitesIn = (path) => `<rootDir>/${path}${path.endsWith('/') ? '**/*.spec.ts' : ''}`;
+
 export default {
   testEnvironment: 'node',
   extensionsToTreatAsEsm: ['.ts'],
-  roots: ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'].map(
-    (folder) => `<rootDir>/${folder}`,
-  ),
-  testRegex:
-    set === 'system'
-      ? [...SYSTEM, ...SHARED].map((path) => `/${path}.*\\.spec\\.ts$`)
-      : '\\.spec\\.ts$',
-  testPathIgnorePatterns: ['/node_modules/', '/dist/', ...(set === 'quick' ? SYSTEM : [])],
+  roots: ROOTS.map((folder) => `<rootDir>/${folder}`),
+  testMatch: set === 'system' ? [...SYSTEM_ONLY, ...SHARED].map(suitesIn) : ['**/*.spec.ts'],
+  testPathIgnorePatterns: [
+    '/node_modules/',
+    '<rootDir>/(.*/)?dist/',
+    ...(set === 'quick' ? SYSTEM_ONLY.map((path) => `<rootDir>/${path}`) : []),
+  ],
   transform: {
     '^.+\\.ts$': [
       '<rootDir>/jest.transform.mjs',
@@ -49,10 +48,14 @@ export default {
     ),
     '^(\\.{1,2}/.*)\\.js$': '$1',
   },
+  setupFilesAfterEnv: ['<rootDir>/test/run/equal-bytes.cjs'],
   testSequencer: '<rootDir>/jest.sequencer.mjs',
   testResultsProcessor: '<rootDir>/test/run/plain-results.cjs',
   coverageProvider: 'v8',
-  // A bound for what hangs, not a measurement: a slow machine must not fail a test.
+  // This limit only ends tests that hang. It is high so that a slow machine fails no test.
   testTimeout: 300_000,
   maxWorkers: 2,
+  // A worker never frees the ES modules of finished suites, and garbage collection slows down as
+  // its heap grows. In a whole set, a worker is therefore replaced when it reaches this size.
+  ...(set !== undefined && { workerIdleMemoryLimit: '600MB' }),
 };

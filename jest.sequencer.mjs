@@ -1,11 +1,11 @@
 /**
- * Where nothing is known of earlier runs, Jest begins with the largest files, and ends with a long
- * suite that keeps one worker busy while the other has nothing left. So those that take long come
- * first, the longest in front; the rest in Jest's own order.
+ * Starts the slowest suites first and leaves the rest in Jest's order. Without timings from an
+ * earlier run, Jest orders suites by file size, and a slow suite that starts last would keep one
+ * worker busy while the other is idle.
  */
 import { createRequire } from 'node:module';
 
-// As Jest finds it: it is no dependency of ours.
+// The base class is not a direct dependency, so it is resolved from Jest's own location.
 const fromJest = createRequire(import.meta.resolve('jest'));
 const fromCore = createRequire(fromJest.resolve('@jest/core'));
 const { default: Sequencer } = fromCore('@jest/test-sequencer');
@@ -17,6 +17,7 @@ const LONG = [
   'test/system/cli-verbs',
   'test/system/',
   'test/simulation/planted-bugs',
+  'src/backup/create/make-backup',
   'test/integration/main-job',
   'test/property/',
   'test/simulation/',

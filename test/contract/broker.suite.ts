@@ -249,7 +249,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
           max: sizes.length,
           callback: (_error, message) => {
             const { data } = message;
-            got.push(`${data.length}:${data.every((byte) => byte === data.length % 251)}`);
+            got.push(`${data.length}:${Buffer.alloc(data.length, data.length % 251).equals(data)}`);
           },
         });
         await subscriber.flush();

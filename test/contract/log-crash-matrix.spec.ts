@@ -15,7 +15,6 @@ import {
 } from '../../libs/raft/src/testing/memory/memory-node-log.js';
 import type { HardState, StoredLog } from '../../libs/raft/src/core/index.js';
 import type { LogFailure, NodeLog } from '../../libs/raft/src/storage/log-port.js';
-import { due } from '../fixtures/share.js';
 import { entry, everything, snapshotAt, write } from './log-material.js';
 import { stillClock } from './still-clock.js';
 
@@ -188,7 +187,7 @@ async function crashAt(step: number, seed: number): Promise<boolean> {
 }
 
 describe('the log after a power cut', () => {
-  it.each(due([1, 2, 3]))(
+  it.each([1, 2, 3])(
     'is sound, in a state that it was in, whichever write was cut (history %i)',
     async (seed) => {
       let step = 0;

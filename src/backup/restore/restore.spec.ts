@@ -16,6 +16,7 @@ import { logTime, type LogTime } from '@metad/foundation';
 import { formatIsoTime } from '@metad/eventsourcing';
 import { KINDS } from '@metad/kinds/rules';
 import { loadHasher } from '@metad/contract';
+import { dueRuns } from '../../../test/fixtures/share.js';
 import { makeBackup } from '../create/make-backup.js';
 import { BackupFault, MANIFEST, openManifest, sealManifest } from '../manifest.js';
 import { beginNode } from '../testing/begun-node.js';
@@ -91,7 +92,7 @@ describe('a restored partition', () => {
       expect(archived.slice(0, -1)).toEqual(log.entries.slice(0, archived.length - 1));
       expect(user.appliedIndex()).toBe(archived.length);
     });
-    await fc.assert(property, { numRuns: 30 });
+    await fc.assert(property, { numRuns: dueRuns(30).numRuns });
   });
 
   it('answers a repeated command as before, and gives no version away twice', async () => {

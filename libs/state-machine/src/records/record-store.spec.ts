@@ -4,6 +4,7 @@ import { logAge, logIndex, logTime } from '@metad/foundation';
 import { Digest, recordHash, type Lease, type StoredRecord } from '@metad/eventsourcing';
 import { KINDS } from '@metad/kinds/rules';
 import { same } from '../../../../test/fixtures/same.js';
+import { dueRuns } from '../../../../test/fixtures/share.js';
 import { BLOCK_HEAD_BYTES, readBlock, type RecordImage } from './record-image.js';
 import { RecordStore } from './record-store.js';
 
@@ -148,7 +149,7 @@ describe('a store of records', () => {
           same(fromBlocks(image), held);
         }
       }),
-      { numRuns: 200 },
+      { numRuns: dueRuns(200).numRuns },
     );
   });
 
@@ -172,7 +173,7 @@ describe('a store of records', () => {
           expect(late.store.bytes.live).toBe(early.store.bytes.live);
         }
       }),
-      { numRuns: 200 },
+      { numRuns: dueRuns(200).numRuns },
     );
   });
 

@@ -1,0 +1,36 @@
+// Defines the two test sets by files and folders, relative to the repository. A suite that is in
+// neither list runs in the quick set only.
+
+/** Suites that run in the system set only. */
+export const SYSTEM_ONLY = [
+  // These need real servers, a browser or a package registry.
+  'test/system/',
+  'examples/',
+  'src/http/client-certificates.spec.ts', // Needs openssl.
+  'test/deploy/publish.spec.ts', // Needs git and a repository.
+  // These take too long for the quick set.
+  'libs/kinds/src/rules/plain-data.spec.ts',
+  'src/backup/create/make-backup.spec.ts',
+  'test/contract/log-crash-matrix.spec.ts',
+  'test/integration/client-many-watchers.spec.ts',
+  'test/integration/hostile-input.spec.ts',
+  'test/property/changing-kinds.spec.ts',
+  'test/property/written-kinds.spec.ts',
+  'test/simulation/planted-bugs.spec.ts',
+];
+
+/** Suites that run in both sets and divide their cases with `test/fixtures/share.ts`. */
+export const SHARED = [
+  'libs/state-machine/src/records/record-store.spec.ts',
+  'src/backup/restore/restore.spec.ts',
+  'test/contract/log-bit-flips.spec.ts',
+  'test/contract/storage-crash-matrix.spec.ts',
+  'test/contract/stored-bit-flips.spec.ts',
+  'test/property/kinds.spec.ts',
+  'test/property/restored.spec.ts',
+  'test/property/undo.spec.ts',
+  'test/simulation/seeds.spec.ts',
+];
+
+/** The folders in which Jest looks for suites. */
+export const ROOTS = ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'];
