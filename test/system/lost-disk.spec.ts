@@ -57,8 +57,14 @@ describe('a node that comes back', () => {
   it('with its disk as it was earlier takes no part until the others refilled it', async () => {
     await nodes.stop('n3');
     await cp(nodes.disk('n3'), join(nodes.folder, 'copy'), { recursive: true });
+    // n2 can recognise the copy only if it has heard from n3 since the copy was made. Being ready
+    // does not show that, since n3 may have talked to n1 alone; a commit without n1 does.
+    await nodes.stop('n1');
     launch('n3');
     await nodes.ready('n3');
+    await place(count + 1);
+    launch('n1');
+    await nodes.ready('n1');
     await nodes.stop('n2');
     await placeAll();
     await nodes.stop('n1', 'n3');
