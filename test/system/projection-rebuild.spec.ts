@@ -10,6 +10,7 @@ import {
 } from '@jest/globals';
 import { logIndex, type PartitionId } from '@metad/foundation';
 import {
+  directDispatch,
   createVersion,
   dropVersion,
   OrderedProcessor,
@@ -48,7 +49,10 @@ beforeEach(async () => {
   replayed = new ReplayedLog(log);
   const limits = { entriesMax: 500, bytesMax: 1e9, entriesMin: 500 };
   source = new LiveEventSource(replayed.ports(), limits);
-  processor = new OrderedProcessor({ ...ports(), source }, model.versions);
+  processor = new OrderedProcessor(
+    { eventBus: directDispatch, ...ports(), source },
+    model.versions,
+  );
   processor.start();
 });
 afterEach(async () => {
@@ -198,6 +202,34 @@ describe('a rebuild', () => {
     expect((await verified(live('history'))).equal).toBe(true);
   });
 
+  it('writes the last entries during the switch, also after a failed attempt', async () => {
+    work(6, 200);
+    await caughtUp();
+    const run = await begin('history', { source: 'log' });
+    await run.build();
+    // The tables in use move on after the run has caught up, just before their writers are held.
+    const exclusive = processor.exclusive.bind(processor);
+    processor.exclusive = async (body) => {
+      processor.exclusive = exclusive;
+      work(7, 50);
+      await caughtUp();
+      return exclusive(body);
+    };
+    // Sequences are not transactional, so this trigger fails only the first attempt.
+    await query(`CREATE SEQUENCE attempt;
+      CREATE FUNCTION fail_once() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        IF nextval('attempt') = 1 THEN RAISE lock_not_available; END IF;
+        RETURN NEW;
+      END $$;
+      CREATE TRIGGER fail_once BEFORE UPDATE ON projection_version
+        FOR EACH ROW WHEN (NEW.state = 'live') EXECUTE FUNCTION fail_once()`);
+    expect(await run.activate()).toBe(true);
+    expect(await query('SELECT last_value::int FROM attempt')).toEqual([{ last_value: 2 }]);
+    const count = (table: string) => query(`SELECT count(*) FROM ${table}`);
+    expect(await count('history_v2')).toEqual(await count('history_v1'));
+    expect((await verified(live('history'))).equal).toBe(true);
+  });
+
   it('is proved by the state machine as it stands, without a second replay', async () => {
     work(6, 2_000);
     await caughtUp();
@@ -220,9 +252,9 @@ describe('a rebuild', () => {
       (e) => e.changes.length > 0,
     )!;
     const { definition } = live('resource');
-    const handle: typeof definition.handler.handle = (change, entry, rows) => {
-      if (entry.index > 200 && change.key === changes[0]?.key) throw new Error('will not have it');
-      definition.handler.handle(change, entry, rows);
+    const handle: typeof definition.handler.handle = (change, rows) => {
+      if (change.index > 200 && change.id === changes[0]?.key) throw new Error('will not have it');
+      definition.handler.handle(change, rows);
     };
     await begin('resource', { source: 'log' });
     const refusing = { ...definition, onFailure: 'park' as const, handler: { handle } };

@@ -4,11 +4,17 @@ export type { TableShape, Column, ColumnType, Cell, Row } from './table/table-sh
 export type {
   ProjectionHandler,
   ProjectionDefinition,
-  EventClass,
   FailurePolicy,
   RowSink,
 } from './handler/projection-handler.js';
-export { Projection, projectionOf } from './handler/projection.decorator.js';
+export {
+  handledEventsOf,
+  isProjection,
+  Projection,
+  projectionOf,
+} from './handler/projection.decorator.js';
+export { directDispatch, ProjectionDispatch } from './handler/projection-dispatch.js';
+export type { ProjectionEventBus } from './handler/projection-dispatch.js';
 export { RecordProjection } from './handler/record-projection.js';
 export { ProjectionRegistry, orderDefinitions } from './handler/projection-registry.js';
 export type { EntrySource } from './processor/entry-source.js';
@@ -24,7 +30,7 @@ export { tableFaultOf } from './processor/batch-writer.js';
 export { failureOf, sqlStateOf } from './postgres/sql-database.js';
 export type { SqlDatabase, SqlSession, SqlResult, Statement } from './postgres/sql-database.js';
 export { repositoryOf } from './postgres/repository.js';
-export { asNumber, databaseTime } from './postgres/columns.js';
+export { asNumber, databaseTime, readAs } from './postgres/columns.js';
 export { StatementNames } from './postgres/statement-names.js';
 export { PgDatabase, silenceLimits, urlOf } from './postgres/pg-database.js';
 export type { PgDatabaseOptions } from './postgres/pg-database.js';

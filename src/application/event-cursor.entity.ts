@@ -1,0 +1,29 @@
+import { asNumber } from '@metad/projection';
+import { Column } from 'typeorm/decorator/columns/Column.js';
+import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
+import { Entity } from 'typeorm/decorator/entity/Entity.js';
+
+/**
+ * How far the events of one partition have been delivered to the application's handlers. The name
+ * of the table begins with an underscore so that it cannot collide with the view of any kind.
+ */
+@Entity('_event_cursor')
+export class EventCursorEntity {
+  @PrimaryColumn('text')
+  incarnation!: string;
+
+  @PrimaryColumn('integer')
+  partition!: number;
+
+  /** The last log entry whose events have all been handled. */
+  @Column('bigint', { transformer: asNumber })
+  index!: number;
+
+  /** The node that is delivering events of the partition now, if any. */
+  @Column('text', { nullable: true })
+  holder!: string | null;
+
+  /** When the holder's lease ends, by the database's clock. */
+  @Column('timestamptz', { name: 'held_until', nullable: true })
+  heldUntil!: Date | null;
+}

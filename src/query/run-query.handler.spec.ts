@@ -1,0 +1,142 @@
+import { describe, expect, it } from '@jest/globals';
+import type { ErrorBody, MetadError } from '@metad/contract';
+import { logIndex, partitionId } from '@metad/foundation';
+import { openApiDocument } from '../http/openapi/openapi-document.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { informed } from '../consensus/kinds/testing/applied.js';
+import { TestRequest } from '../transport/testing/test-request.js';
+import type { LeaderLookUps } from './leader-look-ups.js';
+import { RunQuery } from './queries.js';
+import { RunQueryHandler } from './run-query.handler.js';
+import type { ReadBarrier, RecordLookup } from './query-ports.js';
+import { QueryService } from './query-service.js';
+import { freeConnections } from './testing/free-connections.js';
+
+const [one, two, three] = [partitionId(1), partitionId(2), partitionId(3)];
+
+/** Keys with `far` lie in partition 2, those with `other` in 3, all the rest in 1. */
+const lookup: RecordLookup = {
+  partitionOf: (key) => (key.includes('far') ? two : key.includes('other') ? three : one),
+  mapGeneration: () => 7,
+  find: () => null,
+  bodyOf: () => {
+    throw new Error('there are no records');
+  },
+  outcomeOf: () => ({ outcome: 'applied' }),
+};
+
+const barrier: ReadBarrier = {
+  incarnation: () => 'abc',
+  partitions: () => [one, two, three],
+  appliedIndex: () => logIndex(1),
+  readIndex: async () => logIndex(1),
+  reach: async () => undefined,
+  boundMs: async () => 0,
+  lagMs: () => 0,
+};
+
+/** Returns the reply to a query, or the body of its error. */
+async function run(query: RunQuery): Promise<Partial<ErrorBody>> {
+  const kinds = informed();
+  const service = new QueryService(kinds.known, lookup, barrier, null, freeConnections);
+  const leaders = { through: (answer: () => unknown) => answer() } as unknown as LeaderLookUps;
+  const metrics = { queryAnswered: () => undefined };
+  const queryBus = { execute: async () => ({ items: [], position: '', lagMs: 0 }) };
+  const handler = new RunQueryHandler(service, leaders, kinds, metrics as never, queryBus as never);
+  return handler.execute(query).then(
+    (reply) => reply as object,
+    (error: MetadError) => error.toBody(),
+  );
+}
+
+const atLeaderOf1 = (query: string, params: object) =>
+  run(new RunQuery(new TestRequest(['1', 'query'], { namespace: 'prod', query, params }), one));
+
+const atAnyNode = (query: string, request: object) =>
+  run(new RunQuery(new TestRequest(['prod', query], request)));
+
+describe("the leader's own subject", () => {
+  const commandId = '0199a0c4-5b1e-7c52-9d0e-2f6a1b3c4d5e';
+
+  it('answers look-ups of its partition', async () => {
+    const { error } = await atLeaderOf1('GetResource', { tenantId: 'acme', resourceId: 'db-1' });
+    expect(error).toMatchObject({ code: 'NOT_FOUND' });
+    const known = await atLeaderOf1('GetCommandOutcome', {
+      commandId,
+      key: 'tenants/acme/resources',
+    });
+    expect(known).toMatchObject({ item: { outcome: 'applied' } });
+  });
+
+  it.each([
+    ['GetResource', { tenantId: 'far', resourceId: 'db-1' }, 2],
+    ['GetTenant', { tenantId: 'other' }, 3],
+    ['GetCommandOutcome', { commandId, key: 'tenants/far/resources' }, 2],
+  ])('tells who asks by a stale map with %s where it belongs', async (query, params, owner) => {
+    const { error } = await atLeaderOf1(query, params);
+    expect(error).toMatchObject({
+      code: 'PARTITION_MOVED',
+      status: 503,
+      definite: true,
+      details: { partition: owner, generation: 7, retryAfterMs: 0 },
+    });
+  });
+
+  it.each(['acme/db-1', 'tenants/acme', 'tenants/acme/resources/db-1/x'])(
+    'does not say that a command is forgotten when %s is no place of one',
+    async (key) => {
+      const { error } = await atLeaderOf1('GetCommandOutcome', { commandId, key });
+      expect(error).toMatchObject({ code: 'INVALID_ARGUMENT' });
+    },
+  );
+
+  it.each([
+    ['ListResources', {}],
+    ['GetAsOf', { kind: 'resource', id: 'db-1', at: '2026-11-22T12:00:00Z' }],
+    ['Catchup', { after: 'm1.abc.1.1' }],
+  ])('refuses %s, which no single partition can answer', async (query, params) => {
+    expect((await atLeaderOf1(query, params)).error).toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      details: { faults: [{ field: 'query', reason: expect.stringContaining('one partition') }] },
+    });
+  });
+
+  it('names what is faulty, or not known, as any node does', async () => {
+    const { error } = await atLeaderOf1('GetTenant', { tenantId: 7 });
+    expect(error?.details['faults']).toMatchObject([{ field: 'params.tenantId' }]);
+    expect((await atLeaderOf1('GuessTenant', {})).error?.code).toBe('UNKNOWN_QUERY');
+  });
+});
+
+describe('Catchup', () => {
+  it('is among the queries that there are, wherever they are listed', async () => {
+    const { error } = await atAnyNode('Catchupp', {});
+    expect(error?.details['nearest']).toBe('Catchup');
+    const { paths } = openApiDocument(new KnownKinds().now, '0') as { paths: object };
+    expect(Object.keys(paths)).toContain('/api/v1/queries/{namespace}/Catchup');
+  });
+
+  it('is answered by the stage that keeps events', async () => {
+    const reply = await atAnyNode('Catchup', { params: { after: 'm1.abc.1.1' } });
+    expect(reply).toMatchObject({ items: [] });
+  });
+});
+
+describe('a faulty query', () => {
+  it.each([
+    ['GetTenant', {}, 'params.tenantId is required'],
+    ['GetTenant', { params: { tenantId: 7 } }, 'params.tenantId must be a text'],
+    ['GetTenant', { params: 'acme' }, 'params must be an object'],
+    [
+      'ListResources',
+      { params: { nod: 'a' }, limit: 0, consistency: 'strong' },
+      'consistency must be linearizable or session or bounded or any; limit must be at least 1; ' +
+        'params.nod is not a known field; did you mean node?',
+    ],
+    ['ListTenants', { consistency: 'bounded' }, 'maxLagMs is required with consistency bounded'],
+    ['ListTenants', { limits: 1 }, 'limits is not a known field; did you mean limit?'],
+  ])('%s %j is told in words what is wrong', async (query, request, message) => {
+    const { error } = await atAnyNode(query, request);
+    expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', message });
+  });
+});
