@@ -2,6 +2,7 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { baseline } from './measures/baseline.js';
 import { alone } from './measures/commands.js';
 import { consensus } from './measures/consensus.js';
 import { failover } from './measures/failover.js';
@@ -44,6 +45,7 @@ const usage = `usage: npm run bench -- <what> [options]
                           JetStream KV, in turns, while the others stand still
   versus etcd|zookeeper|jetstream|postgres|ceiling
                           the same with one of them
+  baseline <main.js>      this build against another one's dist/src/main.js, in alternating rounds
   consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions
   ceiling                 a bare replication loop by itself: what this machine could do
   alone <peer>            any peer by itself
@@ -78,6 +80,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   tenants,
   'take-over': takeOver,
   versus,
+  baseline: (options, program) => nothing(baseline(options, program)),
   ceiling: (options) => nothing(measurePeer('ceiling', options)),
   alone: (options, peer) => nothing(measurePeer(peer as PeerName, options)),
   profile: (options, outstanding) => nothing(profile(options, Number(outstanding || 256))),

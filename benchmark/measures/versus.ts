@@ -43,7 +43,7 @@ const FULL: Form = {
   rounds: { rounds: 3, seconds: 20, warmupSeconds: 2, repeatsMax: 0 },
 };
 /** As many rounds as fit into 100 s, with the start and the end of all servers. */
-const QUICK: Form = {
+export const QUICK: Form = {
   records: 2_000,
   settleCommands: 100_000,
   settleCompiled: 10_000,
@@ -127,7 +127,7 @@ async function startSides(peers: readonly PeerName[], options: VersusOptions): P
   throw failed.reason;
 }
 
-async function settle(side: Side, form: Form): Promise<void> {
+export async function settle(side: Side, form: Form): Promise<void> {
   const { records, settledAt } = form;
   const wanted = side.servers.isCompiled === true ? form.settleCompiled : form.settleCommands;
   const arrival = { kind: 'closed', outstanding: 256 } as const;
@@ -140,11 +140,15 @@ async function settle(side: Side, form: Form): Promise<void> {
   await side.servers.settled?.();
 }
 
-function closed({ records }: Form, operation: 'put' | 'get', outstanding: number): Load['plan'] {
+export function closed(
+  { records }: Form,
+  operation: 'put' | 'get',
+  outstanding: number,
+): Load['plan'] {
   return { operation, arrival: { kind: 'closed', outstanding }, records, valueBytes };
 }
 
-const commandsIn = (form: Form, outstanding: number): Load => ({
+export const commandsIn = (form: Form, outstanding: number): Load => ({
   name: `commands@${outstanding}`,
   plan: closed(form, 'put', outstanding),
 });

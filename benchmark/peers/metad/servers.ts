@@ -32,6 +32,8 @@ export interface MetadOptions extends PeerOptions {
   /** Nodes; default 3. */
   readonly members?: number;
   readonly environment?: Readonly<Record<string, string>>;
+  /** The script that the nodes run; the default is this build's `dist/src/main.js`. */
+  readonly program?: string | undefined;
   readonly nodeFlags?: readonly string[];
   /** The program `node` that runs the nodes; default: `deployedNode()`. */
   readonly binary?: string | undefined;
@@ -67,6 +69,7 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
       partitions,
       environment,
       binary,
+      program: options.program,
       natsUrl: broker.url,
       databaseUrl: database?.url ?? null,
       httpPort: httpPort + nodes.length + shift,

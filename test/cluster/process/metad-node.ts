@@ -17,6 +17,8 @@ export interface MetadNodeOptions {
   readonly environment?: Readonly<Record<string, string>>;
   /** Which Node to run on, if not on this process's own. */
   readonly binary?: string | undefined;
+  /** The script to run; the default is this build's `dist/src/main.js`. */
+  readonly program?: string | undefined;
   /** Flags of `node` itself, such as `--cpu-prof`. */
   readonly nodeFlags?: readonly string[];
 }
@@ -67,7 +69,7 @@ export class MetadNode {
       args: [
         ...NODE_FLAGS,
         ...(this.options.nodeFlags ?? []),
-        join(packageRoot(), 'dist/src/main.js'),
+        this.options.program ?? join(packageRoot(), 'dist/src/main.js'),
       ],
       logFile: this.logFile,
       cwd: this.options.directory,
