@@ -9,6 +9,8 @@ import type { FaultKind } from './nemesis/fault.js';
 import { availableFaults, Nemesis } from './nemesis/nemesis.js';
 import { planFaults } from './nemesis/plan.js';
 import type { RunOptions } from './run-options.js';
+import { MUTATIONS } from './plants/mutations.js';
+import { packageRoot } from './process/metad-node.js';
 import { Cluster } from './topology/cluster.js';
 import { Administration } from './verify/administration.js';
 import { checkHistory, checkLogs, type Folded } from './verify/check-history.js';
@@ -39,6 +41,11 @@ export async function runCluster(
     partitions: options.partitions,
     directory,
     imports: ['power-loss', 'mutate'].map(plantModule),
+    // A plant rewrites single modules, which it cannot find inside the bundle.
+    program:
+      options.plant in MUTATIONS
+        ? join(packageRoot(), 'test/fixtures/unbundled-node.mjs')
+        : undefined,
     environment: { METAD_PLANT: options.plant, METAD_SNAPSHOT_ENTRIES: '300' },
   });
   try {

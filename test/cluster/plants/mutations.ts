@@ -50,13 +50,12 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
     },
     {
       module: 'src/command/command-proposer.js',
-      find: 'if (routed.request.dryRun === true) return this.dryRun(routed, exchange);',
-      replace: `if (routed.request.dryRun === true) return this.dryRun(routed, exchange);
-        if (routed.request.expect !== undefined) {
-            const { namespace, command, request } = routed;
+      find: 'const work = this.admit(routed, bytes.length);',
+      replace: `const work = this.admit(routed, bytes.length);
+        if (request.expect !== undefined) {
             const early = this.machines.user(partition)
-                .dryRun(namespace, command, request, Date.now());
-            if (!early.outcome.accepted) return exchange.applied(early);
+                .dryRun(namespace, command, request, this.stamp());
+            if (!early.outcome.accepted) return Promise.resolve(early);
         }`,
     },
   ],

@@ -19,6 +19,8 @@ export interface ClusterOptions {
   readonly directory: string;
   /** Loaded into every node by `--import`: plants and the power-loss file system. */
   readonly imports: readonly string[];
+  /** The script that the nodes run, if it is not the bundle. */
+  readonly program?: string | undefined;
   readonly environment: Readonly<Record<string, string>>;
 }
 
@@ -166,6 +168,7 @@ function makeNodes(
       partitions: options.partitions,
       httpPort: http[at] as number,
       environment: { ...options.environment, ...clocks[at]?.environment },
+      program: options.program,
       nodeFlags: options.imports.flatMap((module) => ['--import', module]),
       ...(onSmallDisk ? { dataDirectory: join(disk.folder, name) } : {}),
     });
