@@ -2,11 +2,10 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
-import { findPostgres } from '../../tools/dev-cluster/index.js';
 import { connectTo } from '../fixtures/broker/test-broker.js';
 import { ReadersCluster } from '../fixtures/cli/readers-cluster.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { describeWith } from '../fixtures/needs.js';
+import { describeWith, missingPostgres } from '../fixtures/needs.js';
 import { execute } from '../fixtures/test-database.js';
 
 // Three nodes on PGlite, over one data folder. The tests run in order.
@@ -15,11 +14,6 @@ const cluster = new ReadersCluster();
 const data = join(cluster.folder, 'data');
 const NODES = ['n1', 'n2', 'n3'];
 let assigned = 0;
-
-const missingPostgres = await findPostgres().then(
-  () => null,
-  (error: Error) => error.message,
-);
 
 function sql(text: string) {
   const settings = readFileSync(join(data, 'n1.env'), 'utf8');
@@ -106,7 +100,7 @@ it('keeps PGlite and its audit rows after the launcher was killed', async () => 
   expect(await metactl('audit list --node n2')).toContain('projection.rebuild');
 });
 
-describeWith(missingPostgres, 'a data folder that changes its database', () => {
+describeWith(await missingPostgres(), 'a data folder that changes its database', () => {
   it.each([
     ['postgres', 'pglite'],
     ['pglite', 'postgres'],

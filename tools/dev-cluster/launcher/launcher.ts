@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { maskedUrl } from '../../../src/config/masked-url.js';
 import { brokerOf } from '../../../src/cli/broker-address.js';
@@ -17,6 +17,13 @@ import { shownPath, type Terminal } from './terminal.js';
  * them in the reverse order.
  */
 const leadersMsMax = 120_000;
+
+const metactlFile = fileURLToPath(new URL('../../../../src/cli/bin/metactl.mjs', import.meta.url));
+/**
+ * How the hints run `metactl`. They avoid `npx`, which outside an installation would fetch whichever
+ * package has that name. `@metad/server` does not contain the file.
+ */
+const metactl = existsSync(metactlFile) ? `node ${shownPath(metactlFile)}` : 'metactl';
 
 /** The built node program. Tests put another one in its place. */
 const nodeProgram = fileURLToPath(new URL('../../../src/main.js', import.meta.url));
@@ -110,17 +117,17 @@ export class Launcher {
     const [first = 'n1'] = nodes;
     const isDefault = natsUrl === 'nats://127.0.0.1:4222';
     const ofTables = [
-      '  npx metactl list resources -n prod',
-      `  npx metactl projection rebuild resource --node ${nodes.at(-1) ?? first}`,
+      `  ${metactl} list resources -n prod`,
+      `  ${metactl} projection rebuild resource --node ${nodes.at(-1) ?? first}`,
     ];
     const assign = '--set tenantId=acme resourceId=db-1 node=node-a';
     this.terminal.result(
       [
         '',
         `Try, in another terminal${isDefault ? '' : ` (after: export NATS_URL=${shownUrl})`}:`,
-        `  npx metactl cmd AssignResource -n prod ${assign}`,
+        `  ${metactl} cmd AssignResource -n prod ${assign}`,
         ...(databaseUrl === '' ? [] : ofTables),
-        '  npx metactl cluster status',
+        `  ${metactl} cluster status`,
         `  kill -9 $(cat ${shownPath(this.cluster.pidFile(first))})   # a failover; it comes back`,
         `Dashboard: ${addresses[0] ?? ''}/   Logs: ${shownPath(this.options.dataDir)}/<node>.log`,
         'Ctrl-C drains the nodes and leaves nothing running.',
