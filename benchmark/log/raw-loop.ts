@@ -1,7 +1,7 @@
 import { realFileSystem } from '../../libs/raft/src/storage/disk/real-file-system.js';
 
 /** How the raw loop waits for the device. */
-export type RawMode = 'blocking' | 'pool';
+type RawMode = 'blocking' | 'pool';
 
 /**
  * The ceiling: one preallocated file, overwritten batch by batch, a data sync after each. No

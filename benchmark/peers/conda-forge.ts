@@ -7,7 +7,7 @@ import { programCache } from '../../tools/dev-cluster/index.js';
 import { runs } from '../../tools/dev-cluster/process/runs.js';
 
 /** How programs come from conda-forge. */
-export interface CondaForge {
+interface CondaForge {
   /** Programs that install from there; the first that runs is taken. */
   readonly installers: readonly string[];
   /** Where they install, once for all. */

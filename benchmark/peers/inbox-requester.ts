@@ -1,7 +1,7 @@
 import { connect, type Msg, type NatsConnection } from '@nats-io/transport-node';
 import { makeLean } from '../../src/transport/nats/lean-wire.js';
 
-export type OnReply = (error: Error | null, message: Msg | null) => void;
+type OnReply = (error: Error | null, message: Msg | null) => void;
 
 interface Pending {
   readonly onReply: OnReply;

@@ -16,7 +16,7 @@ interface Job {
 const lookMs = 20;
 
 /** Until the tables of resources are built anew from the log; until they are proved and in use. */
-export interface RebuildTimes {
+interface RebuildTimes {
   readonly builtMs: number;
   readonly provedMs: number;
 }

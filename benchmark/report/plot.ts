@@ -1,5 +1,5 @@
 /** Bars side by side, as SVG text: drawn by hand, so that a page needs nothing but a browser. */
-export interface Plot {
+interface Plot {
   readonly title: string;
   readonly unit: string;
   readonly series: readonly string[];
@@ -30,7 +30,7 @@ export function drawBars(plot: Plot): string {
 }
 
 /** One value, drawn beside the others of its unit. */
-export interface PlottedFigure {
+interface PlottedFigure {
   readonly name: string;
   readonly unit: string;
   readonly value: number;

@@ -27,12 +27,12 @@ const knownMs = 5_000;
 /** Until the leader has committed a change; one that does not answer may be gone. */
 const leaderMs = 1_000;
 
-export interface ApplyRequest {
+interface ApplyRequest {
   readonly written: Readonly<Record<string, unknown>>;
   readonly dryRun: boolean;
 }
 
-export interface RemoveRequest {
+interface RemoveRequest {
   readonly kind: string;
   readonly withRecords: boolean;
 }

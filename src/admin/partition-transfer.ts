@@ -8,7 +8,7 @@ import { SUBJECTS } from '../common/tokens.js';
 import { RAFT_NODE } from '../consensus/opened-raft.js';
 import { droppedError } from '../consensus/proposal-outcome.js';
 
-export interface TransferRequest {
+interface TransferRequest {
   readonly partition: number;
   readonly to: string;
   /** Set by a node that passes the request on: it is passed on once. */

@@ -12,7 +12,7 @@ import { systemClock } from '@metad/client';
 import { Progress } from './metactl/output/progress.js';
 
 /** What `metad restore` is told. */
-export type WantedRestore = Pick<
+type WantedRestore = Pick<
   RestoreOptions,
   'backup' | 'secret' | 'moment' | 'directory' | 'node' | 'expected' | 'cluster'
 >;

@@ -124,7 +124,7 @@ export class LeaderSearches {
 }
 
 /** The search of one request, from its first refusal to its answer. */
-export class LeaderSearch {
+class LeaderSearch {
   readonly dueAt: number;
   private refusal: MetadError | null = null;
   private onAgain: () => void = () => undefined;

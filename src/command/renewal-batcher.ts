@@ -27,7 +27,7 @@ interface Waiting {
 export type RenewalRequest = Pick<Waiting, 'namespace' | 'body' | 'work'>;
 
 /** Proposes one entry with all these renewals; resolves with their results in order. */
-export type ProposeRenewals = (
+type ProposeRenewals = (
   partition: PartitionId,
   requests: readonly RenewalRequest[],
 ) => Promise<readonly ApplyResult[]>;

@@ -10,7 +10,7 @@ import { readableLine } from '@metad/foundation';
 export type Logger = PinoLogger;
 
 /** Where people read along. */
-export interface LogTerminal {
+interface LogTerminal {
   write(text: string): boolean;
 }
 

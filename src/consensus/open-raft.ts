@@ -41,7 +41,7 @@ import { SYSTEM_PARTITION } from './system-partition.js';
 /** A chunk of 128 KiB in 8 ms: nobody waits for a snapshot, and everybody for commands. */
 const SNAPSHOT_PAUSE_MS = 8;
 
-export interface RaftSurroundings {
+interface RaftSurroundings {
   readonly configuration: Configuration;
   readonly connection: NatsConnection;
   readonly machines: PartitionMachines;

@@ -9,7 +9,7 @@ export interface EntryRingLimits {
   readonly entriesMin: number;
 }
 
-export const defaultEntryRingLimits: EntryRingLimits = {
+const defaultEntryRingLimits: EntryRingLimits = {
   entriesMax: 65_536,
   bytesMax: 16 * 1024 * 1024,
   entriesMin: 512,
@@ -24,7 +24,7 @@ interface Tail {
 }
 
 /** The lowest index that a reader of the partition stands at; null when nobody reads it. */
-export type LowestReader = (partition: PartitionId) => LogIndex | null;
+type LowestReader = (partition: PartitionId) => LogIndex | null;
 
 /** Entries that one push may let go beyond its own: the rest waits for the next ones. */
 const letGoMax = 4;

@@ -29,7 +29,7 @@ export interface ReplayMachine extends Pick<StateMachine, 'apply' | 'restore' | 
 }
 
 /** Makes a machine whose every applied entry goes to `onApplied`. */
-export type ReplayMachineFactory = (
+type ReplayMachineFactory = (
   partition: PartitionId,
   onApplied: (entry: AppliedEntry) => void,
 ) => ReplayMachine;

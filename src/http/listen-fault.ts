@@ -9,7 +9,7 @@ const MEANINGS: Readonly<Record<string, readonly [variable: string, what: string
   EAI_AGAIN: ['METAD_HTTP_HOST', 'the name cannot be looked up'],
 };
 
-export interface ListenFault {
+interface ListenFault {
   readonly message: string;
   readonly about: { readonly variable: string; readonly code: string };
 }

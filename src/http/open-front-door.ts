@@ -12,7 +12,7 @@ import type { LimitedAdapter } from './http-server.js';
 
 const reviewMs = 1_000;
 
-export interface OpenFrontDoor {
+interface OpenFrontDoor {
   close(): void;
 }
 

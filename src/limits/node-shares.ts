@@ -7,7 +7,7 @@ import { Shares } from './shares.js';
 import type { Readings } from '../telemetry/metrics.js';
 
 /** Looks up the quota that currently applies to a namespace. */
-export interface QuotaSource {
+interface QuotaSource {
   of(namespace: string): NamespaceQuota;
 }
 

@@ -8,7 +8,7 @@ const waitMsMax = 2_000;
 /** With more namespaces than this, those that have rested are forgotten. */
 const rememberedMin = 1_000;
 
-export interface PaceLimits {
+interface PaceLimits {
   /** What is paced, in the plural: `commands`. */
   readonly name: string;
   /** The field of a namespace's quota that limits them. */

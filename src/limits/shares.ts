@@ -9,7 +9,7 @@ const retryAfterMs = 250;
 const shownMax = 50;
 const OTHERS = '_other';
 
-export interface ShareLimits {
+interface ShareLimits {
   /** What there are places for, in the plural: `watches`. */
   readonly name: string;
   /** The field of a namespace's quota that limits them. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 const OTHERS = 0o077;
 
 /** How many files and folders were open to others, and how many files still are: not our own. */
-export interface Tightened {
+interface Tightened {
   closed: number;
   open: number;
 }

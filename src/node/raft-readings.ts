@@ -1,7 +1,7 @@
 import type { LogStats, PartitionStatus, RaftNode, TransportStats } from '@metad/raft';
 import { readingsOf, type Readings } from '../telemetry/metrics.js';
 
-export interface RaftSources {
+interface RaftSources {
   readonly node: Pick<RaftNode, 'stats' | 'partitions' | 'status' | 'onLeaderChange'>;
   readonly log: { stats(): LogStats };
   readonly transport: { stats(): TransportStats };

@@ -17,7 +17,7 @@ import { schemaScript } from './schema/schema-script.js';
 import { ServedTables } from './served-tables.js';
 import { PAUSED } from './supervisor.js';
 
-export interface WrittenSchema {
+interface WrittenSchema {
   readonly schema: string;
   readonly nodes: readonly string[];
   readonly reason?: string;

@@ -6,7 +6,7 @@ import { CommandForwarder } from '../command/command-forwarder.js';
 import { isLeaderless, LeaderSearches } from '../command/leader-search.js';
 import { Consensus } from '../consensus/consensus.js';
 
-export interface QueryNames {
+interface QueryNames {
   readonly namespace: string;
   readonly query: string;
 }

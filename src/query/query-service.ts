@@ -33,7 +33,7 @@ import {
 } from '@metad/kinds/queries';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 
-export interface QueryServiceOptions {
+interface QueryServiceOptions {
   /** How long a query waits to be as fresh as it was asked to be. */
   readonly waitMs: number;
 }

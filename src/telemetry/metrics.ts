@@ -24,7 +24,7 @@ export const readingsOf = <Source>(
   );
 
 /** The labels that every metric of this node carries. */
-export interface DefaultLabels {
+interface DefaultLabels {
   readonly node: string;
   readonly cluster: string;
 }

@@ -13,7 +13,7 @@ import { KINDS } from '@metad/kinds/rules';
 
 type DataOf<K extends OwnKind> = RecordOf<K> & Value;
 
-export interface Scenario<K extends OwnKind, C extends OwnCommands, E extends string> {
+interface Scenario<K extends OwnKind, C extends OwnCommands, E extends string> {
   /** The record as it is; nothing means that there is none. */
   given(record?: RecordOf<K>): Given<DataOf<K>, CommandOf<K, C>, EventOf<K, E>>;
 }

@@ -17,7 +17,7 @@ import { parseFilter, type WatchFilter } from '@metad/kinds/queries';
 /** Where a watch begins: `now`, with all records as they are, or after a position. */
 export type WatchStart = 'now' | 'snapshot' | Position;
 
-export interface OpenWatch {
+interface OpenWatch {
   readonly watchId: string;
   readonly filter: WatchFilter;
   readonly from: WatchStart;

@@ -68,14 +68,14 @@ export type PutDataOf<K extends KindDeclaration> = Flat<
 type Patch<T> = T extends Labels ? { readonly [N in keyof T]: T[N] | null } : T;
 
 /** The same for one that changes only what it names: null removes. */
-export type MergeDataOf<K extends KindDeclaration> = Flat<
+type MergeDataOf<K extends KindDeclaration> = Flat<
   Omit<PutDataOf<K>, Optional<K> | Defaulted<K>> & {
     readonly [N in Optional<K> | Defaulted<K>]?: Patch<ValueOf<FieldsOf<K>[N]>> | null;
   }
 >;
 
 /** The same for a record that exists. */
-export type PatchDataOf<K extends KindDeclaration> = Flat<
+type PatchDataOf<K extends KindDeclaration> = Flat<
   KeyOf<K> & Partial<Omit<MergeDataOf<K>, K['key'][number]>>
 >;
 

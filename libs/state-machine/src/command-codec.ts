@@ -38,7 +38,7 @@ const TYPES = [
   'provedCommand', // From feature level 2 on.
 ] as const;
 /** `provedCommand` is a matter of bytes: it is read as a command that says who sent it. */
-export type EntryType = Exclude<(typeof TYPES)[number], 'provedCommand'>;
+type EntryType = Exclude<(typeof TYPES)[number], 'provedCommand'>;
 
 /** What entries hold beside their stamp. */
 interface Payloads {
@@ -54,7 +54,7 @@ interface Payloads {
   readonly incarnation: IncarnationPayload;
 }
 
-export interface CommandEntry extends EntryStamp {
+interface CommandEntry extends EntryStamp {
   readonly namespace: string;
   readonly command: string;
   /** The client's request, as received and validated. */

@@ -22,7 +22,7 @@ import type { Execution } from './state/execution.js';
 import type { RecordStore } from './records/record-store.js';
 
 /** A command as it is run: its envelope's business is done. */
-export interface RunnableCommand {
+interface RunnableCommand {
   readonly namespace: string;
   readonly command: string;
   readonly data: Value;

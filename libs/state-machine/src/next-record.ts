@@ -23,7 +23,7 @@ export interface Moment {
 }
 
 /** A lease of `ttlMs` that begins now; null where there is no time to live. */
-export function leaseFrom({ context, age }: Moment, ttlMs: number | null): Lease | null {
+function leaseFrom({ context, age }: Moment, ttlMs: number | null): Lease | null {
   if (ttlMs === null) return null;
   const endsAt = (context.now + ttlMs) as LogTime;
   return { ttlMs, end: (age + ttlMs) as LogAge, endsAt, shownEnd: endsAt };

@@ -44,7 +44,7 @@ import { RecordStore } from './records/record-store.js';
 import type { RememberedCommand } from './deduplication/command-rows.js';
 import { RememberedCommands } from './deduplication/remembered-commands.js';
 
-export interface PartitionMachineOptions {
+interface PartitionMachineOptions {
   readonly partition: PartitionId;
   /** Kinds that the program brings. */
   readonly registry: KindRegistry;
@@ -58,7 +58,7 @@ export interface PartitionMachineOptions {
 }
 
 /** What the proposer knows already, so that this node need not parse the bytes again. */
-export interface CommandAttachment {
+interface CommandAttachment {
   readonly request: CommandRequest;
 }
 

@@ -23,7 +23,7 @@ const changeMs = 5_000;
 /** Of partitions in the text of a refusal. */
 const namedMax = 10;
 
-export type MemberChange = Extract<
+type MemberChange = Extract<
   SystemCommand,
   { type: 'ExpectMember' | 'DismissMember' | 'PinVoters' }
 >;

@@ -15,14 +15,14 @@ export interface SignInOffer {
 }
 
 /** `location`, or what a test puts in its place. */
-export interface PagePlace {
+interface PagePlace {
   readonly origin: string;
   readonly search: string;
   readonly hash: string;
 }
 
 /** `sessionStorage`: it outlives the way to the provider and back, and ends with the tab. */
-export interface TabStore {
+interface TabStore {
   getItem(key: string): string | null;
   setItem(key: string, value: string): void;
   removeItem(key: string): void;

@@ -20,7 +20,7 @@ const descriptionSchema = z.object({
 });
 const keysSchema = z.object({ keys: z.array(z.looseObject({ kty: z.string() })).max(100) });
 
-export interface OpenIdSettings {
+interface OpenIdSettings {
   /** As it stands in tokens, to the letter. */
   readonly issuer: string;
   /** Whom tokens must be meant for. */

@@ -21,7 +21,7 @@ const tokenCharsMax = 12 * 1024;
 const groupsMax = 1_000;
 
 /** Somebody for whom the provider has vouched. */
-export interface ProvedPerson {
+interface ProvedPerson {
   readonly name: string;
   readonly groups: readonly string[];
   /** Milliseconds since the epoch. */

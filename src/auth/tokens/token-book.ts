@@ -11,7 +11,7 @@ import {
 
 const tokenCharsMax = 256;
 
-export interface TokenBookEvents {
+interface TokenBookEvents {
   /** The file was read again. */
   readonly onReload: (tokens: number, groups: number) => void;
   /** It could not be: what was known before stays in force. */

@@ -21,7 +21,7 @@ export interface TokenEntry extends Right {
 }
 
 /** What everybody may do whom the provider counts among a group. */
-export interface GroupEntry extends Right {
+interface GroupEntry extends Right {
   readonly group: string;
 }
 

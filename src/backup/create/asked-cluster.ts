@@ -12,7 +12,7 @@ import { BackupFault } from '../manifest.js';
  */
 export type AskNode = (node: string, act: string, body: object) => Promise<object | null>;
 
-export interface AskedClusterOptions {
+interface AskedClusterOptions {
   readonly ask: AskNode;
   readonly clock: Clock;
   /** The node to ask; by default whichever is there, and another one when it goes. */

@@ -1,7 +1,7 @@
 import { BackupFault, type BackupFaultCode, type BackupManifest } from '../manifest.js';
 import { makeBackup, type MakingOptions } from './make-backup.js';
 
-export interface FollowOptions extends MakingOptions {
+interface FollowOptions extends MakingOptions {
   readonly everyMs: number;
   /** Ends it, at the next question to the cluster at the latest. */
   readonly signal: AbortSignal;

@@ -3,7 +3,7 @@ import { checkBlocks } from './check-blocks.js';
 import { readBackup, type ReadingOptions } from './open-backup.js';
 import { replayBackup, type ReplayOptions } from './replay.js';
 
-export interface VerifyOptions extends ReadingOptions, Pick<ReplayOptions, 'clock' | 'program'> {
+interface VerifyOptions extends ReadingOptions, Pick<ReplayOptions, 'clock' | 'program'> {
   /** Also runs every entry, and compares the states. */
   readonly withReplay?: boolean;
   readonly onReplay?: (entries: number, total: number) => void;

@@ -18,7 +18,7 @@ const versionsPerMsMax = 1_000;
 const clocksOffMs = 86_400_000;
 
 /** How a history goes on. */
-export interface NewIncarnation {
+interface NewIncarnation {
   readonly clusterId: string;
   readonly disks: Disks;
   readonly expected: readonly string[];
@@ -69,7 +69,7 @@ export class FirstEntries {
   }
 }
 
-export interface Begun {
+interface Begun {
   readonly partition: PartitionId;
   readonly end: LogEnd;
   /** Whose votes count from now on. */

@@ -25,7 +25,7 @@ interface Reading {
   readonly isFiltered: boolean;
 }
 
-export interface ConsulOptions {
+interface ConsulOptions {
   /** `http://127.0.0.1:8500`. */
   readonly url: string;
   readonly prefix: string;

@@ -39,7 +39,7 @@ interface Watched {
   };
 }
 
-export interface EtcdOptions {
+interface EtcdOptions {
   /** `http://127.0.0.1:2379`. */
   readonly url: string;
   readonly prefix: string;

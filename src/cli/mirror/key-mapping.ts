@@ -19,7 +19,7 @@ const mapping = z.strictObject({
   set: z.record(z.string(), z.unknown()).optional(),
 });
 export const mappings = z.array(mapping).min(1).max(100);
-export type KeyMapping = z.infer<typeof mapping>;
+type KeyMapping = z.infer<typeof mapping>;
 
 /** What a key means here. `place` is that of its mapping: those that stand first go first. */
 export interface Meant {

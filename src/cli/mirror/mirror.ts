@@ -12,7 +12,7 @@ export interface Refusal {
   readonly reason: string;
 }
 
-export interface MirrorCounts {
+interface MirrorCounts {
   /** Keys that are here as they are there. */
   readonly keys: number;
   readonly refused: number;
@@ -20,7 +20,7 @@ export interface MirrorCounts {
   readonly leftOut: number;
 }
 
-export interface MirrorEvents {
+interface MirrorEvents {
   /** Of the changes of one batch. */
   onProgress(done: number, total: number): void;
   /** All that the other store had then is here, but for what was refused. */
@@ -28,7 +28,7 @@ export interface MirrorEvents {
 }
 
 /** Sends one command until its fate is known, and resolves with why it was refused, or null. */
-export type Carry = (meant: Meant) => Promise<string | null>;
+type Carry = (meant: Meant) => Promise<string | null>;
 
 /** What was carried over already, so that a restart finds what was removed meanwhile. */
 export interface KnownKeys extends MirroredKeys {

@@ -21,7 +21,7 @@ export const settingBack = ({ kind, id, before, now }: ChangedRecord) => ({
   expect: now === null ? { absent: true as const } : { version: now.version },
 });
 
-export interface ToldChange {
+interface ToldChange {
   readonly type: string;
   readonly at: string;
   /** Left out for what nobody asked for. */

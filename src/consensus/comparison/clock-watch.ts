@@ -13,10 +13,10 @@ const roundMs = 5_000;
 const askMs = 1_000;
 const drainMs = 5_000;
 /** A clock that is further from the median of all is off. */
-export const clockOffsetMsMax = 5_000;
+const clockOffsetMsMax = 5_000;
 
 /** Answer of `node.clock`. */
-export interface ToldTime {
+interface ToldTime {
   /** The node's wall clock, in milliseconds since 1970. */
   readonly now: number;
 }

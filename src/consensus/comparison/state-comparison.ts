@@ -20,7 +20,7 @@ const askMs = 2_000;
 export const comparedMax = 1_000;
 
 /** Answer of `partition.marks`, in the order of the question. */
-export interface ToldMarks {
+interface ToldMarks {
   readonly marks: readonly (StateMark | null)[];
 }
 

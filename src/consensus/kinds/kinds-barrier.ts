@@ -12,7 +12,7 @@ const REFUSALS: readonly ErrorCode[] = [
   ...(['UNKNOWN_COMMAND', 'UNKNOWN_QUERY', 'UNKNOWN_KIND', 'INVALID_ARGUMENT'] as const),
 ];
 
-export const mayBeForKinds = (refusal: unknown): boolean =>
+const mayBeForKinds = (refusal: unknown): boolean =>
   refusal instanceof MetadError && REFUSALS.includes(refusal.code);
 
 /**

@@ -19,7 +19,7 @@ const knownMsMin = 24 * 3_600_000;
 const backupMsMax = 24 * 3_600_000;
 
 /** What a node says of its program, in `node.describe`. */
-export interface ToldProgram {
+interface ToldProgram {
   readonly version: string;
   /** The highest feature level that the program knows. */
   readonly knownLevel: number;

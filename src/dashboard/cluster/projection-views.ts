@@ -4,7 +4,7 @@ import type { ProjectionView } from './snapshot.js';
 type Tables = ProjectionView['tables'][number];
 
 /** Rates are measured between this and the report before, by whoever kept it. */
-export type RateOf = (node: string, projection: string, absorbed: number) => number | null;
+type RateOf = (node: string, projection: string, absorbed: number) => number | null;
 
 /** Joins what the nodes say of their projections, by name: of tables that they share, once. */
 export function projectionViews(reports: readonly NodeReport[], rateOf: RateOf): ProjectionView[] {

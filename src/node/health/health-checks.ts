@@ -15,7 +15,7 @@ interface Check {
   readonly check: () => CheckResult;
 }
 
-export interface ProbeReport {
+interface ProbeReport {
   readonly ok: boolean;
   readonly checks: readonly (CheckResult & { readonly name: string })[];
 }

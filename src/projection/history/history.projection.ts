@@ -73,7 +73,7 @@ const optional = true;
 const HELD_COLUMNS = [...OWNER_COLUMNS, LEASE_COLUMN].map(withCell);
 const asNumber = (type: ColumnType): ColumnType => (type === 'timestamp' ? 'bigint' : type);
 
-export const HISTORY_TABLE: TableShape = {
+const HISTORY_TABLE: TableShape = {
   name: 'history',
   about: 'Every change of every record, with its cause',
   // A history that begins with a snapshot has many records of one index and step.

@@ -4,7 +4,7 @@ import { describeFailure } from '@metad/projection';
 import type { PeerNodes } from '../projection-ports.js';
 import { isUnfinished, saveEnd, saveJob, type Job, type SavePorts } from './job-store.js';
 
-export type RollOutPorts = SavePorts & { readonly peers: PeerNodes };
+type RollOutPorts = SavePorts & { readonly peers: PeerNodes };
 
 /** How far one node is; kept in the job's report, so that a restart goes on where it was. */
 export interface NodeStep {

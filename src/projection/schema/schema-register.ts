@@ -19,7 +19,7 @@ export interface History {
 }
 
 /** The schema holds the tables of another cluster, which this one must not touch. */
-export class SchemaOfAnother extends Error {
+class SchemaOfAnother extends Error {
   override readonly name = 'SchemaOfAnother';
 
   constructor(schema: string, owner: string) {
@@ -30,7 +30,7 @@ export class SchemaOfAnother extends Error {
   }
 }
 
-export interface RegisterPorts {
+interface RegisterPorts {
   readonly node: string;
   readonly clock: Clock;
   leaderOf(partition: PartitionId): string | null;

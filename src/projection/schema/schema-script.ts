@@ -13,7 +13,7 @@ import { UnknownFlagError } from '../../config/command-line.js';
 import { MIGRATIONS } from '../../../migrations/index.js';
 import { MIGRATIONS_TABLE } from './read-model-schema.js';
 
-export interface SchemaScriptOptions {
+interface SchemaScriptOptions {
   readonly schema: string;
   /** Whom the nodes connect as; null where that is the owner. */
   readonly role: string | null;

@@ -4,7 +4,7 @@ import type { Bind, Item, ListQuery, SqlRow } from '@metad/kinds/queries';
 import { decodeCursor, encodeCursor, queryHash } from '@metad/kinds/queries';
 import type { Checkpoints, ReadModel } from '../query-ports.js';
 
-export interface PageRequest {
+interface PageRequest {
   readonly namespace: string;
   readonly params: Readonly<Record<string, unknown>>;
   readonly limit: number;
@@ -17,7 +17,7 @@ export interface Page {
   readonly cursor?: string;
 }
 
-export interface PageReading {
+interface PageReading {
   readonly page: Page;
   /** What all rows of the page hold at least. */
   readonly at: Checkpoints;

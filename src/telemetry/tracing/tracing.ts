@@ -7,7 +7,7 @@ import { CommandTrace, type CommandMoments } from './command-trace.js';
  * A span that is over when it is told of; `parent` null begins a trace. Times are on the
  * `performance.now()` clock. Returns its context.
  */
-export type WriteSpan = (
+type WriteSpan = (
   name: string,
   parent: SpanContext | null,
   endTime: number,

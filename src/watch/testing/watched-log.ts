@@ -9,7 +9,7 @@ import type { WatchedPartitions, WatchedRecords } from '../watch-ports.js';
 const PLAIN = { kind: 'command', data: new Uint8Array(), change: null } as const;
 
 /** What happened to one record, in words: enough to make an entry of it. */
-export interface Happening {
+interface Happening {
   readonly type?: string;
   readonly kind?: string;
   readonly namespace?: string;

@@ -21,7 +21,7 @@ import type { WatchSink } from '../watch-ports.js';
 import { parseStart } from '../watch-request.js';
 import type { WatchedLog } from './watched-log.js';
 
-export interface Received {
+interface Received {
   readonly event: string;
   readonly [field: string]: unknown;
 }

@@ -17,7 +17,7 @@ const shortLifeMs = 15_000;
 const drainMsMax = 20_000;
 
 /** What the launcher tells its user while the nodes run. */
-export interface ClusterEvents {
+interface ClusterEvents {
   onLine(node: string, line: LogLine): void;
   onNotice(text: string): void;
 }

@@ -6,7 +6,7 @@ import type { LaunchOptions } from './launch-options.js';
 /** A database that the launcher can start. Its files are in the subfolder of the same name. */
 type Database = Exclude<LaunchOptions['database'], 'auto'>;
 
-export interface DatabaseChoice {
+interface DatabaseChoice {
   readonly database: Database;
   /** Why PGlite is used although it was not requested. */
   readonly reason: string | null;

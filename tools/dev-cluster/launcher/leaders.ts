@@ -19,7 +19,7 @@ const requestMs = 1_000;
 const pollMs = 100;
 
 /** Asks every node at once. A node that does not answer contributes nothing. */
-export async function readLeadership(
+async function readLeadership(
   requester: Requester,
   nodes: readonly string[],
   prefix: string,

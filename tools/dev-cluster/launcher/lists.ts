@@ -14,7 +14,7 @@ const noticeIntervalMs = 10_000;
 /** A paused or halted projection serves its rows, and only an operator can make it continue. */
 const SERVING: ReadonlySet<ProjectionStatus['state']> = new Set(['live', 'paused', 'halted']);
 
-export interface ListsOptions {
+interface ListsOptions {
   /** The subject prefix of the cluster. */
   readonly prefix: string;
   /** True if HTTP requires a token. A request without one would be audited as a failed login. */

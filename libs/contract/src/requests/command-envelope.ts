@@ -12,7 +12,7 @@ const plainText = (charsMax: number) =>
     .regex(/^[^\p{Cc}\p{Cs}]*$/u, 'must not contain control characters or half a surrogate pair');
 
 /** What a caller calls itself. */
-export const claimedActor = plainText(256).refine((name) => !looksProved(name), CLAIM_RULE);
+const claimedActor = plainText(256).refine((name) => !looksProved(name), CLAIM_RULE);
 
 /** The envelope around every command; `data` and `expect` are checked by the command's kind. */
 export const commandEnvelope = z.strictObject({

@@ -1,7 +1,7 @@
 type Data = Readonly<Record<string, unknown>>;
 
 /** A command, as `metactl cmd` takes it. */
-export interface SaidCommand {
+interface SaidCommand {
   readonly command: string;
   readonly namespace: string;
   readonly data: Data;

@@ -20,7 +20,7 @@ const PAST: Readonly<Record<string, string>> = {
   priority: 'r.priority',
 };
 
-export const ROUTE_TABLE: TableShape = {
+const ROUTE_TABLE: TableShape = {
   name: 'route',
   about: 'Routes of all routing tables',
   keyColumns: 3,

@@ -18,7 +18,7 @@ const PAST: Readonly<Record<string, string>> = {
 };
 
 /** Rows carry nothing of the whole map: a change of one shard rewrites that shard's row alone. */
-export const SHARD_TABLE: TableShape = {
+const SHARD_TABLE: TableShape = {
   name: 'shard',
   about: 'Shards of all shard maps',
   keyColumns: 3,

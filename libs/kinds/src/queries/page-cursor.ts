@@ -26,7 +26,7 @@ export function encodeCursor(hash: string, keys: readonly (string | number)[]): 
 }
 
 /** What a key of the order is: text, or an integer that is no further from 0 than this one. */
-export type KeyType = 'text' | number;
+type KeyType = 'text' | number;
 
 /** Throws INVALID_ARGUMENT when the text is no cursor, or one of another list. */
 export function decodeCursor(

@@ -76,7 +76,7 @@ export interface RowQuery<P = never> extends Omit<ListQuery<P>, 'mode'> {
 }
 
 /** Events instead of records: another stage answers, which registers with the query's entry. */
-export interface EventsQuery {
+interface EventsQuery {
   readonly mode: 'events';
   readonly name: string;
   readonly params: z.ZodType;

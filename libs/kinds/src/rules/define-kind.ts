@@ -9,7 +9,7 @@ import { expectationOf } from './expectation.js';
 import type { CommandDefinition, KindDefinition, RecordForm, Restate } from './kind.js';
 
 /** What a declaration leaves to code: its commands and events that are `rule`. */
-export interface CodedRules<V extends Value, C extends KindCommand, E extends DomainEvent> {
+interface CodedRules<V extends Value, C extends KindCommand, E extends DomainEvent> {
   readonly commands: readonly CommandDefinition[];
   readonly decider: Decider<V, C, E>;
   /** Of records that hold more than is declared. */

@@ -17,7 +17,7 @@ import { equals, holds, holdsJson, labelled, labelParam } from '../queries/searc
 import type { Bind } from '../queries/query-definition.js';
 
 /** How a field is checked where it can be wrong: made when that is asked for. */
-export interface FieldSchemas {
+interface FieldSchemas {
   readonly schema: z.ZodType;
   /** The same in a command that changes only what it names. */
   readonly patch?: z.ZodType;
@@ -26,7 +26,7 @@ export interface FieldSchemas {
 }
 
 /** What follows from the type of a field. */
-export interface FieldRules {
+interface FieldRules {
   readonly schemas: () => FieldSchemas;
   /** Spares plain data the schema. */
   readonly plain: PlainCheck;

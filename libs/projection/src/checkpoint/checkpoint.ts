@@ -14,7 +14,7 @@ export interface Checkpoint {
 }
 
 /** Which row of the checkpoints. */
-export interface CursorName {
+interface CursorName {
   readonly projection: string;
   readonly version: number;
   readonly partition: PartitionId;

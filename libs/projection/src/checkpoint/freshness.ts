@@ -2,7 +2,7 @@ import { Rounds, type Clock, type PartitionId } from '@metad/foundation';
 import type { OrderedProcessor } from '../processor/processor.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 
-export interface FreshnessPorts {
+interface FreshnessPorts {
   readonly database: SqlDatabase;
   readonly processor: OrderedProcessor;
   readonly clock: Clock;

@@ -15,7 +15,7 @@ import { AFTER_SKIPPED } from './parked.js';
 
 export type StoredLetter = DeadLetterEntity;
 
-export interface DeadLetterPorts {
+interface DeadLetterPorts {
   readonly database: SqlDatabase;
   readonly processor: OrderedProcessor;
   readonly incarnation: string;

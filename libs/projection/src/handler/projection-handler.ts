@@ -45,7 +45,7 @@ export type FailurePolicy =
   | 'park';
 
 /** What an application has declared, and may declare otherwise while there are records. */
-export interface AppliedSource {
+interface AppliedSource {
   /**
    * Generation of all kinds at which its kind came: another kind of the same name has another one.
    * Null for a projection that the application's program brings.

@@ -54,7 +54,7 @@ export const joining = (session: SqlSession): SqlDatabase => ({
 });
 
 /** What a failed statement lets the writer conclude. */
-export type SqlFailure =
+type SqlFailure =
   /** The database is away, overloaded, full or restarting: wait and try the same again. */
   | 'unavailable'
   /** A value that a column cannot hold: the same batch fails again. */

@@ -16,7 +16,7 @@ export interface BackOff {
 
 export const defaultBackOff: BackOff = { firstMs: 50, mostMs: 2_000 };
 
-export interface DeliveryPorts extends WritePorts {
+interface DeliveryPorts extends WritePorts {
   readonly clock: Clock;
   readonly backOff: BackOff;
   /** Called before each wait, and with null once the database answered again. */

@@ -20,7 +20,7 @@ import { Slices } from './slices.js';
 import type { Watermark } from './watermark.js';
 import { WrittenTables, type DurableCheckpoint } from './written-tables.js';
 
-export type ProcessorState = 'starting' | 'running' | 'waiting' | 'stopped';
+type ProcessorState = 'starting' | 'running' | 'waiting' | 'stopped';
 
 /** Work that waits for the moment between two batches. */
 interface Exclusive {

@@ -38,7 +38,7 @@ export interface Fault {
 }
 
 /** Why the changes of a record wait. */
-export interface Parked {
+interface Parked {
   readonly reason: string;
   /** False until the change that its handler refused has become a letter. */
   hasLetter: boolean;

@@ -29,7 +29,7 @@ export interface PartitionScan {
 }
 
 /** Goes through the rows that the state machine's records make, once. */
-export type ExpectedRows = (visit: (table: VersionedTable, row: Row) => void) => Promise<void>;
+type ExpectedRows = (visit: (table: VersionedTable, row: Row) => void) => Promise<void>;
 
 export function expectedRows(
   version: ProjectionVersion,

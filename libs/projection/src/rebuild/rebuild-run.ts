@@ -25,7 +25,7 @@ import type { VerificationReport } from './verification.js';
  * killed goes on where it was. Partitions come one after another: a replay holds the state of one
  * partition, not of all.
  */
-export interface RebuildPorts {
+interface RebuildPorts {
   readonly source: EntrySource & RebuildSource;
   readonly database: SqlDatabase;
   readonly processor: OrderedProcessor;
@@ -53,7 +53,7 @@ export interface RebuildOptions {
   readonly compareWithLive?: boolean;
 }
 
-export interface RebuildProgress {
+interface RebuildProgress {
   /** Entries absorbed and entries there are, over all partitions. */
   readonly done: number;
   readonly total: number;

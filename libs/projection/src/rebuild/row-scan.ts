@@ -9,13 +9,13 @@ import type { Cell, Column, Row } from '../table/table-shape.js';
 
 const FETCH_ROWS = 2_000;
 
-export interface ScannedRow {
+interface ScannedRow {
   readonly partition: PartitionId;
   readonly row: Row;
 }
 
 /** Entries of the log, whose index is the first column of what is only added to. */
-export interface LogSpan {
+interface LogSpan {
   readonly after: LogIndex;
   readonly to: LogIndex;
 }

@@ -7,7 +7,7 @@ import { RowDigest } from '../table/row-digest.js';
 import { quoted } from '../table/statements.js';
 import type { RecordsAt } from './verification.js';
 
-export interface SnapshotLoadPorts {
+interface SnapshotLoadPorts {
   readonly changesMax: number;
   /** The partition's state; null when there is none to begin with. */
   state(partition: PartitionId): Promise<RecordsAt | null>;

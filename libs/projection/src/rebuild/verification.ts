@@ -28,7 +28,7 @@ export interface RecordSource extends PastSource {
 }
 
 /** One partition: three digests of the same rows at the same index, which must be equal. */
-export interface PartitionFinding {
+interface PartitionFinding {
   readonly partition: PartitionId;
   readonly index: LogIndex;
   readonly rows: number;

@@ -19,7 +19,7 @@ import { VersionEntity, type VersionState } from './version.entity.js';
 
 const NOT_LIVE = Not<VersionState>('live');
 
-export type CataloguedVersion = Pick<VersionEntity, 'projection' | 'version' | 'state' | 'source'>;
+type CataloguedVersion = Pick<VersionEntity, 'projection' | 'version' | 'state' | 'source'>;
 
 /** Returns the versions of all projections, oldest first. */
 export async function cataloguedVersions(

@@ -13,7 +13,7 @@ import type { TableHint } from './table-hints.js';
 const hurriedMs = 100;
 
 /** Of the processor that writes what is this node's. */
-export interface SharedPorts extends ProcessorPorts {
+interface SharedPorts extends ProcessorPorts {
   live(): readonly ProjectionVersion[];
   /** There is a reason to write, or to end, at once. */
   hurry(): void;

@@ -1,5 +1,5 @@
 /** The bytes end before the value does, or hold a value that no writer of ours produces. */
-export type DecodeErrorCode = 'TRUNCATED' | 'MALFORMED';
+type DecodeErrorCode = 'TRUNCATED' | 'MALFORMED';
 
 /** Bytes that cannot be read. The caller may conclude that nothing of the frame is to be used. */
 export class DecodeError extends Error {

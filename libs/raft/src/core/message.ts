@@ -28,13 +28,13 @@ export interface PreVoteRequest extends Candidacy {
   readonly kind: 'preVote';
 }
 
-export interface VoteResponse extends Envelope {
+interface VoteResponse extends Envelope {
   readonly kind: 'voteResponse';
   readonly granted: boolean;
 }
 
 /** `term` is that of the request when granted, the answerer's own when refused. */
-export interface PreVoteResponse extends Envelope {
+interface PreVoteResponse extends Envelope {
   readonly kind: 'preVoteResponse';
   readonly granted: boolean;
 }
@@ -87,13 +87,13 @@ export interface InstallSnapshot extends Envelope {
 }
 
 /** A follower asks its leader for a read index. */
-export interface ReadIndexRequest extends Envelope {
+interface ReadIndexRequest extends Envelope {
   readonly kind: 'readIndex';
   /** Chosen by the follower; comes back in the response. */
   readonly context: number;
 }
 
-export interface ReadIndexResponse extends Envelope {
+interface ReadIndexResponse extends Envelope {
   readonly kind: 'readIndexResponse';
   readonly context: number;
   /** 0 when refused: not leader, or nothing committed in this term yet. */
@@ -101,7 +101,7 @@ export interface ReadIndexResponse extends Envelope {
 }
 
 /** The leader orders a caught-up peer to campaign at once (thesis §3.10). */
-export interface TimeoutNow extends Envelope {
+interface TimeoutNow extends Envelope {
   readonly kind: 'timeoutNow';
 }
 

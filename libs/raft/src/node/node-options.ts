@@ -128,7 +128,7 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
 /** Ticks are half a heartbeat: fine enough for jitter, coarse enough to cost nothing. */
 export const HEARTBEAT_TICKS = 2;
 
-export interface TickTimes {
+interface TickTimes {
   readonly tickMs: number;
   readonly electionTicks: number;
 }

@@ -36,7 +36,7 @@ const smoothing = 0.1;
 const smooth = (before: number, value: number): number => before + (value - before) * smoothing;
 
 /** The part of it that the loop itself counts. */
-export type LoopCounters = Pick<
+type LoopCounters = Pick<
   NodeStatsSnapshot,
   | 'rounds'
   | 'entriesWritten'

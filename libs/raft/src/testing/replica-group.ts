@@ -39,7 +39,7 @@ export const replicaOptions = (
 });
 
 /** One replica with its log, and what it applied. */
-export interface GroupMember {
+interface GroupMember {
   readonly name: NodeName;
   readonly log: MemoryLog;
   readonly replica: Replica;
@@ -47,7 +47,7 @@ export interface GroupMember {
 }
 
 /** `compactEvery`: forget applied entries, in log and list, beyond so many; 0 keeps everything. */
-export type GroupOptions = Partial<ReplicaOptions> & { readonly compactEvery?: number };
+type GroupOptions = Partial<ReplicaOptions> & { readonly compactEvery?: number };
 
 /**
  * Replicas in memory, written and delivered at once: the smallest possible driver. `lose` decides

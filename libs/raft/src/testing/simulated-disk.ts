@@ -10,7 +10,7 @@ export class PowerLoss extends Error {
   override readonly name = 'PowerLoss';
 }
 
-export interface SimulatedDiskOptions {
+interface SimulatedDiskOptions {
   readonly clock: Clock;
   readonly seed: number;
   /** Bytes that fit; default without end. */

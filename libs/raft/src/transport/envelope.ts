@@ -29,7 +29,7 @@ const NAME_BYTES_MAX = 64;
 /** The most that an envelope adds to its content. */
 export const ENVELOPE_BYTES_MAX = FIXED_BYTES + 5 * (NAME_BYTES_MAX + 1) + SEAL_BYTES;
 
-export interface EnvelopeOptions {
+interface EnvelopeOptions {
   readonly cluster: string;
   readonly self: NodeName;
   /** Identity of this node's data directory. */
@@ -41,7 +41,7 @@ export interface EnvelopeOptions {
   readonly secrets: readonly string[];
 }
 
-export type EnvelopeKind = 'request' | 'answer' | 'counterRefused';
+type EnvelopeKind = 'request' | 'answer' | 'counterRefused';
 
 export interface Opened {
   readonly kind: EnvelopeKind;

@@ -48,7 +48,7 @@ function* nullsIn(value: unknown, path: string): Generator<string> {
 }
 
 /** The one record that a command is about; null if there is none, undefined if it has many. */
-export type FindRecord = (addressed: AddressedRequest) => StoredRecord | null | undefined;
+type FindRecord = (addressed: AddressedRequest) => StoredRecord | null | undefined;
 
 /** The answer to a command whose id has been seen: its outcome, or a refusal of the id. */
 export function repeat(

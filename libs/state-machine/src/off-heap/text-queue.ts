@@ -8,7 +8,7 @@ const OFFSET_MASK = 0xffff;
 const [NEWLINE, SPACE, ZERO] = [0x0a, 0x20, 0x30];
 
 /** Lines that stay as they are until the image is released. */
-export interface LinesImage {
+interface LinesImage {
   readonly written: readonly Buffer[];
   release(): void;
 }

@@ -42,7 +42,7 @@ const PLAIN_VALUE = 2;
 const SHORT = 1_024;
 
 /** Bytes and the same bytes: of a chunk, or of an image. */
-export interface RecordBytes {
+interface RecordBytes {
   readonly bytes: Buffer;
   readonly view: DataView;
 }

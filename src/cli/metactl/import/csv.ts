@@ -1,7 +1,7 @@
 import { UsageError } from '../../errors.js';
 
 /** A row of a CSV file: its fields, and the exact text it was made of. */
-export interface CsvRow {
+interface CsvRow {
   readonly fields: readonly string[];
   readonly text: string;
 }

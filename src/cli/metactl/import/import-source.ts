@@ -8,7 +8,7 @@ import { readCsv } from './csv.js';
 import { parseLine } from './import-line.js';
 import type { CsvMapping, ImportCommand, ImportLine } from './import-line.js';
 
-export interface SourceOptions {
+interface SourceOptions {
   /** `-` is stdin. */
   readonly path: string;
   readonly format: 'ndjson' | 'csv';

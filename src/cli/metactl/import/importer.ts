@@ -11,7 +11,7 @@ import { LineOrder, recordPath } from './line-order.js';
 /** Sends one command until its fate is known. */
 type Send = (namespace: string, command: string, request: CommandRequest) => Promise<CommandReply>;
 
-export interface ImportOptions {
+interface ImportOptions {
   /** Commands under way at once. */
   readonly concurrency: number;
   /** Part of every command id: another label is another import of the same lines. */
@@ -20,7 +20,7 @@ export interface ImportOptions {
   readonly failFast: boolean;
 }
 
-export interface ImportEvents {
+interface ImportEvents {
   /** A line was refused, for good; the import goes on unless `failFast`. */
   onRejected(line: ImportLine, error: { code: string; message: string }): void;
   onProgress(settled: number, counts: ImportCounts): void;

@@ -9,7 +9,7 @@ export interface DeclarationText {
 }
 
 /** What keeps a text from being YAML, and where. */
-export interface SyntaxFault {
+interface SyntaxFault {
   readonly place: string;
   readonly reason: string;
 }

@@ -43,7 +43,7 @@ export const show = asking({}, async (session, _values, kind) => {
 });
 
 /** A field is a line, where it has room. */
-export function declarationText(written: unknown): string {
+function declarationText(written: unknown): string {
   const document = new Document(written);
   visit(document, {
     Collection: (_key, node, path) => {

@@ -16,7 +16,7 @@ interface SessionValues {
 }
 
 /** What a node said, or why it said nothing. */
-export interface NodeAnswer {
+interface NodeAnswer {
   readonly node: string;
   readonly reply: Row;
   readonly error: string | null;

@@ -34,7 +34,7 @@ export const nodeTone = (view: NodeView): Found =>
 export const projectionTone = (state: ProjectionView['tables'][number]['state']): Found =>
   state === 'live' ? 'ok' : state === 'fenced' || state === 'halted' ? 'bad' : 'warn';
 
-export interface Trouble {
+interface Trouble {
   readonly tone: 'bad' | 'warn';
   readonly text: string;
   readonly href: string;

@@ -105,7 +105,7 @@ export const messageOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 
 /** One of several acts, each of which asks before it is done. */
-export interface Choice {
+interface Choice {
   readonly title: string;
   readonly does: string;
   readonly isPossible: boolean;

@@ -4,7 +4,7 @@ import { whyNotOperate } from '../data/rights.js';
 import { Field } from '../parts/parts.js';
 import { openChoices, openDialog, tell } from './dialog.js';
 
-export interface ActedProjection {
+interface ActedProjection {
   readonly name: string;
   /** Who is asked to act. */
   readonly node: string;

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 
-export type Tone = 'ok' | 'warn' | 'bad' | 'accent' | '';
+type Tone = 'ok' | 'warn' | 'bad' | 'accent' | '';
 
 interface Parts {
   readonly children?: ComponentChildren;

@@ -8,7 +8,7 @@ const isLabel = (wanted: string): boolean => labelsPatch.safeParse(wantedLabels(
 
 /** `"app=web"`, `"app"` for any value, or `{"app": "web", …}` for all of several. */
 export const labelParam = z.union([text.refine(isLabel, form), labels], form);
-export type LabelParam = z.infer<typeof labelParam>;
+type LabelParam = z.infer<typeof labelParam>;
 
 export const equals =
   (column: string) =>

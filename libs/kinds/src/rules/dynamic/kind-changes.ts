@@ -60,7 +60,7 @@ function narrows(before: FieldDeclaration | undefined, after: FieldDeclaration):
 }
 
 /** One thing that two declarations say differently. */
-export interface Difference {
+interface Difference {
   readonly field: string;
   readonly before?: unknown;
   readonly after?: unknown;

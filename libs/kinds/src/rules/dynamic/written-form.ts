@@ -3,7 +3,7 @@ import { z } from 'zod';
 // The form in which applications write their kinds, as data.
 
 export const fieldsMax = 64;
-export const indexesMax = 16;
+const indexesMax = 16;
 const valuesMax = 64;
 const aboutCharsMax = 1_000;
 const listMax = 1_024;
@@ -59,7 +59,7 @@ export const indexes = z
   .array(z.union([fieldName, fieldNames]))
   .max(indexesMax, `must be ${indexesMax} or less`);
 
-export const kindName = z
+const kindName = z
   .string()
   .max(40, 'must not exceed 40 characters')
   .regex(/^[a-z][a-z0-9]*(-[a-z0-9]+)*$/, 'must be small letters, digits and dashes, as gpu-pool');

@@ -3,7 +3,7 @@ import type { Shard, ShardMapData } from '../../index.js';
 /** End of a hash keyspace: one more than the highest point. */
 export const HASH_END = 0x1_0000_0000;
 
-export type KeyspaceName = ShardMapData['keyspace'];
+type KeyspaceName = ShardMapData['keyspace'];
 export type Bound = Shard['start'];
 
 /** True if `bound` can stand in this keyspace at all. */
@@ -22,8 +22,8 @@ export function compareBounds(left: Bound, right: Bound): number {
 export const isAbove = (end: Bound, start: Bound): boolean =>
   end === '' || compareBounds(start, end) < 0;
 
-export const firstBound = (keyspace: KeyspaceName): Bound => (keyspace === 'hash' ? 0 : '');
-export const lastBound = (keyspace: KeyspaceName): Bound => (keyspace === 'hash' ? HASH_END : '');
+const firstBound = (keyspace: KeyspaceName): Bound => (keyspace === 'hash' ? 0 : '');
+const lastBound = (keyspace: KeyspaceName): Bound => (keyspace === 'hash' ? HASH_END : '');
 
 /**
  * What keeps these shards, in order of `start`, from being a complete division of the keyspace;

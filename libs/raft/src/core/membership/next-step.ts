@@ -3,7 +3,7 @@ import type { ConfChange, ConfState, ConfStep } from '../entry.js';
 import { isJoint, membersOf } from './configuration.js';
 
 /** What the leader of a partition knows of the others. */
-export interface MemberFacts {
+interface MemberFacts {
   /** It has gone away. One that was never heard of may be there. */
   isDown(node: NodeName): boolean;
   /** Its replica answers and has nearly all that is committed: it can carry the partition. */

@@ -1,7 +1,7 @@
 import type { NodeName } from '@metad/foundation';
 import type { ConfState } from '../entry.js';
 
-export type VoteResult = 'won' | 'lost' | 'pending';
+type VoteResult = 'won' | 'lost' | 'pending';
 
 const majorityOf = (count: number): number => (count >> 1) + 1;
 

@@ -24,7 +24,7 @@ import type { RaftState } from './raft-state.js';
 export type Refusal = 'receiver' | 'term' | 'leader' | 'log' | 'index' | 'forgotten';
 
 /** Elections that fail raise the term one by one: a leap beyond this is none of their making. */
-export const termLeapMax = 1_000_000;
+const termLeapMax = 1_000_000;
 
 /** Null when the message can be taken. Looks at each message before anything changes. */
 export function refusalOf(raft: RaftState, message: Message): Refusal | null {

@@ -95,7 +95,7 @@ export function writeStoppedItem(writer: ByteWriter, partition: PartitionId): vo
 }
 
 /** Receives the items of a frame in the order in which they were written. */
-export interface RoundFrameVisitor {
+interface RoundFrameVisitor {
   onMessage(partition: PartitionId, message: Message): void;
   onQuiet(from: Ends['from'], notice: QuietNotice): void;
   onAwake(partition: PartitionId): void;

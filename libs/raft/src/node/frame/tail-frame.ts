@@ -6,7 +6,7 @@ import { FRAME_KIND, FRAME_VERSION } from './round-frame.js';
 import { openSideFrame } from './side-frame.js';
 
 /** Asks a node for the end of its replica's log: see `Refill`. */
-export interface TailInquiry {
+interface TailInquiry {
   readonly partition: PartitionId;
   readonly from: LogIndex;
 }

@@ -32,7 +32,7 @@ export interface Hello {
   readonly former?: readonly string[];
 }
 
-export interface JoinOptions {
+interface JoinOptions {
   readonly hello: Hello;
   readonly identity: DiskIdentity;
   /** Asks one peer; null when it does not answer. */
@@ -43,7 +43,7 @@ export interface JoinOptions {
 }
 
 /** The history that a node takes part in. */
-export interface Joined {
+interface Joined {
   readonly members: MemberList;
   /** Only where the node is new in a history that others began. */
   readonly began: Beginning | null;

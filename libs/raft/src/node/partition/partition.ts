@@ -11,7 +11,7 @@ import type { Reads } from './reads.js';
 import type { Refill } from './refill.js';
 
 /** What a partition is made of. */
-export interface PartitionParts {
+interface PartitionParts {
   readonly id: PartitionId;
   readonly replica: Replica;
   readonly machine: StateMachine;

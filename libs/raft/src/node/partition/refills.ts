@@ -13,7 +13,7 @@ import { tailOf } from './log-tail.js';
 /** Ticks between two steps of a refill. */
 const stepTicks = 5;
 
-export interface RefillsHost {
+interface RefillsHost {
   partition(id: PartitionId): Partition | null;
   /** A replica takes no part until it knows what it must not forget. */
   onSuspended(partition: Partition): void;

@@ -1,7 +1,7 @@
 import type { Beat } from '../frame/round-frame.js';
 
 /** What this node believes of a peer's process. */
-export type PeerState = 'unknown' | 'alive' | 'silent' | 'gone';
+type PeerState = 'unknown' | 'alive' | 'silent' | 'gone';
 
 /** What a piece of evidence changed. */
 export type LivenessChange = 'none' | 'up' | 'restarted' | 'down';

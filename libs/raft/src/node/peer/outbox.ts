@@ -12,7 +12,7 @@ import type { QuietNotice } from '../frame/round-frame.js';
 import { LatelySent } from './lately-sent.js';
 
 /** Called when an append had to be dropped: the core must probe for it again. */
-export type AppendDropped = (partition: PartitionId, peer: NodeName) => void;
+type AppendDropped = (partition: PartitionId, peer: NodeName) => void;
 
 /** What a message counts for besides its entries. */
 const messageBytes = 48;

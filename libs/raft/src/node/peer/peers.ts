@@ -13,7 +13,7 @@ import { PeerLink } from './peer-link.js';
 import type { LinkHost } from './peer-link.js';
 
 /** What arrives from peers, handed to the rest of the node. */
-export interface PeerEvents {
+interface PeerEvents {
   beat(): Beat;
   onMessage(partition: PartitionId, message: Message): void;
   onQuiet(from: NodeName, notice: QuietNotice): void;

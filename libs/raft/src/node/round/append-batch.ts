@@ -10,7 +10,7 @@ import type { Partition } from '../partition/partition.js';
 const commitHintEntries = 64;
 
 /** A Ready in a batch: what it writes, which may be nothing, and whom to tell afterwards. */
-export interface BatchItem extends PartitionWrite {
+interface BatchItem extends PartitionWrite {
   readonly owner: Partition;
   readonly ready: Ready;
 }

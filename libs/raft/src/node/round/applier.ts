@@ -2,7 +2,7 @@ import type { Entry } from '../../core/index.js';
 import type { Partition } from '../partition/partition.js';
 
 /** What the applier tells its node. */
-export interface ApplyHost {
+interface ApplyHost {
   readonly entriesPerTurn: number;
   readonly entriesPerPartitionTurn: number;
   /** `count` entries up to `partition.appliedIndex` were consumed. */

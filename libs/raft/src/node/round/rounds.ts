@@ -9,7 +9,7 @@ import { AppendBatch } from './append-batch.js';
 import type { Applier } from './applier.js';
 
 /** What a round asks of the rest of the node. */
-export interface RoundHost {
+interface RoundHost {
   readonly proposalsPerRoundMax: number;
   readonly proposalBytesPerRoundMax: number;
   nextReadContext(): number;
@@ -27,7 +27,7 @@ export interface RoundHost {
   onLogFailed(error: unknown): void;
 }
 
-export interface RoundParts {
+interface RoundParts {
   readonly log: NodeLog;
   readonly applier: Applier;
   readonly turns: Turns;

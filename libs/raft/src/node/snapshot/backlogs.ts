@@ -4,7 +4,7 @@ import type { RecoveredPartition } from '../../storage/log-port.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
 
-export interface BacklogHost {
+interface BacklogHost {
   /** The state machine holds the state as of `index`. */
   onInstalled(partition: Partition, index: LogIndex): void;
   onFailed(partition: Partition, error: unknown): void;

@@ -8,7 +8,7 @@ import { SnapshotSender } from './snapshot-sender.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 
 /** What snapshots tell the rest of the node. */
-export interface SnapshotHost {
+interface SnapshotHost {
   partition(id: PartitionId): Partition | null;
   /** The state machine holds the snapshot at `index`. */
   onInstalled(partition: Partition, index: LogIndex): void;

@@ -21,7 +21,7 @@ interface OpenReceipt {
   passedOver: number;
 }
 
-export interface ReceiverHost {
+interface ReceiverHost {
   readonly self: NodeName;
   /** True when this node has a replica that could use a snapshot at that index now. */
   wants(partition: PartitionId, snapshot: StoredSnapshot): boolean;

@@ -10,7 +10,7 @@ import type { SnapshotAnswer, SnapshotRequest } from './snapshot-frames.js';
 const attemptsMax = 5;
 
 /** Told once for each `send`. */
-export type TransferDone = (partition: Partition, peer: NodeName, delivered: boolean) => void;
+type TransferDone = (partition: Partition, peer: NodeName, delivered: boolean) => void;
 
 interface Transfer {
   readonly partition: Partition;

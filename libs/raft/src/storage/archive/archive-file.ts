@@ -20,7 +20,7 @@ import { checksum } from '../wal/format/checksum.js';
  *   "METADARC" u16 version u32 partition
  *   block: u32 compressed bytes, u32 bytes, u32 CRC32C of both sizes and the compressed bytes
  */
-export const ARCHIVE_VERSION = 1;
+const ARCHIVE_VERSION = 1;
 const HEADER_BYTES = 14;
 const BLOCK_HEADER_BYTES = 12;
 const BLOCK_BYTES_MAX = 64 * 1024 * 1024;
@@ -30,7 +30,7 @@ const MAGIC = Uint8Array.from('METADARC', (letter) => letter.charCodeAt(0));
 const digits = (value: number): string => String(value).padStart(15, '0');
 
 /** What a file holds, and when it was written (milliseconds of the node's clock). */
-export interface ArchivedRange extends ArchiveRange {
+interface ArchivedRange extends ArchiveRange {
   readonly partition: PartitionId;
   readonly writtenAt: number;
 }
@@ -77,7 +77,7 @@ export async function packBlock(entries: readonly Entry[], raw: ByteWriter): Pro
 }
 
 /** What the name of a file promises of its content. */
-export interface ArchiveName extends ArchiveRange {
+interface ArchiveName extends ArchiveRange {
   readonly path: string;
   readonly partition: PartitionId;
 }

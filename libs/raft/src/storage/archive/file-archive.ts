@@ -14,7 +14,7 @@ import {
   readArchiveFile,
 } from './archive-file.js';
 
-export interface ArchiveOptions {
+interface ArchiveOptions {
   /** The node's data directory; the archive lives in `archive/` below it. */
   readonly directory: string;
   readonly clock: Clock;
@@ -38,7 +38,7 @@ export function openArchive(options: ArchiveOptions): FileArchive {
 }
 
 /** One file for each compaction: `p<partition>.<first>-<last>.<written at>.arc`. */
-export class FileArchive implements Archive {
+class FileArchive implements Archive {
   private readonly directory: string;
   private readonly files = new Map<PartitionId, ArchivedFile[]>();
   private temporaries = 0;

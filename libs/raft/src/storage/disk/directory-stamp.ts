@@ -54,7 +54,7 @@ function decode(bytes: Uint8Array): DirectoryStamp | null {
   return sum === expected ? (JSON.parse(text) as DirectoryStamp) : null;
 }
 
-export interface FoundStamp {
+interface FoundStamp {
   readonly stamp: DirectoryStamp | null;
   /** Copies that exist, and those of them that are damaged. */
   readonly present: number;

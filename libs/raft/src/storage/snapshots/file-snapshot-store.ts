@@ -19,7 +19,7 @@ import {
 import type { SnapshotFooter } from './snapshot-file.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 
-export interface SnapshotStoreOptions {
+interface SnapshotStoreOptions {
   /** The node's data directory; snapshots live in `snapshots/` below it. */
   readonly directory: string;
   readonly fileSystem?: FileSystem;

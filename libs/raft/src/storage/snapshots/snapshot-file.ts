@@ -15,7 +15,7 @@ import { SnapshotCorruption, type StoredSnapshot } from '../snapshot-port.js';
  *
  * The footer is written last, so a file that has one is complete.
  */
-export const SNAPSHOT_VERSION = 1;
+const SNAPSHOT_VERSION = 1;
 export const SNAPSHOT_HEADER_BYTES = 14;
 export const CHUNK_HEADER_BYTES = 8;
 const TRAILER_BYTES = 8;

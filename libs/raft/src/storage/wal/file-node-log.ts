@@ -26,7 +26,7 @@ import type { SyncPace } from './write/sync-pace.js';
 import type { TailBudget } from './partition/tail-budget.js';
 
 /** The parts a log is made of; `open-node-log.ts` puts them together. */
-export interface LogParts {
+interface LogParts {
   readonly segments: Segments;
   readonly use: SegmentUse;
   readonly budget: TailBudget;

@@ -12,7 +12,7 @@ export const segmentName = (sequence: number): string =>
   `${String(sequence).padStart(12, '0')}${SUFFIX}`;
 
 /** The number of the segment in a file of this name; null for any other file. */
-export function segmentNumber(name: string): number | null {
+function segmentNumber(name: string): number | null {
   const match = /^(\d{12})\.log$/.exec(name);
   return match === null ? null : Number(match[1]);
 }
@@ -25,7 +25,7 @@ export const listSegments = (fileSystem: FileSystem, directory: string): number[
     .filter((number) => number !== null);
 
 /** What stands in the first 64 bytes of a segment. */
-export interface SegmentHeader {
+interface SegmentHeader {
   readonly version: number;
   readonly sequence: number;
   readonly salt: number;

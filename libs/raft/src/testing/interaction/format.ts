@@ -5,7 +5,7 @@ import type { ConfChange, ConfState, Entry, Message, ReplicaStatus } from '../..
 
 const decoder = new TextDecoder();
 
-export function showChange(change: ConfChange): string {
+function showChange(change: ConfChange): string {
   if (change.steps.length === 0) return 'leave';
   const marks = { addVoter: '+', addLearner: '~', remove: '-' };
   const steps = change.steps.map(({ action, node }) => `${marks[action]}${node}`).join(' ');

@@ -13,7 +13,7 @@ import type {
  * Decides the fate of one frame: the delay in milliseconds of every copy that arrives. `[]` loses
  * it, `[5]` delays it, `[1, 30]` delivers it twice; different delays reorder frames.
  */
-export type FrameRoute = (from: NodeName, to: NodeName, bytes: number) => readonly number[];
+type FrameRoute = (from: NodeName, to: NodeName, bytes: number) => readonly number[];
 
 const atOnce: readonly number[] = [0];
 

@@ -12,7 +12,7 @@ import { SEGMENT_HEADER_BYTES, segmentName } from '../segments.js';
 import { inspectDirectory } from './inspected-directory.js';
 import type { InspectOptions } from './inspected-directory.js';
 
-export interface DumpOptions extends InspectOptions {
+interface DumpOptions extends InspectOptions {
   /** Only this partition's records. */
   readonly partition?: PartitionId;
 }

@@ -20,7 +20,7 @@ export interface InspectOptions extends Partial<Owner> {
   readonly fileSystem?: FileSystem;
 }
 
-export interface InspectedDirectory {
+interface InspectedDirectory {
   readonly fileSystem: FileSystem;
   readonly logDirectory: string;
   readonly stamp: DirectoryStamp;

@@ -10,7 +10,7 @@ import { segmentName } from '../segments.js';
 import type { InspectOptions } from './inspected-directory.js';
 import { replayed } from './verify-log.js';
 
-export interface ReadPartitionOptions extends InspectOptions {
+interface ReadPartitionOptions extends InspectOptions {
   readonly partition: PartitionId;
 }
 

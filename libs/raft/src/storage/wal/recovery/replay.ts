@@ -9,7 +9,7 @@ import { loadSegment, SegmentMemory } from './segment-scan.js';
 import type { BatchVerdict, SegmentScan } from './segment-scan.js';
 import { listSegments, SEGMENT_HEADER_BYTES, segmentName } from '../segments.js';
 
-export interface ReplayedSegment {
+interface ReplayedSegment {
   readonly sequence: number;
   /** Where its records end. */
   readonly end: number;

@@ -10,7 +10,7 @@ import { readStanding, readVote } from '../format/standing.js';
 const slot = new Slot();
 
 /** A record as found on disk. */
-export interface FoundRecord {
+interface FoundRecord {
   readonly header: RecordHeader;
   readonly bytes: Uint8Array;
   readonly offset: number;

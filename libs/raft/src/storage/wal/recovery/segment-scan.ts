@@ -17,7 +17,7 @@ import { readSegmentHeader, segmentName } from '../segments.js';
 export type BatchVerdict = 'sound' | 'damaged' | 'none';
 
 /** Called for each record of a batch; `sound` is false when its body is damaged. */
-export type RecordVisitor = (header: RecordHeader, offset: number, sound: boolean) => void;
+type RecordVisitor = (header: RecordHeader, offset: number, sound: boolean) => void;
 
 /** The log was written by a newer program. Nothing was touched. */
 export class UnknownLogFormat extends Error {

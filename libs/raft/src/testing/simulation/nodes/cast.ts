@@ -23,7 +23,7 @@ import type { SimNode } from './sim-node.js';
 import { WholeNode } from './whole-node.js';
 
 /** What the nodes of a run are made from. */
-export interface Cast {
+interface Cast {
   readonly plan: Plan;
   readonly world: World;
   readonly network: Network;

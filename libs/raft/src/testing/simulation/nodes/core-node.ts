@@ -22,7 +22,7 @@ import { raftOf } from './raft-of.js';
 import type { ProposalFate, SimNode } from './sim-node.js';
 
 /** What the nodes of a simulated group share. */
-export interface CoreGroup {
+interface CoreGroup {
   readonly oracle: Oracle;
   readonly bootstrap: ConfState;
   readonly tickMs: number;

@@ -35,7 +35,7 @@ const PARTITION = partitionId(1);
 const SEGMENT_BYTES = 32 * 1024;
 
 /** What the whole nodes of a run share. */
-export interface WholeGroup {
+interface WholeGroup {
   readonly oracle: Oracle;
   readonly bootstrap: ConfState;
   readonly limits: Partial<NodeLimits>;

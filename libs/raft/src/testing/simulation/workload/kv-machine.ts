@@ -5,7 +5,7 @@ import type { StateImage, StateMachine } from '../../../node/state-machine-port.
 import { decodeCommand } from './kv-command.js';
 
 /** Told of every apply, with what it did. */
-export interface ApplyObserver {
+interface ApplyObserver {
   applied(entry: Entry, effect: string | null, digest: number): void;
   restored(index: LogIndex, digest: number): void;
 }
