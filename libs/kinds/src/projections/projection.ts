@@ -1,7 +1,7 @@
 import { EventsHandler } from '@nestjs/cqrs';
 import type { StoredRecord, Value } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../index.js';
-import { Projection, RecordProjection, type ProjectionHandler, type Row } from '@metad/projection';
+import { Projection, RecordProjection, type Row } from '@metad/projection';
 import { everyEventOf, LeaseProlonged } from './event-classes.js';
 import { rowOf, tableOf } from '../queries/table.js';
 
@@ -9,7 +9,7 @@ import { rowOf, tableOf } from '../queries/table.js';
 export function projectionFor(
   kind: KindDeclaration,
   shape = tableOf(kind),
-): new () => ProjectionHandler {
+): new () => RecordProjection<Value> {
   const toRow = rowOf(kind);
   const { keyColumns } = shape;
 
