@@ -53,8 +53,8 @@ export default defineConfig(
     rules: { '@typescript-eslint/no-require-imports': 'off' },
   },
   {
-    // This example's own tsconfig.json needs the installed package; the root one uses the source.
-    files: ['examples/own-kinds/src/**/*.ts'],
+    // An example's own tsconfig.json needs the installed package; the root one uses the source.
+    files: ['examples/*/src/**/*.ts'],
     languageOptions: { parserOptions: { projectService: false, project: 'tsconfig.json' } },
   },
   {

@@ -48,7 +48,7 @@ async function start(...providers: Provider[]) {
 /** Returns an `@EventsHandler` class that calls `handle`. */
 function handlerOf(type: object, handle: (event: CommittedEvent) => unknown, scope?: Scope) {
   @Injectable(scope === undefined ? {} : { scope })
-  @EventsHandler(type as never)
+  @EventsHandler(type)
   class Handler {
     handle(event: CommittedEvent) {
       return handle(event);

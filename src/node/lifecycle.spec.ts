@@ -20,7 +20,16 @@ async function linesOfOneLife(level: string): Promise<string[]> {
     openShared: () => setImmediate(() => lifecycle.fail(new Error('enough'))),
     close: done,
   };
-  const given = [configuration, stage, { follow: done }, logger, {}, new Stages(), strategy, membership];
+  const given = [
+    configuration,
+    stage,
+    { follow: done },
+    logger,
+    {},
+    new Stages(),
+    strategy,
+    membership,
+  ];
   const lifecycle: Lifecycle = new Lifecycle(...(given as unknown as Parts));
   const listens = { http: 'http://127.0.0.1:8080', probes: 'http://127.0.0.1:9080' };
   await lifecycle.untilStopped(listens);
