@@ -19,8 +19,8 @@ const LONG = [
   'test/simulation/planted-bugs',
   'src/backup/create/make-backup',
   'test/integration/main-job',
-  'test/property/',
   'test/simulation/',
+  'test/property/',
   'test/contract/storage-crash-matrix',
   'test/integration/',
 ];

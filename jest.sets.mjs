@@ -13,6 +13,7 @@ export const SYSTEM_ONLY = [
   'src/backup/create/make-backup.spec.ts',
   'test/contract/log-crash-matrix.spec.ts',
   'test/integration/client-many-watchers.spec.ts',
+  'test/integration/first-start.spec.ts',
   'test/integration/hostile-input.spec.ts',
   'test/property/changing-kinds.spec.ts',
   'test/property/written-kinds.spec.ts',
