@@ -1,3 +1,4 @@
+import { setFlagsFromString } from 'node:v8';
 import { NestFactory } from '@nestjs/core';
 import type { NestExpressApplication } from '@nestjs/platform-express';
 import { AuditLog } from './audit/audit-log.js';
@@ -33,6 +34,10 @@ const farewellMsMax = 500;
 export async function runNode(
   program: Omit<AppOptions, 'connection' | 'tracing'>,
 ): Promise<number> {
+  // The objects of a request survive a few minor collections while it waits for consensus. V8 would
+  // conclude that they are long-lived and allocate them in the old generation, where they keep
+  // young garbage alive until the next full collection. That costs about 8% of the throughput.
+  setFlagsFromString('--no-allocation-site-pretenuring');
   const { configuration, logger, version } = program;
   const { node, cluster, nats, http } = configuration;
   logger.info({ version, pid: process.pid }, 'starting');
