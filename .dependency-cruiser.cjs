@@ -2,7 +2,8 @@
 const lib = (name) => `^libs/${name}/`;
 const SPEC = '\\.spec\\.ts$';
 /** The files through which a library may be imported. */
-const LIBRARY_ENTRY = '^libs/[^/]+/src/((testing|rules|queries|projections|custom)/)?index\\.ts$';
+const LIBRARY_ENTRY =
+  '^libs/[^/]+/src/((testing|rules|queries|projections|custom|requests)/)?index\\.ts$';
 
 /** The folders of `src`, from the top layer down. */
 const SOURCE_LAYERS = [
@@ -136,7 +137,9 @@ module.exports = {
       comment: 'The client is published by itself: no server code in it, but for its double.',
       severity: 'error',
       from: { path: lib('client'), pathNot: '^libs/client/src/testing/' },
-      to: { path: '^libs/(state-machine|eventsourcing|kinds/src/(rules|queries))/' },
+      to: {
+        path: '^libs/(state-machine|eventsourcing|contract/src/requests|kinds/src/(rules|queries))/',
+      },
     },
     {
       name: 'the-double-only-decides',

@@ -1,5 +1,6 @@
 import { Injectable } from '@nestjs/common';
-import { passedSetting, settingEnvelope, type CommandReply, type Setting } from '@metad/contract';
+import type { CommandReply } from '@metad/contract';
+import { passedSetting, settingEnvelope, type Setting } from '@metad/contract/requests';
 import type { z } from 'zod';
 import { RecordSetting } from '../command/record-setting.js';
 import { ChangeOperation } from './admin-operation.js';

@@ -1,5 +1,6 @@
 import { Injectable } from '@nestjs/common';
-import { MetadError, type CommandRequest, type Setting } from '@metad/contract';
+import { MetadError, type CommandRequest } from '@metad/contract';
+import type { Setting } from '@metad/contract/requests';
 import { SET_RECORD_LEVEL } from '@metad/state-machine';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import { KnownKinds } from '../consensus/known-kinds.js';

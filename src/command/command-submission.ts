@@ -1,11 +1,5 @@
-import {
-  mustBeName,
-  nameOf,
-  namespaceOf,
-  parseEnvelope,
-  type CommandRequest,
-  type RequestBody,
-} from '@metad/contract';
+import { mustBeName, type CommandRequest } from '@metad/contract';
+import { nameOf, namespaceOf, parseEnvelope, type RequestBody } from '@metad/contract/requests';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { RoutedCommand } from './command-router.js';

@@ -1,11 +1,7 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
-import {
-  readRequestBody,
-  type FieldFault,
-  type MetadError,
-  type RequestBody,
-} from '@metad/contract';
+import type { FieldFault, MetadError } from '@metad/contract';
+import { readRequestBody, type RequestBody } from '@metad/contract/requests';
 import fc from 'fast-check';
 import { logTime } from '@metad/foundation';
 import { decodeEntry, encodeCommand } from '@metad/state-machine';

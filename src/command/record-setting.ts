@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError, type CommandReply, type Setting, type Subjects } from '@metad/contract';
+import { MetadError, type CommandReply, type Subjects } from '@metad/contract';
+import type { Setting } from '@metad/contract/requests';
 import { SUBJECTS } from '../common/tokens.js';
 import { Consensus } from '../consensus/consensus.js';
 import { droppedError } from '../consensus/proposal-outcome.js';

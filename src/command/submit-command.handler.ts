@@ -9,7 +9,8 @@
  */
 import { Inject } from '@nestjs/common';
 import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
-import { MetadError, mustBeForOne } from '@metad/contract';
+import { MetadError } from '@metad/contract';
+import { mustBeForOne } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
 import { replyName, replyText, toError } from '@metad/state-machine';
 import { TRACING } from '../common/tokens.js';

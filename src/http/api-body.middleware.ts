@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { Inject, Injectable, type NestMiddleware } from '@nestjs/common';
-import { invalidField, tooLarge } from '@metad/contract';
+import { invalidField } from '@metad/contract';
+import { tooLarge } from '@metad/contract/requests';
 import type { NextFunction, Request, Response } from 'express';
 import type { Logger } from '../common/logger.js';
 import { CONFIGURATION, LOGGER } from '../common/tokens.js';

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import type { CheckedRequest, MetadError } from '@metad/contract';
+import type { MetadError } from '@metad/contract';
+import type { CheckedRequest } from '@metad/contract/requests';
 import { logIndex, partitionId, type Clock } from '@metad/foundation';
 import type { Consensus } from '../consensus/consensus.js';
 import type { PartitionDirectory } from '../consensus/partition-directory.js';

@@ -4,10 +4,10 @@ import {
   invalidField,
   MetadError,
   parsePosition,
-  type CheckedRequest,
   type Position,
   type QueryReply,
 } from '@metad/contract';
+import type { CheckedRequest } from '@metad/contract/requests';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ListQuery } from '@metad/kinds/queries';
 import type { Checkpoints, ReadBarrier, ReadModel } from './query-ports.js';

@@ -5,13 +5,11 @@ import {
   invalidField,
   LIMITS,
   MetadError,
-  mustBeAboutOne,
-  parseRequest,
   unknownName,
-  type CheckedRequest,
   type QueryReply,
   type QueryRequest,
 } from '@metad/contract';
+import { mustBeAboutOne, parseRequest, type CheckedRequest } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
 import type { Shares } from '../limits/shares.js';
 import { KnownKinds } from '../consensus/known-kinds.js';

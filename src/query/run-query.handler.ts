@@ -1,5 +1,6 @@
 import { QueryBus, QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
-import { nameOf, namespaceOf, type QueryReply, type QueryRequest } from '@metad/contract';
+import type { QueryReply, QueryRequest } from '@metad/contract';
+import { nameOf, namespaceOf } from '@metad/contract/requests';
 import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
 import { Metrics } from '../telemetry/metrics.js';
 import { asMetadError } from '../transport/incoming-request.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ForbiddenException, UnauthorizedException } from '@nestjs/common';
 import { RpcException } from '@nestjs/microservices';
-import { tooLarge } from '@metad/contract';
+import { tooLarge } from '@metad/contract/requests';
 import { encodeJson, JsonText } from './json-text.js';
 import { TestRequest } from './testing/test-request.js';
 

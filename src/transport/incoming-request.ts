@@ -1,6 +1,7 @@
 import { HttpException } from '@nestjs/common';
 import { RpcException } from '@nestjs/microservices';
-import { MetadError, packetIdIn, readRequestBody, type RequestBody } from '@metad/contract';
+import { MetadError } from '@metad/contract';
+import { packetIdIn, readRequestBody, type RequestBody } from '@metad/contract/requests';
 import type { Logger } from '../common/logger.js';
 import { encodeJson, JsonText } from './json-text.js';
 

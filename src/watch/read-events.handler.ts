@@ -1,6 +1,7 @@
 import { Inject } from '@nestjs/common';
 import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
-import { invalidField, LIMITS, MetadError, parseRequest, type QueryReply } from '@metad/contract';
+import { invalidField, LIMITS, MetadError, type QueryReply } from '@metad/contract';
+import { parseRequest } from '@metad/contract/requests';
 import { logIndex, type PartitionId } from '@metad/foundation';
 import type { z } from 'zod';
 import { KnownKinds } from '../consensus/known-kinds.js';

@@ -1,5 +1,6 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
-import { mustBeName, namespaceOf } from '@metad/contract';
+import { mustBeName } from '@metad/contract';
+import { namespaceOf } from '@metad/contract/requests';
 import { Rounds, type Clock } from '@metad/foundation';
 import { Inboxes } from '../transport/nats/inboxes.js';
 import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';

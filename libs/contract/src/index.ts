@@ -39,15 +39,3 @@ export type { PartitionMapData } from './partitioning/partition-map-data.js';
 export { PartitionMap } from './partitioning/partition-map.js';
 export { getPartitionKey, getPrefixPartitionKey } from './partitioning/routing-key.js';
 export type { Point } from './partitioning/routing-key.js';
-export {
-  commandEnvelope,
-  parseEnvelope,
-  passedSetting,
-  settingEnvelope,
-} from './requests/command-envelope.js';
-export type { Setting } from './requests/command-envelope.js';
-export { mustBeAboutOne, mustBeForOne, nameOf, namespaceOf } from './requests/names.js';
-export { parseRequest, queryEnvelope } from './requests/query-request.js';
-export type { CheckedRequest } from './requests/query-request.js';
-export { packetIdIn, readRequestBody, tooLarge } from './requests/request-body.js';
-export type { RequestBody } from './requests/request-body.js';

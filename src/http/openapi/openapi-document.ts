@@ -4,7 +4,7 @@ import { BATCH, type AppliedKinds, type KindDefinition } from '@metad/kinds/rule
 import { commandReply, queryReply, SHARED_SCHEMAS } from './envelope-schemas.js';
 import { ERROR_RESPONSES, operation, OTHER_PATHS } from './operations.js';
 import { NamedSchemas } from './named-schemas.js';
-import { commandEnvelope, queryEnvelope } from '@metad/contract';
+import { commandEnvelope, queryEnvelope } from '@metad/contract/requests';
 
 type Schemas = Readonly<Record<string, JsonSchema>>;
 

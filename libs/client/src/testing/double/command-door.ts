@@ -1,12 +1,11 @@
+import { LIMITS, type CommandReply } from '@metad/contract';
 import {
-  LIMITS,
   mustBeForOne,
   nameOf,
   namespaceOf,
   parseEnvelope,
   readRequestBody,
-  type CommandReply,
-} from '@metad/contract';
+} from '@metad/contract/requests';
 import {
   checkWork,
   dryRunReply,

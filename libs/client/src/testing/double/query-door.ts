@@ -4,16 +4,18 @@ import {
   indexesIn,
   LIMITS,
   MetadError,
+  parsePosition,
+  unknownName,
+  type QueryReply,
+} from '@metad/contract';
+import {
   mustBeAboutOne,
   nameOf,
   namespaceOf,
-  parsePosition,
   parseRequest,
   readRequestBody,
-  unknownName,
   type CheckedRequest,
-  type QueryReply,
-} from '@metad/contract';
+} from '@metad/contract/requests';
 import { toCommandReply, toRecordBody } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import {

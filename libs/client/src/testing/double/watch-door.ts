@@ -1,12 +1,5 @@
-import {
-  formatPosition,
-  formatPositions,
-  indexesIn,
-  LIMITS,
-  namespaceOf,
-  parsePosition,
-  readRequestBody,
-} from '@metad/contract';
+import { formatPosition, formatPositions, indexesIn, LIMITS, parsePosition } from '@metad/contract';
+import { namespaceOf, readRequestBody } from '@metad/contract/requests';
 import { toRecordBody } from '@metad/state-machine';
 import { formatIsoTime, type AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
