@@ -56,7 +56,8 @@ export class AppModule implements OnModuleInit {
         LifecycleModule,
         TelemetryModule,
         HealthModule,
-        // This comes last, so that an application's global filters take precedence over metad's.
+        // `ApplicationModule` comes last, so that an application's global filters take precedence
+        // over metad's.
         ApplicationModule.forRoot(options.extensions),
       ],
     };

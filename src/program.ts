@@ -18,7 +18,7 @@ import { warningsOf } from './config/warnings.js';
 import { readableLine } from '@metad/foundation';
 import { createToken, TOKEN_USAGE, TokenUsageError } from './auth/tokens/create-token.js';
 
-const USAGE = `metad — one node of a cluster
+const USAGE = `metad — run one node of a metad cluster
 
   metad serve [--node n1] [--members n1,n2,n3] [--nats-url nats://…] …
   metad restore <backup> [--at <time>] --node n1 [--members …] [--data-dir …]
@@ -27,14 +27,14 @@ const USAGE = `metad — one node of a cluster
   metad token create --role reader|writer|operator [--namespace prod] …
   metad --version
 
-Every setting is an environment variable, or a flag of the same name:
+Every setting is an environment variable or a flag of the same name; see
 docs/reference/configuration.md.
 To run a whole cluster on this machine: metad start
 `;
 
 const lingerMsMax = 200;
 
-/** Does what the command line says. Resolves with the exit code. */
+/** Runs the `metad` subcommand that the arguments name. Resolves with the exit code. */
 export async function main(args: readonly string[], options: ServeOptions): Promise<number> {
   if (args[0] === '--version') return say(versionOfPackage());
   const [command = 'serve', ...flags] = args[0]?.startsWith('--') ? ['serve', ...args] : args;
@@ -44,7 +44,8 @@ export async function main(args: readonly string[], options: ServeOptions): Prom
   if (command === 'config') return printConfiguration(flags);
   if (command === 'token') return printToken(flags);
   if (command === 'schema') return printSchema(flags, options);
-  process.umask(0o077); // Whatever is written from here on is its owner's alone.
+  // Make all files and directories that are created from here on private to their owner.
+  process.umask(0o077);
   if (command === 'restore') return restoreNode(flags, options);
   if (command !== 'serve') return complain(`unknown command ${command}\n\n${USAGE}`);
   const environment = faultsAsLines(() => gather(flags, process.env).environment);
@@ -54,7 +55,7 @@ export async function main(args: readonly string[], options: ServeOptions): Prom
   const logger = loggerOf(configuration, environment);
   const kinds = faultsAsLines(() =>
     programOf(options, (kind, command, err) =>
-      logger.error({ kind, command, err }, 'the rules of a kind failed; the command is refused'),
+      logger.error({ kind, command, err }, 'the rules of a kind threw an error; the command is rejected'),
     ),
   );
   if (kinds === null) return 1;
@@ -73,7 +74,7 @@ export async function main(args: readonly string[], options: ServeOptions): Prom
       interceptors: options.interceptors ?? [],
     },
   });
-  // A socket or timer that somebody forgot must not keep a node that has said it stopped.
+  // Force an exit, so that a leaked socket or timer cannot keep a stopped node's process alive.
   setTimeout(() => process.exit(code), lingerMsMax).unref();
   return code;
 }
@@ -87,8 +88,8 @@ const loggerOf = (configuration: Configuration, environment: NodeJS.ProcessEnv) 
   createLogger(configuration, secretsIn(environment));
 
 /**
- * Every fault on a line of its own, in JSON, since whoever starts a node reads its log; for people
- * where that is a terminal.
+ * Runs `read`. If it throws configuration errors, prints each on its own line and returns null. The
+ * lines are JSON, like the rest of the log, unless standard error is a terminal.
  */
 function faultsAsLines<Result>(read: () => Result): Result | null {
   try {
@@ -96,7 +97,7 @@ function faultsAsLines<Result>(read: () => Result): Result | null {
   } catch (error) {
     const faults = faultsOf(error);
     for (const fault of faults) {
-      const line = JSON.stringify({ level: 'fatal', msg: 'configuration fault', ...fault });
+      const line = JSON.stringify({ level: 'fatal', msg: 'configuration error', ...fault });
       complain(process.stderr.isTTY ? readableLine(line, false).trimEnd() : line);
     }
     return null;
@@ -110,7 +111,7 @@ function faultsOf(error: unknown): readonly { readonly variable?: string; reason
   throw error;
 }
 
-/** Makes the data directory of a node that does not run. */
+/** Runs `metad restore`, which creates the data directory of a stopped node from a backup. */
 async function restoreNode(args: readonly string[], options: ServeOptions): Promise<number> {
   const { restoreBackup, restoreFlags } = await import('./cli/restore.js');
   const wanted = faultsAsLines(() => restoreFlags(args, process.env));
@@ -129,7 +130,10 @@ function printConfiguration([verb, ...flags]: readonly string[]): number {
   return printed.faults.length === 0 ? 0 : 1;
 }
 
-/** For a DBA: what a node would make in an empty schema. */
+/**
+ * Runs `metad schema print`, which prints the SQL that a node would run in an empty schema, for a
+ * database administrator.
+ */
 async function printSchema(
   [verb, ...args]: readonly string[],
   options: ServeOptions,
@@ -142,12 +146,15 @@ async function printSchema(
   return say(await schemaScript(definitionsOf(new KnownKinds(registry), projections), wanted));
 }
 
-/** The token alone on standard output, so that it can be piped; the entry beside it. */
+/**
+ * Runs `metad token create`. Only the token goes to standard output, so that it can be piped; its
+ * entry for the tokens file goes to standard error.
+ */
 function printToken([verb, ...flags]: readonly string[]): number {
   if (verb !== 'create') return complain(TOKEN_USAGE);
   try {
     const { token, entry } = createToken(flags, Date.now());
-    complain('# The token is shown this once, on standard output; this is its entry:');
+    complain('# The token is printed only once, on standard output. Add this entry to the tokens file:');
     complain(entry);
     return say(token);
   } catch (error) {

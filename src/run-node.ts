@@ -26,10 +26,13 @@ import type { Tracing } from './telemetry/tracing/tracing.js';
 import { ServiceDiscovery } from './node/service-discovery.js';
 import { within } from './common/within.js';
 
-/** For each part that is told good-bye: the broker or a collector of traces may be away, ms. */
+/**
+ * Time limit for each step of the final shutdown, because the broker or the trace collector may be
+ * unreachable.
+ */
 const farewellMsMax = 500;
 
-/** Runs one node until it is told to stop. Resolves with the exit code. */
+/** Runs one node until it is asked to stop. Resolves with the exit code. */
 export async function runNode(
   program: Omit<AppOptions, 'connection' | 'tracing'>,
 ): Promise<number> {
@@ -52,7 +55,7 @@ export async function runNode(
     return 1;
   }
   const wide = keepPrivate(configuration.dataDir);
-  if (wide.closed + wide.open > 0) logger.warn(wide, 'others had rights to the data directory');
+  if (wide.closed + wide.open > 0) logger.warn(wide, 'the data directory was accessible to other users');
   const { imports, interceptors } = program.extensions;
   if (imports.length + interceptors.length > 0)
     app.useGlobalInterceptors(new ReplyCopyInterceptor());
@@ -89,7 +92,8 @@ export async function runNode(
   const searches = app.get(LeaderSearches);
   for (const part of [strategy, door]) lifecycle.onFailure(() => part.shut());
   lifecycle.onFailure(() => searches.stop());
-  // The last to start is the first to stop: what HTTP has taken needs all the others.
+  // HTTP starts last and stops first, because the requests that it has accepted need all other
+  // components.
   app.get(Stages).add({ name: 'http', stop: (ms) => door.leave(ms) });
   const code = await lifecycle.untilStopped({ http: url, probes });
   discovery.stop();
@@ -103,10 +107,13 @@ export async function runNode(
 
 const endTracing = (tracing: Tracing, logger: Logger): Promise<void> =>
   tracing.shutdown().catch((error: unknown) => {
-    logger.warn({ err: error }, 'the last spans could not be sent');
+    logger.warn({ err: error }, 'failed to export the last trace spans');
   });
 
-/** A data directory that cannot be used is told in one line; anything else is a fault of ours. */
+/**
+ * Logs a one-line error if the data directory cannot be used. Rethrows any other startup error,
+ * which is a bug.
+ */
 function explain(fault: unknown, logger: Logger): null {
   if (fault instanceof DirectoryError) {
     logger.fatal({ code: fault.code }, fault.message);

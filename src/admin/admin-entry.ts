@@ -14,12 +14,15 @@ import type { IncomingRequest } from '../transport/incoming-request.js';
 import { AdminRouter, type ActCaller } from './admin-router.js';
 
 const timeoutMs = 30_000;
-/** Where a request names a node: whichever gets it. */
+/** The node name in an admin request that means any node. */
 const ANY = '_any';
-/** What a caller calls itself, for the audit. */
+/** The header in which a caller states its name for the audit log. The name is not verified. */
 const ACTOR_HEADER = 'Metad-Actor';
 
-/** Administration: acts of this node here, those that HTTP brings for another by the broker. */
+/**
+ * Receives admin requests. It runs those addressed to this node, and forwards HTTP requests for
+ * another node over NATS.
+ */
 @Injectable()
 export class AdminEntry {
   constructor(
@@ -40,7 +43,10 @@ export class AdminEntry {
     return this.kinds.through(() => this.router.execute(noun, verb, value, caller));
   }
 
-  /** The other node does not know who asks: what is changed there is reported here. */
+  /**
+   * Forwards an admin request to another node. Changes are audited on this node, because the other
+   * one does not know the caller.
+   */
   private async pass(
     node: string,
     noun: string,
@@ -59,13 +65,16 @@ export class AdminEntry {
     return reply;
   }
 
-  /** Throws NOT_FOUND when no node of that name is there, OUTCOME_UNKNOWN without an answer. */
+  /**
+   * Sends a request to a node. Throws NOT_FOUND if no node of that name is connected, and
+   * OUTCOME_UNKNOWN on timeout.
+   */
   private async ask(node: string, subject: string, body: Uint8Array) {
     const outcome = await this.requester.request(subject, body, timeoutMs);
     if (outcome.kind === 'reply') return readReply(outcome.message.data);
     if (outcome.kind === 'timeout') {
       throw new MetadError('OUTCOME_UNKNOWN', `node ${node} did not answer in time`, { node });
     }
-    throw new MetadError('NOT_FOUND', `no node ${node} answers`, { node });
+    throw new MetadError('NOT_FOUND', `no node named ${node} is reachable`, { node });
   }
 }

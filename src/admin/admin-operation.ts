@@ -3,7 +3,10 @@ import { MetadataScanner, Reflector } from '@nestjs/core';
 import { z } from 'zod';
 import type { ActCaller } from './admin-router.js';
 
-/** `<noun>.<verb>`, the end of the subject `metad.v1.admin.<node>.<noun>.<verb>`. */
+/**
+ * The name of an admin operation, `<noun>.<verb>`, which ends the subject
+ * `metad.v1.admin.<node>.<noun>.<verb>`.
+ */
 type OperationName = `${string}.${string}`;
 
 interface OperationMetadata {
@@ -18,7 +21,7 @@ interface OperationMetadata {
 
 /** An administrative operation, bound to the provider that implements it. */
 export interface AdminOperation extends OperationMetadata {
-  /** Receives the body as parsed by `schema`. */
+  /** Runs the operation with the request body as parsed by `schema`. */
   handle(body: unknown, caller: ActCaller): unknown;
 }
 
@@ -47,7 +50,10 @@ export function ReadOperation<Body>(
   return SetMetadata(OPERATION, metadata);
 }
 
-/** Marks a provider's method as an administrative operation that is audited and for operators. */
+/**
+ * Marks a provider's method as an administrative operation that only operators may call and that is
+ * audited.
+ */
 export function ChangeOperation<Body>(
   name: OperationName,
   schema: z.ZodType<Body>,

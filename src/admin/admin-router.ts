@@ -4,13 +4,16 @@ import { invariant } from '@metad/foundation';
 import { asMetadError } from '../transport/incoming-request.js';
 import { operationsOf, type AdminOperation } from './admin-operation.js';
 
-/** Who asked for an act, as far as it is known. */
+/** The caller of an admin operation, as far as it is known. */
 export interface ActCaller {
-  /** `node`: another node, as its part of an act that was asked of that one. */
+  /**
+   * How the request arrived. `node` means that another node sent it as part of an operation that it
+   * is running.
+   */
   readonly via: 'nats' | 'http' | 'node';
-  /** What the caller calls itself. */
+  /** The name that the caller claims for itself. It is not verified. */
   readonly actor: string | null;
-  /** Who it was proved to be. */
+  /** The authenticated identity of the caller, or null if there is none. */
   readonly provedBy: string | null;
 }
 
@@ -18,9 +21,9 @@ export interface AdministrativeAct extends ActCaller {
   readonly noun: string;
   readonly verb: string;
   readonly body: unknown;
-  /** `done`, or the code of the error. */
+  /** `done` if the operation succeeded, or else its error code. */
   readonly outcome: string;
-  /** What the error said. */
+  /** The error message, if the operation failed. */
   readonly reason?: string;
 }
 
@@ -33,8 +36,9 @@ export class AdminRouter {
   private listener: (act: AdministrativeAct) => void = () => undefined;
 
   /**
-   * `listener` hears of every act that changes something, once it is done or refused. Where a node
-   * asks another one to do its part, only the first tells: it knows who asked.
+   * Sets the listener that is called after each operation that makes changes, whether it succeeded
+   * or failed. If one node delegates to another, only the first reports the operation, because it
+   * knows the caller.
    */
   onAct(listener: (act: AdministrativeAct) => void): void {
     this.listener = listener;
@@ -49,23 +53,32 @@ export class AdminRouter {
     }
   }
 
-  /** For acts that another node carries out: this one knows better who asked. */
+  /**
+   * Reports an operation that this node forwarded to another one, which does not know the original
+   * caller.
+   */
   report(act: AdministrativeAct): void {
     this.listener(act);
   }
 
-  /** Names of all operations, sorted: `partition.describe`. */
+  /** Returns the sorted names of all operations, such as `partition.describe`. */
   names(): string[] {
     return [...this.operations.keys()].sort();
   }
 
-  /** Whether a reader may have it: it is known, changes nothing and tells no operator's secret. */
+  /**
+   * Returns true if the reader role may call the operation: it exists, changes nothing and is not
+   * private.
+   */
   onlyReads(noun: string, verb: string): boolean {
     const found = this.operations.get(`${noun}.${verb}`);
     return found !== undefined && !found.changes && !found.isPrivate;
   }
 
-  /** Throws UNKNOWN_COMMAND, INVALID_ARGUMENT, or what the operation itself throws. */
+  /**
+   * Validates the body and runs an admin operation. Throws UNKNOWN_COMMAND, INVALID_ARGUMENT or the
+   * operation's own error.
+   */
   async execute(
     noun: string,
     verb: string,

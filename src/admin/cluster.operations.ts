@@ -8,7 +8,7 @@ import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js
 import { SystemLeader } from './system-leader.js';
 
 const raiseBody = z.strictObject({ dryRun: z.boolean().default(false) });
-/** Time for the leader to ask all members and commit the new level. */
+/** Time limit for the leader to ask all members and commit the new feature level. */
 const raiseMs = 5_000;
 
 /** Reports the partition map and raises the feature level. */

@@ -20,11 +20,17 @@ import { ProjectionService } from '../projection/projection.service.js';
 import { SystemLeader } from './system-leader.js';
 
 const pollMs = 20;
-/** A change whose records take longer to go through goes on by itself. */
+/**
+ * How long a request waits for the records to be checked against a kind change. After that, the
+ * change continues in the background.
+ */
 const settleMs = 15_000;
-/** A node that does not know the kinds by then is told of in the answer. */
+/** How long to wait for each node to learn a kind change. Slower nodes are listed in the reply. */
 const knownMs = 5_000;
-/** Until the leader has committed a change; one that does not answer may be gone. */
+/**
+ * Time limit for the leader of partition 0 to commit a kind change. A leader that takes longer may
+ * have failed.
+ */
 const leaderMs = 1_000;
 
 interface ApplyRequest {
@@ -37,12 +43,12 @@ interface RemoveRequest {
   readonly withRecords: boolean;
 }
 
-/** What the leader of partition 0 answers. */
+/** The reply of the leader of partition 0 to a kind change. */
 interface Led {
   readonly generation: number;
 }
 
-/** The kinds of the cluster, and how applications bring, change and remove theirs. */
+/** Lists the cluster's kinds, and creates, changes and removes dynamic kinds. */
 @Injectable()
 export class KindAdministration {
   constructor(
@@ -68,7 +74,7 @@ export class KindAdministration {
     return { generation, items };
   }
 
-  /** Throws UNKNOWN_KIND. */
+  /** Describes a kind, given its singular or plural name. Throws UNKNOWN_KIND. */
   show(name: string): object {
     const declaration = this.kinds.declarations.find(
       ({ kind, plural }) => kind === name || plural === name,
@@ -88,7 +94,10 @@ export class KindAdministration {
     };
   }
 
-  /** Resolves when every living node knows the kind, or has had its time to learn it. */
+  /**
+   * Creates or changes a dynamic kind. Resolves when every node knows the kind or the wait for it
+   * has timed out.
+   */
   async apply(request: ApplyRequest): Promise<object> {
     try {
       return await this.applied(request);
@@ -105,7 +114,7 @@ export class KindAdministration {
     const kind = String(written['kind']);
     const table = kind.replaceAll('-', '_');
     if (this.application.projections.some(({ name }) => name === table)) {
-      throw invalidField('kind', `would have the table of a projection of this program: ${table}`);
+      throw invalidField('kind', `conflicts with the table ${table}, which a custom projection uses`);
     }
     const known = before.find(kind);
     const changes = differences(known?.written ?? {}, written);
@@ -117,7 +126,10 @@ export class KindAdministration {
     return { ...about, outcome: isSettled ? outcome : 'changing', ...(await this.spread()) };
   }
 
-  /** Resolves when the kind is gone, or goes on to be removed. */
+  /**
+   * Removes a dynamic kind. Resolves when the kind is gone, or when the wait times out and removal
+   * continues in the background.
+   */
   async remove(request: RemoveRequest): Promise<object> {
     await this.leader.caughtUp();
     const { kind } = request;
@@ -128,12 +140,15 @@ export class KindAdministration {
     return { kind, outcome: isSettled ? 'removed' : 'going', ...(await this.spread()) };
   }
 
-  /** For the leader of partition 0. */
+  /** Commits a kind change on this node, which must be the leader of partition 0. */
   lead(command: KindCommand): Promise<Led> {
     return this.leader.here(() => this.decide(command));
   }
 
-  /** The same, wherever the leader is. Returns the generation of the kinds after the command. */
+  /**
+   * Commits a kind change through the leader of partition 0. Returns the generation of the kinds
+   * after the change.
+   */
   private async change(command: KindCommand): Promise<number> {
     const asked = ['kind', 'change', command] as const;
     const { leader } = this;
@@ -144,7 +159,7 @@ export class KindAdministration {
     return { generation: await this.changes.change(command) };
   }
 
-  /** Waits until this node knows the kinds of a generation, in its tables too. */
+  /** Waits until this node and its tables have the given generation of the kinds. */
   async known(generation: number): Promise<object> {
     const endsAt = this.clock.monotonic() + knownMs;
     const isKnown = await this.until(() => this.kinds.now.generation >= generation, endsAt);
@@ -157,7 +172,10 @@ export class KindAdministration {
     return this.projections?.shows(this.kinds.now, endsAt - this.clock.monotonic()) ?? true;
   }
 
-  /** True once no change of the kind is under way. Throws when it was refused for its records. */
+  /**
+   * Waits for a pending kind change to finish, and returns false on timeout. Throws RULE_VIOLATED
+   * if existing records prevented the change.
+   */
   private async settled(kind: string, generation: number): Promise<boolean> {
     const isDone = () => {
       const { now } = this.kinds;
@@ -167,11 +185,11 @@ export class KindAdministration {
     const refused = this.kinds.now.find(kind)?.refused;
     if (refused === undefined) return true;
     const { reason, records, count } = refused;
-    const message = `${kind} stays as it is: ${reason}`;
+    const message = `kind ${kind} was not changed: ${reason}`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'records-fit', kind, records, count });
   }
 
-  /** Waits for the other nodes; names those that have not said that they know the kinds. */
+  /** Waits for all nodes to learn the current kinds, and lists those that did not confirm it. */
   private async spread(): Promise<{ generation: number; silent: string[] }> {
     const { generation } = this.kinds.now;
     const members = this.directory.members();
@@ -203,7 +221,10 @@ const standing = (applied: AppliedKind | null): object => ({
   ...(applied?.refused && { refused: applied.refused }),
 });
 
-/** Faults of a declaration, by the fields of the request that it came in. */
+/**
+ * Prefixes the field paths in a declaration's validation errors with `written`, the request field
+ * that holds the declaration.
+ */
 function inRequest(error: unknown): unknown {
   const faults = error instanceof MetadError ? error.details['faults'] : undefined;
   if (faults === undefined) return error;

@@ -11,15 +11,15 @@ import { droppedError } from '../consensus/proposal-outcome.js';
 interface TransferRequest {
   readonly partition: number;
   readonly to: string;
-  /** Set by a node that passes the request on: it is passed on once. */
+  /** True if another node has already forwarded the request, so that it is not forwarded again. */
   readonly forwarded?: boolean | undefined;
 }
 
 const forwardMs = 10_000;
 
 /**
- * Leadership is given by the leader; any node may be asked, and passes the request on to the one
- * that it takes for the leader.
+ * Transfers the leadership of a partition. Only the current leader can do that, so any other node
+ * forwards the request to the leader that it knows.
  */
 @Injectable()
 export class PartitionTransfer {
@@ -30,9 +30,12 @@ export class PartitionTransfer {
     private readonly searches: LeaderSearches,
   ) {}
 
-  /** Throws NOT_FOUND, INVALID_ARGUMENT, NO_LEADER, NOT_LEADER, OUTCOME_UNKNOWN. */
+  /**
+   * Transfers a partition's leadership to the node `to`. Throws NOT_FOUND, INVALID_ARGUMENT,
+   * NO_LEADER, NOT_LEADER or OUTCOME_UNKNOWN.
+   */
   run(request: TransferRequest): Promise<object> {
-    // The node that passed it on is the one that looks for the leader.
+    // Do not retry a forwarded request, because the forwarding node searches for the leader.
     if (request.forwarded === true) return this.attempt(request);
     return this.searches.through(() => this.attempt(request));
   }
@@ -47,7 +50,7 @@ export class PartitionTransfer {
     const target = nodeName(to);
     if (!status.conf.voters.includes(target)) {
       const voters = status.conf.voters.join(', ');
-      throw invalidField('to', `is no voter of partition ${partition}: ${voters}`);
+      throw invalidField('to', `is not a voter of partition ${partition}; its voters are ${voters}`);
     }
     const { leader } = status;
     if (leader === null) throw droppedError(id, 'noLeader', null);
@@ -83,4 +86,4 @@ export class PartitionTransfer {
 }
 
 const unknown = (what: string, partition: number): MetadError =>
-  new MetadError('OUTCOME_UNKNOWN', `${what}; look again who leads it`, { partition });
+  new MetadError('OUTCOME_UNKNOWN', `${what}; check which node leads the partition now`, { partition });

@@ -53,7 +53,10 @@ export class PartitionOperations {
     };
   }
 
-  /** Returns the latest state digests of this node's replicas, for `StateComparison` on a leader. */
+  /**
+   * Returns the latest state digests of this node's replicas, which a leader compares to detect
+   * divergence.
+   */
   @ReadOperation('partition.marks', marksBody)
   marks({ partitions }: z.infer<typeof marksBody>): object {
     const { machines } = this;
@@ -68,7 +71,7 @@ export class PartitionOperations {
   }
 }
 
-/** The contract's row of `partition.describe`. */
+/** Converts a replica's Raft status to a row of the `partition.describe` reply. */
 function describeReplica(
   status: PartitionStatus,
   machines: PartitionMachines,

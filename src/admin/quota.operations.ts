@@ -16,7 +16,10 @@ import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js
 import { SystemLeader } from './system-leader.js';
 
 const changeMs = 5_000;
-/** A reply stays under the broker's usual payload of 1 MiB. */
+/**
+ * Maximum number of namespaces listed, which keeps the reply under the broker's default 1 MiB
+ * payload limit.
+ */
 const listedMax = 2_000;
 const limitMax = 1_000_000_000_000;
 
@@ -25,7 +28,7 @@ const setBody = z.strictObject({
   namespace: z
     .string()
     .refine((text) => text === EVERY_NAMESPACE || NAME_TOKEN.test(text), `${NAME_RULE}, or *`),
-  /** What is left out stays as it is; null takes back all that was set. */
+  /** The limits to set. Omitted limits stay unchanged, and null clears all limits that were set. */
   quota: z.partialRecord(limit, z.int().min(0).max(limitMax)).nullable(),
 });
 type SetBody = z.infer<typeof setBody>;
@@ -40,7 +43,10 @@ export class QuotaOperations {
     private readonly leader: SystemLeader,
   ) {}
 
-  /** The list is private because a tenant must not learn the names of other tenants. */
+  /**
+   * Lists each namespace's usage and quota. It is private because a tenant must not learn the names
+   * of other tenants.
+   */
   @ReadOperation('quota.list', EMPTY_BODY, { isPrivate: true })
   async list(): Promise<object> {
     const { machines, quotas } = this;

@@ -6,7 +6,7 @@ export const partition = z.int().min(0).max(1_000_000);
 
 export const memberName = z
   .string()
-  .regex(/^[A-Za-z0-9_-]{1,64}$/, 'must be of letters, digits, _ and -, at most 64');
+  .regex(/^[A-Za-z0-9_-]{1,64}$/, 'must be 1 to 64 letters, digits, _ or -');
 
 /** The voters that a partition is pinned to, or null to remove the pin. */
 export const voters = z.array(memberName).max(5).nullable();

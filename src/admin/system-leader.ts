@@ -5,10 +5,12 @@ import { PeerAdmin } from '../consensus/membership/peer-admin.js';
 import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { droppedError } from '../consensus/proposal-outcome.js';
 
-/** Until this node has applied what partition 0 had committed before a request. */
+/** Time limit for this node to apply what partition 0 had committed before a request. */
 const catchUpMs = 2_000;
 
-/** What the leader of partition 0 does for the cluster, whichever node was asked. */
+/**
+ * Runs cluster-wide operations on the leader of partition 0, whichever node received the request.
+ */
 @Injectable()
 export class SystemLeader {
   constructor(
@@ -18,15 +20,16 @@ export class SystemLeader {
   ) {}
 
   /**
-   * Makes this node know every change that was acknowledged before the call, through any node: it
-   * would judge the next one by what is over. Throws NO_LEADER, POSITION_NOT_REACHED.
+   * Waits until this node has applied every change of partition 0 that was acknowledged before the
+   * call, so that it does not validate a request against stale state. Throws NO_LEADER or
+   * POSITION_NOT_REACHED.
    */
   async caughtUp(): Promise<void> {
     const { consensus, searches } = this;
     await searches.through(() => consensus.linearize(SYSTEM_PARTITION, catchUpMs));
   }
 
-  /** Does `act` if this node leads. Throws NOT_LEADER. */
+  /** Runs `act` if this node leads partition 0, and throws NOT_LEADER otherwise. */
   async here<Reply>(act: () => Promise<Reply>): Promise<Reply> {
     const { consensus } = this;
     if (consensus.serves(SYSTEM_PARTITION)) return act();
@@ -34,8 +37,8 @@ export class SystemLeader {
   }
 
   /**
-   * Does `act` on the leader, wherever that is: another node does it as its `noun.verb`, and may
-   * be asked again, so that what comes twice must change nothing.
+   * Runs `act` if this node leads partition 0, and otherwise sends the operation `noun.verb` to the
+   * leader. The request may be retried, so the operation must be idempotent.
    */
   do<Reply>(
     [noun, verb, body]: readonly [noun: string, verb: string, body: object],

@@ -9,7 +9,9 @@ import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
 import { CommandSubmission } from '../command/command-submission.js';
 import { incomingRequestOf } from './incoming-request-of.js';
 
-/** What `switchToRpc().getContext()` returns to these guards and interceptors. */
+/**
+ * The object that `switchToRpc().getContext()` returns to the guards and interceptors of `serve()`.
+ */
 export interface CommandContext {
   readonly namespace: string;
   readonly command: string;
@@ -21,7 +23,10 @@ export interface CommandContext {
 /** The context of each request in flight, so that all guards and interceptors share one. */
 const commandContexts = new WeakMap<object, ExecutionContext>();
 
-/** Returns null if the request is not a command. Throws if its envelope is invalid. */
+/**
+ * Returns the RPC execution context of a command, or null if the request is not a command. Throws
+ * if its envelope is invalid.
+ */
 function commandContextOf(
   context: ExecutionContext,
   reflector: Reflector,

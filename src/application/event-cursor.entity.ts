@@ -23,7 +23,7 @@ export class EventCursorEntity {
   @Column('text', { nullable: true })
   holder!: string | null;
 
-  /** When the holder's lease ends, by the database's clock. */
+  /** The time at which the holder's lease ends, by the database's clock. */
   @Column('timestamptz', { name: 'held_until', nullable: true })
   heldUntil!: Date | null;
 }

@@ -3,8 +3,8 @@ import type { Repository } from 'typeorm';
 import { EventCursorEntity } from './event-cursor.entity.js';
 
 /**
- * Only a node whose application has event handlers creates the table. It is not part of the
- * migrations, so that no other cluster needs a schema upgrade for it.
+ * Creates the table of event delivery cursors. Only a node whose application has event handlers
+ * runs this. It is not a migration, so that other clusters need no schema upgrade for it.
  */
 export const CREATE_EVENT_CURSOR = `CREATE TABLE IF NOT EXISTS _event_cursor (
   incarnation text,
@@ -20,7 +20,10 @@ export const leaseMs = 6_000;
 
 const leaseEnd = (): string => `clock_timestamp() + interval '${leaseMs} milliseconds'`;
 
-/** The delivery cursors of one incarnation, as one node reads and moves them. */
+/**
+ * Reads, leases and advances the event delivery cursors of one cluster incarnation on behalf of one
+ * node.
+ */
 export class EventCursors {
   private constructor(
     private readonly repository: Repository<EventCursorEntity>,

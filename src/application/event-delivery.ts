@@ -139,7 +139,10 @@ export class EventDelivery implements OnApplicationBootstrap {
     }
   }
 
-  /** Handlers get a copy, because the entry is shared with the projections and the watches. */
+  /**
+   * Publishes the events of one entry. Handlers get a copy, because the entry is shared with the
+   * projections and the watches.
+   */
   private async publish(shared: AppliedEntry): Promise<void> {
     if (shared.changes.length === 0) return;
     const entry = structuredClone(shared);
@@ -169,9 +172,9 @@ export class EventDelivery implements OnApplicationBootstrap {
   }
 
   /**
-   * Returns where a missing cursor begins, or null if this node must not create it. Handlers that
-   * are new to a cluster do not receive its history. If the schema has been dropped, only the
-   * partition's leader still knows how far delivery had come.
+   * Returns the index at which a missing cursor starts, or null if this node must not create it.
+   * Handlers that are new to a cluster do not receive its history. If the schema has been dropped,
+   * only the partition's leader still knows how far delivery had come.
    */
   private initialIndex(session: ReadModelSession, partition: PartitionId): number | null {
     const { node, disk } = this.raft;

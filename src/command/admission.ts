@@ -36,14 +36,18 @@ export class Admission {
     if (!checked.grows || request.dryRun === true) return work;
     if (this.raft.log.isStorageFull()) throw droppedError(partition, 'storageFull', null);
     const grownBytes = this.growthOf(routed, featureLevel);
-    // Owners must still be able to renew their claims.
+    // A command that adds no bytes passes even when memory is full, so that owners can still renew
+    // their claims.
     if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.refusal();
     if (!this.quotas.isOwn(namespace)) this.room.check(namespace, this.memory, grownBytes);
     checkQuota(records, namespace, checked, this.quotas.of(namespace), grownBytes);
     return work;
   }
 
-  /** The closure has no name: the bundle would define one anew for every command. */
+  /**
+   * Returns a function that computes by how many bytes the command grows the state. The closure is
+   * anonymous because the bundler would otherwise set its name again for every command.
+   */
   private growthOf({ namespace, command, request, partition }: RoutedCommand, level: number) {
     return (): number => {
       const stamp = entryStamp(this.clock, level);

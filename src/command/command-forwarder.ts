@@ -9,10 +9,13 @@ import { droppedError, unknownError } from '../consensus/proposal-outcome.js';
 import { isLeaderless } from './leader-search.js';
 
 const retryAfterMs = 100;
-/** Longer than the leader's own timeout, so that the leader's answer normally arrives first. */
+/**
+ * Time limit for a forwarded request. It is longer than the leader's own timeout, so that the
+ * leader's reply normally arrives first.
+ */
 export const forwardTimeoutMs = 12_000;
 
-/** Hands a request to the partition's leader; to its successor too, if that one has gone. */
+/** Forwards a request to the partition's leader, and to the next leader if the first one fails. */
 @Injectable()
 export class CommandForwarder {
   constructor(
@@ -23,11 +26,13 @@ export class CommandForwarder {
   ) {}
 
   /**
-   * `command` is the leader's `p.<partition>.cmd`, `query` its `p.<partition>.query`. Who was
-   * proved to have sent a command is told by a subject to which only nodes may publish. Returns the
-   * bytes of the leader's answer, or its refusal. Throws NO_LEADER when nobody listens there (the
-   * request was surely not received), the error of a node that does not lead the partition, and
-   * OUTCOME_UNKNOWN when there is no answer.
+   * Forwards a command or a query to the leader's subject, `p.<partition>.cmd` or
+   * `p.<partition>.query`. The name of an authenticated caller is passed in a subject to which only
+   * nodes may publish.
+   *
+   * Returns the leader's reply as bytes, or the error with which it rejected the request. Throws
+   * NO_LEADER if no node subscribes to the subject (so the request was certainly not received), the
+   * error of a node that does not lead the partition, or OUTCOME_UNKNOWN if no reply arrives.
    */
   forward(
     partition: PartitionId,
@@ -37,7 +42,8 @@ export class CommandForwarder {
     provedBy: string | null = null,
   ): Promise<Uint8Array | MetadError> {
     const { leaderCommand, leaderQuery, provedCommand } = this.subjects;
-    // Leaders of the release before do not listen there.
+    // Leaders that run the previous release do not subscribe to the subject for authenticated
+    // commands.
     const isTold =
       provedBy !== null && this.directory.cluster().featureLevel >= PROVED_COMMAND_LEVEL;
     const toLeader = isTold ? provedCommand(partition, provedBy) : leaderCommand(partition);
@@ -46,8 +52,9 @@ export class CommandForwarder {
   }
 
   /**
-   * The same on any subject of the leader's. Where the leader has gone with the request, maybe in
-   * its log, its successor is asked the same: a command that was done gets its first outcome.
+   * Sends a request to any subject of the partition's leader, with the same results as `forward`.
+   * If the leader fails without replying, the command may already be in the log, so it is sent
+   * again to the next leader. Deduplication then returns the original outcome.
    */
   async hand(
     partition: PartitionId,
@@ -73,13 +80,13 @@ export class CommandForwarder {
   }
 }
 
-/** Whether an answer still holds where an earlier attempt may have taken effect. */
+/** Returns true if a reply is final even though an earlier attempt may have taken effect. */
 function settles(answer: Uint8Array | MetadError, isCommand: boolean): boolean {
   if (!(answer instanceof MetadError)) return true;
   return isCommand ? isAboutCommand(answer) : !isLeaderless(answer);
 }
 
-/** Null: whoever received it will not answer. */
+/** Returns the reply or error of a forwarded request, or null if the request timed out. */
 function readAnswer(
   outcome: RequestOutcome,
   partition: PartitionId,
@@ -92,7 +99,7 @@ function readAnswer(
   return refusal instanceof MetadError ? refusal : data;
 }
 
-/** Adds names in front of the other fields without parsing the body again. */
+/** Inserts `names` as the first fields of a JSON body, without parsing the body again. */
 function withNames(body: Uint8Array, names: Readonly<Record<string, string>>): Uint8Array {
   const head = JSON.stringify(names);
   const text = Buffer.from(body.buffer, body.byteOffset, body.length).toString('utf8');

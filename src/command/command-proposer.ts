@@ -72,7 +72,7 @@ export class CommandProposer {
     return dryRunReply(result, this.scopeOf(routed));
   }
 
-  /** Returns what is needed to turn the command's log index into a position. */
+  /** Returns the cluster incarnation and the partition, which turn a log index into a position. */
   scopeOf({ partition }: RoutedCommand): PositionScope {
     return { incarnation: this.directory.cluster().incarnation, partition };
   }
@@ -89,7 +89,7 @@ export class CommandProposer {
     provedBy: string | null,
     attachment?: object,
   ): Promise<ApplyResult> {
-    // If the partition does not have the newest kinds yet, their entry goes into the log first.
+    // If the partition lacks the newest kind declarations, propose them before the command.
     void this.kinds.bring(partition)?.catch(() => undefined);
     const entry = encodeCommand({ namespace, command, ...this.stamp(), body, provedBy });
     return this.consensus.propose(partition, entry, attachment);
@@ -103,7 +103,7 @@ export class CommandProposer {
     if (deadline === undefined) return;
     const windowMs = LIMITS.deduplicationWindowMs;
     if (Date.parse(deadline) <= this.clock.now() + windowMs) return;
-    const reason = `is further away than the deduplication window (${windowMs} ms)`;
+    const reason = `is further in the future than the deduplication window allows (${windowMs} ms)`;
     throw invalidField('deadline', reason);
   }
 

@@ -10,7 +10,7 @@ import { LOGGER } from '../common/tokens.js';
 export interface CommandRejection {
   readonly namespace: string;
   readonly command: string;
-  /** Null if the body could not be parsed. */
+  /** The request body, or null if it could not be parsed. */
   readonly body: Readonly<Record<string, unknown>> | null;
   readonly error: MetadError;
   readonly via: 'nats' | 'http';

@@ -13,13 +13,15 @@ import {
   type Routing,
 } from '@metad/kinds/rules';
 
-/** A command that is well-formed and knows where it belongs. */
+/** A validated command, together with the partition that owns its key. */
 export interface RoutedCommand {
   readonly namespace: string;
   readonly command: string;
   readonly request: CommandRequest;
   readonly partition: PartitionId;
-  /** Its steps, one for a plain command, and whether it can add records. */
+  /**
+   * The command's validated steps (one unless it is a transaction) and whether it can add records.
+   */
   readonly checked: CheckedCommand;
 }
 
@@ -32,8 +34,8 @@ export class CommandRouter {
   ) {}
 
   /**
-   * Throws UNKNOWN_COMMAND, INVALID_ARGUMENT, TOO_LARGE, CROSS_PARTITION, and NO_LEADER while the
-   * map is unknown.
+   * Validates a command and finds its partition. Throws UNKNOWN_COMMAND, INVALID_ARGUMENT,
+   * TOO_LARGE or CROSS_PARTITION, or NO_LEADER if the partition map is not known yet.
    */
   route(namespace: string, command: string, request: CommandRequest): RoutedCommand {
     const checked = checkCommand(
@@ -47,15 +49,15 @@ export class CommandRouter {
   }
 
   /**
-   * The same for `SetRecord`, which comes through administration alone. Throws RULE_VIOLATED below
-   * its feature level, and UNKNOWN_KIND.
+   * Validates and routes a `SetRecord` command, which only the admin API accepts. Throws
+   * UNKNOWN_KIND, or RULE_VIOLATED if the cluster's feature level is too low.
    */
   routeSetting({ namespace, ...request }: Setting): RoutedCommand {
     const { featureLevel } = this.directory.cluster();
     if (featureLevel < SET_RECORD_LEVEL) {
       const message =
-        `records can be set from feature level ${SET_RECORD_LEVEL} on, and the cluster is at ` +
-        `${featureLevel}: metactl cluster level --raise`;
+        `setting a record requires feature level ${SET_RECORD_LEVEL}, but the cluster is at level ` +
+        `${featureLevel}; raise it with: metactl cluster level --raise`;
       throw new MetadError('RULE_VIOLATED', message, { rule: 'feature-level', featureLevel });
     }
     const { registry } = this.kinds.now;
@@ -64,7 +66,10 @@ export class CommandRouter {
     return { namespace, command: SET_RECORD, request, partition, checked };
   }
 
-  /** A leader's own subject takes only what its partition owns. */
+  /**
+   * Throws PARTITION_MOVED if the command was sent to the leader of a partition that does not own
+   * its key.
+   */
   mustBelongTo(partition: PartitionId, { partition: owner }: RoutedCommand): void {
     if (owner === partition) return;
     throw movedError(owner, this.directory.map().generation);

@@ -10,21 +10,30 @@ import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { RoutedCommand } from './command-router.js';
 
-/** What is known about one command while it is being handled. */
+/** Holds the state of one command while the node handles it. */
 export class CommandSubmission {
   readonly startedAt = performance.now();
-  /** The names and the body are filled in as far as `read` gets, for the audit of a rejection. */
+  /**
+   * `read` sets the namespace, command and body as it parses them, so that the audit log can
+   * describe a request that fails validation.
+   */
   namespace = '';
   command = '';
   body: RequestBody | null = null;
-  /** Set once this node has taken the command as its partition's leader. */
+  /**
+   * The routed command. It is set only when this node handles the command as the partition's
+   * leader.
+   */
   routed: RoutedCommand | null = null;
-  /** True once another node, the leader, has answered. */
+  /** True if the command was forwarded and the leader has replied. */
   isAnsweredByLeader = false;
 
   constructor(
     readonly request: IncomingRequest,
-    /** True if the body names the namespace and the command, and the subject does not. */
+    /**
+     * True if the request was sent to a leader's subject, so that its body names the namespace and
+     * the command.
+     */
     readonly isAtLeader: boolean,
     readonly trace: CommandTrace | null = null,
   ) {}

@@ -3,33 +3,34 @@ import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { CLOCK } from '../common/tokens.js';
 
-/** How long a request looks for a leader, all attempts together. */
+/** Maximum time that a request waits for a partition leader, over all its attempts. */
 export const searchMsMax = 2_000;
 /**
- * Requests of this node that wait for a leader; the next one is refused at once. More than the
- * commands of several namespaces: one alone must not keep the others from waiting.
+ * Maximum number of requests on this node that may wait for a leader; further ones are rejected at
+ * once. It is several times the in-flight limit of a namespace, so that one namespace cannot fill
+ * the queue.
  */
 const waitingMax = 16_384;
-/** How often one of the requests that wait for the same partition tries again. */
+/** Interval at which one waiting request per partition is retried to see if there is a leader. */
 const probeMs = 20;
 
-/** Refusals for want of the right leader. All are definite: the request surely had no effect. */
+/** Error codes which mean that the request did not reach the leader and certainly had no effect. */
 const LEADERLESS: ReadonlySet<string> = new Set(['NO_LEADER', 'NOT_LEADER', 'PARTITION_MOVED']);
 
 export const isLeaderless = (error: unknown): error is MetadError =>
   error instanceof MetadError && LEADERLESS.has(error.code);
 
 /**
- * Turns a change of leader into a delay: what was refused for want of a leader is tried again until
- * a leader takes it, for `searchMsMax` at most. However many requests wait for a partition, one at
- * a time asks whether it is led again; the others follow once that one has its answer.
+ * Hides leader changes from clients by retrying requests that found no leader, for at most
+ * `searchMsMax`. Only one waiting request per partition is retried at a time. When it gets a reply,
+ * the others are retried too.
  *
- * Only the node that received a request from a client searches. A leader's own subject rejects at
- * once, because the sender does its own searching.
+ * Only the node that received a request from the client retries it. A request to a leader's subject
+ * is rejected at once, because its sender does the retrying.
  */
 @Injectable()
 export class LeaderSearches {
-  /** By partition; the one that asked longest ago comes first. */
+  /** Waiting requests by partition. The request whose last attempt is oldest comes first. */
   private readonly waiting = new Map<number, Set<LeaderSearch>>();
   private count = 0;
   private cancelProbe: (() => void) | null = null;
@@ -37,18 +38,24 @@ export class LeaderSearches {
 
   constructor(@Inject(CLOCK) private readonly clock: Clock) {}
 
-  /** Requests that wait now. */
+  /** Number of requests that are waiting for a leader. */
   get size(): number {
     return this.count;
   }
 
-  /** `deadline`: when the request is of no use any more, as a date; null for never. */
+  /**
+   * Starts a search for a leader. `deadline` is the request's expiry time as a date string, or null
+   * if it has none.
+   */
   begin(deadline: string | null = null, startedAt = this.clock.monotonic()): LeaderSearch {
     const leftMs = deadline === null ? searchMsMax : Date.parse(deadline) - this.clock.now();
     return new LeaderSearch(this, startedAt, Math.min(searchMsMax, leftMs));
   }
 
-  /** Runs `attempt` until no leader is wanting. Throws what else it throws, and NO_LEADER. */
+  /**
+   * Retries `attempt` while it fails for lack of a leader. Rethrows any other error, and throws
+   * NO_LEADER when the time is up.
+   */
   async through<Result>(attempt: () => Promise<Result>, deadline?: string): Promise<Result> {
     const startedAt = this.clock.monotonic();
     let search: LeaderSearch | null = null;
@@ -67,7 +74,7 @@ export class LeaderSearches {
     }
   }
 
-  /** Ends every search, and those that would begin: this node can hand nothing on. */
+  /** Fails all current and future searches, because this node can no longer forward requests. */
   stop(): void {
     this.isStopped = true;
     this.cancelProbe?.();
@@ -76,7 +83,10 @@ export class LeaderSearches {
     }
   }
 
-  /** For `LeaderSearch`: calls its `again` or `giveUp`, later or at once. */
+  /**
+   * Queues a search. Its `again` or `giveUp` method is called later, or `giveUp` at once if it
+   * cannot wait.
+   */
   wait(partition: number, search: LeaderSearch): void {
     const now = this.clock.monotonic();
     if (this.isStopped || this.count >= waitingMax || search.dueAt <= now) {
@@ -89,7 +99,10 @@ export class LeaderSearches {
     this.cancelProbe ??= this.clock.after(probeMs, this.probe);
   }
 
-  /** For `LeaderSearch`: the partition answers, so whoever waits for it may try. */
+  /**
+   * Retries all requests that wait for the partition, because its leader has replied to one of
+   * them.
+   */
   found(partition: number): void {
     for (const search of this.takeAll(partition)) search.again();
   }
@@ -123,7 +136,7 @@ export class LeaderSearches {
   }
 }
 
-/** The search of one request, from its first refusal to its answer. */
+/** Tracks one request's search for a leader, from the first rejection to the final reply. */
 class LeaderSearch {
   readonly dueAt: number;
   private refusal: MetadError | null = null;
@@ -138,7 +151,10 @@ class LeaderSearch {
     this.dueAt = startedAt + msMax;
   }
 
-  /** Calls `again` when the request should be tried again, or `giveUp` with what to answer. */
+  /**
+   * Records a rejection. Calls `again` when the request should be retried, or `giveUp` with the
+   * error to return.
+   */
   refused(refusal: MetadError, again: () => void, giveUp: (error: MetadError) => void): void {
     this.refusal = refusal;
     this.onAgain = again;
@@ -146,7 +162,9 @@ class LeaderSearch {
     this.searches.wait(partitionOf(refusal), this);
   }
 
-  /** The request has its answer. */
+  /**
+   * Ends the search after the request got a reply, and wakes the other requests for its partition.
+   */
   end(): void {
     if (this.refusal !== null) this.searches.found(partitionOf(this.refusal));
   }
@@ -158,14 +176,17 @@ class LeaderSearch {
   giveUp(now: number): void {
     const { refusal } = this;
     if (refusal === null) return;
-    this.refusal = null; // Others learn nothing from this end.
+    this.refusal = null; // A search that gave up must not wake the other requests in `end`.
     this.onGivenUp(noLeaderFound(refusal, Math.round(now - this.startedAt)));
   }
 }
 
 const partitionOf = ({ details }: MetadError): number => Number(details['partition'] ?? 0);
 
-/** "Ask another" would send the caller to a node that this one has asked already. */
+/**
+ * Builds the error for a failed search. NOT_LEADER becomes NO_LEADER, because it would send the
+ * client to a node that was already tried.
+ */
 function noLeaderFound({ code, message, details }: MetadError, searchedMs: number): MetadError {
   if (code !== 'NOT_LEADER') return new MetadError(code, message, { ...details, searchedMs });
   const found = 'no leader of this partition was found; retry';

@@ -8,7 +8,10 @@ import { CommandProposer } from './command-proposer.js';
 import { CommandRouter } from './command-router.js';
 import { LeaderSearches } from './leader-search.js';
 
-/** The way of `SetRecord`, which no subject of commands takes, to the leader of its record. */
+/**
+ * Sends a `SetRecord` command, which the normal command subjects do not accept, to the leader of
+ * the record's partition.
+ */
 @Injectable()
 export class RecordSetting {
   constructor(
@@ -20,7 +23,10 @@ export class RecordSetting {
     @Inject(SUBJECTS) private readonly subjects: Subjects,
   ) {}
 
-  /** Has it decided wherever the leader is. Throws what any command may be refused with. */
+  /**
+   * Executes `SetRecord` on the partition's leader, forwarding it if needed. Throws the same errors
+   * as any command.
+   */
   set(setting: Setting, provedBy: string | null): Promise<CommandReply> {
     return this.searches.through(async () => {
       const { partition } = this.router.routeSetting(setting);
@@ -37,7 +43,9 @@ export class RecordSetting {
     });
   }
 
-  /** For the leader. Throws NOT_LEADER elsewhere. */
+  /**
+   * Executes `SetRecord` on this node. Throws NOT_LEADER if this node does not lead the partition.
+   */
   async lead(setting: Setting, provedBy: string | null): Promise<CommandReply> {
     const routed = this.router.routeSetting(setting);
     const { partition } = routed;

@@ -6,14 +6,14 @@ import { CommandRejections } from './command-rejections.js';
 
 /** A command that this node answered with an error. */
 export interface RefusedCommand {
-  /** Milliseconds since the Unix epoch. */
+  /** Time of the rejection, in milliseconds since the Unix epoch. */
   readonly at: number;
   readonly namespace: string;
   readonly command: string;
   readonly error: MetadError;
 }
 
-/** Number of rejections that are kept. The newest replaces the oldest. */
+/** Number of rejected commands that are kept. The newest replaces the oldest. */
 const refusalsMax = 256;
 
 /** Keeps the most recent rejected commands of this node for the dashboard. */

@@ -2,13 +2,17 @@ import type { PartitionId } from '@metad/foundation';
 import { droppedError, unknownError } from '../consensus/proposal-outcome.js';
 import { workMax, type ApplyResult } from '@metad/state-machine';
 
-/** Renewals in one entry; more wait for the next. */
+/** Maximum number of lease renewals in one log entry. The rest wait for the next entry. */
 const requestsMax = 256;
-/** Bytes of their bodies in one entry, as JSON inside of JSON; a larger one goes by itself. */
+/**
+ * Maximum size of the escaped renewal bodies in one log entry. A larger renewal gets an entry of
+ * its own.
+ */
 const entryBytesMax = 256 * 1024;
 /**
- * Renewals and bytes of theirs that wait in one partition; more are refused as `OVERLOADED`. One
- * namespace may have half of the bytes; of commands, it has fewer anyway (`NamespaceQuota`).
+ * Limits on the number and total size of queued renewals per partition; further ones are rejected
+ * with `OVERLOADED`. One namespace may use half of the bytes. Its number of renewals is already
+ * limited by its quota of commands (`NamespaceQuota`).
  */
 const waitingMax = 8_192;
 const waitingBytesMax = 16 * 1024 * 1024;
@@ -16,9 +20,12 @@ const waitingBytesMax = 16 * 1024 * 1024;
 interface Waiting {
   readonly namespace: string;
   readonly body: string;
-  /** See `checkWork`: one entry has no more of it than one command. */
+  /**
+   * The renewal's amount of work (see `checkWork`). A whole batch has the same work limit as one
+   * command.
+   */
   readonly work: number;
-  /** At most so many in the entry. */
+  /** Upper bound on the number of bytes that the renewal takes in the log entry. */
   readonly bytes: number;
   readonly resolve: (result: ApplyResult) => void;
   readonly reject: (error: unknown) => void;
@@ -26,16 +33,18 @@ interface Waiting {
 
 export type RenewalRequest = Pick<Waiting, 'namespace' | 'body' | 'work'>;
 
-/** Proposes one entry with all these renewals; resolves with their results in order. */
+/**
+ * Proposes one log entry that holds all the given renewals. Resolves with their results in order.
+ */
 type ProposeRenewals = (
   partition: PartitionId,
   requests: readonly RenewalRequest[],
 ) => Promise<readonly ApplyResult[]>;
 
 /**
- * Gathers renewals into shared entries: thousands of instances say once in a while that they live,
- * and a replicated entry for each would drown what matters. One entry is under way per partition;
- * what arrives meanwhile goes with the next, as much as one entry may hold.
+ * Batches lease renewals into shared log entries. Thousands of service instances send periodic
+ * heartbeats, and one entry for each would crowd out other commands. Each partition has at most one
+ * batch in flight; renewals that arrive meanwhile go into the next batch, up to its size limit.
  */
 export class RenewalBatcher {
   private readonly queues = new Map<PartitionId, RenewalQueue>();
@@ -53,7 +62,7 @@ export class RenewalBatcher {
       queue.push({ ...request, bytes, resolve, reject });
       if (!this.busy.has(partition)) {
         this.busy.add(partition);
-        // In the next turn: what arrived in this one goes along.
+        // Send in the next event loop turn, so that all renewals from this turn share the batch.
         setImmediate(() => void this.work(partition));
       }
     });
@@ -72,7 +81,7 @@ export class RenewalBatcher {
       for (const [at, { resolve, reject }] of batch.entries()) {
         const result = results[at];
         if (result !== undefined) resolve(result);
-        else reject(unknownError(partition, 'a renewal was left without a result'));
+        else reject(unknownError(partition, 'the batch of renewals returned no result for this one'));
       }
     } catch (error) {
       for (const { reject } of batch) reject(error);
@@ -80,7 +89,7 @@ export class RenewalBatcher {
   }
 }
 
-/** What waits in one partition, in the order of its arrival. */
+/** The renewals that are waiting to be proposed in one partition, in order of arrival. */
 class RenewalQueue {
   private readonly waiting: Waiting[] = [];
   private bytes = 0;
@@ -101,7 +110,7 @@ class RenewalQueue {
     this.count(renewal, renewal.bytes);
   }
 
-  /** As many as go into one entry; at least one. */
+  /** Removes and returns as many renewals as fit into one log entry, and at least one. */
   takeEntry(): readonly Waiting[] {
     let count = 0;
     let taken = 0;
@@ -124,5 +133,8 @@ class RenewalQueue {
   }
 }
 
-/** A body is JSON, so that none of its bytes takes more than two as a string inside of JSON. */
+/**
+ * Returns an upper bound on the size of a JSON body when it is escaped as a JSON string, which at
+ * most doubles it.
+ */
 const boundOf = (body: string): number => Buffer.byteLength(body) * 2;

@@ -1,6 +1,9 @@
 import { Injectable } from '@nestjs/common';
 
-/** Where a part reports that the node cannot go on; the first listener decides how it ends. */
+/**
+ * Collects fatal errors from the components of a node and passes them to a single listener, which
+ * shuts the node down.
+ */
 @Injectable()
 export class Faults {
   private listener: ((error: Error) => void) | null = null;
@@ -11,7 +14,10 @@ export class Faults {
     this.listener?.(error);
   }
 
-  /** Also called for a fault that was reported before. */
+  /**
+   * Sets the listener. If a fatal error was already reported, the listener is called with it at
+   * once.
+   */
   onFault(listener: (error: Error) => void): void {
     this.listener = listener;
     if (this.first) listener(this.first);

@@ -3,7 +3,10 @@ import { environmentSchema, type Configuration } from '../config/configuration.j
 import type { Logger } from './logger.js';
 import { readSecret } from '../config/secrets.js';
 
-/** Hands on the node secrets of a file when it changes; a faulty file changes nothing. */
+/**
+ * Reloads the node secrets whenever their file changes. An invalid file is logged and ignored.
+ * Returns a function that stops watching.
+ */
 export function followNodeSecret(
   { nodeSecretFile: file }: Configuration,
   logger: Logger,
@@ -14,9 +17,9 @@ export function followNodeSecret(
     try {
       const secrets = environmentSchema.shape.METAD_NODE_SECRET.parse(readSecret(file)) ?? [];
       take(secrets);
-      logger.info({ file, count: secrets.length }, 'node secrets read again');
+      logger.info({ file, count: secrets.length }, 'reloaded the node secrets');
     } catch (error) {
-      logger.error({ file, reason: (error as Error).message }, 'node secrets stay as they were');
+      logger.error({ file, reason: (error as Error).message }, 'failed to reload the node secrets; the previous ones are still in use');
     }
   });
 }

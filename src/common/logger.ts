@@ -5,11 +5,12 @@ import { HIDDEN, maskedUrl } from '../config/masked-url.js';
 import { readableLine } from '@metad/foundation';
 
 /**
- * What diagnostics are written with: fields first, then the sentence. Never secrets, never data.
+ * The node's logger. Pass structured fields first, then the message. Never log secrets or record
+ * data.
  */
 export type Logger = PinoLogger;
 
-/** Where people read along. */
+/** A terminal that receives human-readable log lines. */
 interface LogTerminal {
   write(text: string): boolean;
 }
@@ -17,9 +18,10 @@ interface LogTerminal {
 const ownTerminal = (): LogTerminal | null => (process.stdout.isTTY ? process.stdout : null);
 
 /**
- * JSON lines on standard output, one per event, with node and cluster in each; lines for people
- * where that is a terminal. `secrets` are taken out of every line at the last door: an error that
- * quotes a URL shall not tell its password.
+ * Creates the node's logger. It writes one JSON line per event to standard output, with the node
+ * and cluster names, or human-readable lines if the output is a terminal. `secrets` are removed
+ * from each line just before it is written, so that an error that quotes a URL cannot leak its
+ * password.
  */
 export function createLogger(
   configuration: Pick<Configuration, 'logLevel' | 'node' | 'cluster'>,
@@ -27,7 +29,7 @@ export function createLogger(
   terminal: LogTerminal | null = ownTerminal(),
 ): Logger {
   const { logLevel, node, cluster } = configuration;
-  // As they stand in a line of JSON.
+  // Escape the secrets in the same way as they would appear in a JSON log line.
   const escaped = secrets.map((secret) => JSON.stringify(secret).slice(1, -1));
   const options: LoggerOptions = {
     level: logLevel,
@@ -49,7 +51,7 @@ function withoutSecrets(line: string, secrets: readonly string[]): string {
   return secrets.reduce((rest, secret) => rest.replaceAll(secret, HIDDEN), text);
 }
 
-/** Lets Nest's own messages go through the same stream; its chatter at start is `debug`. */
+/** Adapts the node's logger for Nest. Nest's startup messages are logged at `debug` level. */
 export function nestLogger(logger: Logger): LoggerService {
   const at =
     (level: 'trace' | 'debug' | 'warn' | 'error') =>

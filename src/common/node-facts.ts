@@ -2,10 +2,13 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { Configuration } from '../config/configuration.js';
 import { CONFIGURATION, VERSION } from './tokens.js';
 
-/** `drained`: up and replicating, but without leadership or new requests, as an operator wished. */
+/**
+ * The lifecycle state of a node. A `drained` node still replicates, but at an operator's request it
+ * leads no partition and accepts no new requests.
+ */
 export type NodeState = 'starting' | 'serving' | 'draining' | 'drained' | 'stopping';
 
-/** What a node says of itself, in `node.describe` and on the dashboard. */
+/** The identity and state of this node, as shown by `node.describe` and the dashboard. */
 @Injectable()
 export class NodeFacts {
   readonly node: string;
@@ -13,7 +16,7 @@ export class NodeFacts {
   readonly startedAt = new Date().toISOString();
   readonly pid = process.pid;
   state: NodeState = 'starting';
-  /** Base URL; empty until the node listens. */
+  /** Base URL of the HTTP API. It is empty until the node listens. */
   http = '';
 
   constructor(

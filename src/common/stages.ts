@@ -2,9 +2,9 @@ import { Injectable } from '@nestjs/common';
 import { invariant } from '@metad/foundation';
 
 /**
- * The order in which the stages start. They flush and stop in the reverse order, so `http` stops
- * first: the requests that it has accepted need all other stages. `audit` stops after every stage
- * that accepts requests, so that it stores their last events.
+ * The order in which the lifecycle hooks start. They flush and stop in reverse order, so `http`
+ * stops first, because the requests that it has accepted need all other components. `audit` stops
+ * after every component that accepts requests, so that it stores their last events.
  */
 const START_ORDER = [
   'events',
@@ -16,28 +16,31 @@ const START_ORDER = [
   'http',
 ] as const;
 
-/** A part of the node that is started after consensus and stopped before it. */
+/**
+ * Starts and stops one component of the node. The component starts after consensus and stops before
+ * it.
+ */
 export interface Stage {
   readonly name: (typeof START_ORDER)[number];
   start?(): Promise<void>;
-  /** Writes out buffered work within `timeoutMs`. The stage keeps running meanwhile. */
+  /** Writes out buffered work within `timeoutMs`. The component keeps running meanwhile. */
   flush?(timeoutMs: number): Promise<void>;
   /** Finishes the work in progress within `timeoutMs`. */
   stop(timeoutMs: number): Promise<void>;
 }
 
-/** Collects the stages of this node. The order in which they are added does not matter. */
+/** Collects the lifecycle hooks of this node. The order in which they are added does not matter. */
 @Injectable()
 export class Stages {
   private readonly byName = new Map<Stage['name'], Stage>();
 
-  /** The stages that have been added, in start order. */
+  /** The registered hooks, in start order. */
   get all(): readonly Stage[] {
     return START_ORDER.flatMap((name) => this.byName.get(name) ?? []);
   }
 
   add(stage: Stage): void {
-    invariant(!this.byName.has(stage.name), 'a stage is added only once');
+    invariant(!this.byName.has(stage.name), 'a lifecycle hook is added only once');
     this.byName.set(stage.name, stage);
   }
 }

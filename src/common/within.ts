@@ -1,6 +1,6 @@
 /**
- * Waits for `work`, but not longer than `ms`: for good-byes to a part that may not answer any more.
- * What `work` rejects with is thrown within that time, and without interest after it.
+ * Waits for `work` for at most `ms`. Used during shutdown, when the other side may no longer
+ * respond. An error from `work` is rethrown within the time limit and ignored after it.
  */
 export async function within(ms: number, work: Promise<unknown>): Promise<void> {
   let timer: NodeJS.Timeout | undefined;

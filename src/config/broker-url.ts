@@ -4,25 +4,34 @@ import { decoded } from './masked-url.js';
 const SCHEMES = ['nats', 'tls', 'tcp'];
 const PARTS = /^(?:([a-z]+):\/\/)?(?:([^\s/]*)@)?([^\s/@]+)\/?$/;
 
-/** Whether a broker can be looked for there: `nats://user:password@host:4222` and parts of it. */
+/**
+ * Returns true for a valid NATS URL, such as `nats://user:password@host:4222`. All parts but the
+ * host are optional.
+ */
 export function isBrokerUrl(text: string): boolean {
   const [, scheme = 'nats', , host = ''] = PARTS.exec(text) ?? [];
   return SCHEMES.includes(scheme) && URL.canParse(`http://${isIPv6(host) ? `[${host}]` : host}`);
 }
 
-/** `a, b` → `['a', 'b']`, as NATS_URL lists them. */
+/** Splits the comma-separated list of URLs in NATS_URL. */
 export const brokerUrls = (list: string): string[] => list.split(',').map((url) => url.trim());
 
-/** What the client library takes: it reads nothing but host and port in a URL. */
+/**
+ * Server addresses and credentials for the NATS client, which reads only the host and port from a
+ * URL.
+ */
 export interface BrokerLogin {
-  /** Without what is secret in them. */
+  /** The server addresses without credentials. */
   readonly servers: string[];
   readonly user?: string;
   readonly pass?: string;
   readonly token?: string;
 }
 
-/** The first URL that says who we are says it for all of them: `user:password@`, or a token. */
+/**
+ * Separates NATS URLs into addresses and credentials. The first URL with `user:password@` or a
+ * token supplies the credentials for all servers.
+ */
 export function brokerLogin(urls: readonly string[]): BrokerLogin {
   const parts = urls.map((url) => PARTS.exec(url));
   const servers = parts.map((found, at) => found?.[3] ?? urls[at] ?? '');

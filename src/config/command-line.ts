@@ -2,14 +2,15 @@ import { environmentSchema } from './configuration.js';
 
 const known = new Set(Object.keys(environmentSchema.shape));
 
-/** A flag that names no setting. */
+/** Thrown for a command-line flag that is unknown or malformed. */
 export class UnknownFlagError extends Error {
   override readonly name = 'UnknownFlagError';
 }
 
 /**
- * `metad serve --node n1 --http-port=0 --nats-url …` → environment variables. A flag is the
- * variable's name in kebab case, with or without the `metad-` in front; flags win over variables.
+ * Converts flags such as `--node n1 --http-port=0` to environment variables. A flag is the
+ * variable's name in kebab case, with or without the `metad-` prefix. Flags take precedence over
+ * variables.
  */
 export function flagsToEnvironment(flags: readonly string[]): Record<string, string> {
   const environment: Record<string, string> = {};

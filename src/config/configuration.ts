@@ -7,10 +7,7 @@ import type { TracingSettings } from '../telemetry/tracing/open-tracing.js';
 import { latestSecret, SECRET_FILES, type SecretFile } from './secrets.js';
 import { misspeltVariables } from './unknown-variables.js';
 
-/**
- * Everything that can be set from outside, checked and typed. Source:
- * docs/reference/configuration.md.
- */
+/** The validated settings of a node. docs/reference/configuration.md describes them. */
 export type Configuration = Readonly<ReturnType<typeof toConfiguration>>;
 export type HttpSettings = Configuration['http'];
 export type NatsSettings = Configuration['nats'];
@@ -32,9 +29,9 @@ export const duration = z
     return parseInt(text, 10) * durationUnits[unit];
   });
 const memoryMin = 320 * 1024 * 1024;
-const memoryRule = 'must be a size from 320MiB on, such as 2GiB';
+const memoryRule = 'must be a size of at least 320MiB, such as 2GiB';
 const optional = z.string().optional();
-const brokers = 'must be URLs of brokers, such as nats://127.0.0.1:4222, with commas';
+const brokers = 'must be a comma-separated list of NATS URLs, such as nats://127.0.0.1:4222';
 const secretFiles = Object.fromEntries(
   SECRET_FILES.map((variable) => [variable, optional]),
 ) as Record<SecretFile, typeof optional>;
@@ -42,7 +39,10 @@ const archive = z.union([z.enum(['keep', 'off']), duration], {
   error: 'must be keep, off or a duration such as 30d',
 });
 
-/** The environment, variable by variable, with defaults. None of them is ever empty. */
+/**
+ * The schema and default of each environment variable. Empty values are treated as unset before
+ * they reach it.
+ */
 export const environmentSchema = z.object({
   METAD_CLUSTER: token.default('metad'),
   METAD_NODE: token,
@@ -92,7 +92,7 @@ export const environmentSchema = z.object({
     )
     .optional(),
   METAD_NODE_SECRET: list
-    .pipe(z.array(z.string().min(1, 'must not be empty beside a comma')).max(2))
+    .pipe(z.array(z.string().min(1, 'must not contain an empty secret')).max(2))
     .optional(),
   METAD_EVENT_FEED: onOrOff.default('on'),
   METAD_LEADERS: z
@@ -130,7 +130,7 @@ export interface ConfigurationFault {
   readonly reason: string;
 }
 
-/** Every fault of a configuration, each naming its variable. */
+/** An error that lists all problems of a configuration, each with its variable. */
 export class ConfigurationError extends Error {
   override readonly name = 'ConfigurationError';
   constructor(readonly faults: readonly ConfigurationFault[]) {
@@ -139,8 +139,8 @@ export class ConfigurationError extends Error {
 }
 
 /**
- * Reads and checks the environment. Throws ConfigurationError with all faults at once: of single
- * variables, of those that do not go together, and of names that are nearly ours.
+ * Reads and validates the environment. Throws one ConfigurationError that lists all invalid values,
+ * conflicting variables and misspelt variable names.
  */
 export function readConfiguration(environment: NodeJS.ProcessEnv): Configuration {
   const { values, faults } = readVariables(environment);
@@ -153,7 +153,10 @@ export function readConfiguration(environment: NodeJS.ProcessEnv): Configuration
   return toConfiguration(values as Environment);
 }
 
-/** Whose data lie where: what is needed of a configuration while no node runs. */
+/**
+ * Reads only the cluster name, node name, members and data directory, for commands that work on a
+ * stopped node.
+ */
 export function readPlace(environment: NodeJS.ProcessEnv): Place {
   const { values, faults } = readVariables(environment);
   const concerned = [...faults, ...crossFaults(values)].filter(({ variable }) =>
@@ -165,13 +168,16 @@ export function readPlace(environment: NodeJS.ProcessEnv): Place {
 
 type Environment = z.infer<typeof environmentSchema>;
 
-/** A variable as it counts: an empty one is not set, as compose files and charts leave them. */
+/**
+ * Returns a variable's value, or undefined if it is unset or blank. Compose files and Helm charts
+ * often leave variables empty.
+ */
 export function givenIn(environment: NodeJS.ProcessEnv, variable: string): string | undefined {
   const text = environment[variable];
   return text === undefined || text.trim() === '' ? undefined : text;
 }
 
-/** Each variable by itself, so that one fault hides no other. */
+/** Validates each variable separately, so that one error does not hide another. */
 export function readVariables(environment: NodeJS.ProcessEnv): {
   readonly values: Partial<Environment>;
   readonly faults: readonly ConfigurationFault[];
@@ -193,7 +199,9 @@ export function readVariables(environment: NodeJS.ProcessEnv): {
 
 const faultOf = (variable: Variable, reason: string): ConfigurationFault => ({ variable, reason });
 
-/** What does not go together; a variable that is faulty by itself is not spoken of again. */
+/**
+ * Finds conflicts between variables. A variable that is invalid by itself is not reported again.
+ */
 function* crossFaults(env: Partial<Environment>): Generator<ConfigurationFault> {
   const { METAD_ELECTION_MS: election, METAD_HEARTBEAT_MS: heartbeat } = env;
   const members = env.METAD_MEMBERS ?? [];
@@ -217,9 +225,9 @@ function* crossFaults(env: Partial<Environment>): Generator<ConfigurationFault> 
     yield faultOf('NATS_CREDS', 'and NATS_NKEY must not both be given');
   }
   if (env.METAD_PROBE_PORT !== 0 && env.METAD_PROBE_PORT === env.METAD_HTTP_PORT) {
-    yield faultOf('METAD_PROBE_PORT', 'must be another than METAD_HTTP_PORT');
+    yield faultOf('METAD_PROBE_PORT', 'must differ from METAD_HTTP_PORT');
   }
-  // HTTP is open to this machine alone, unless callers must prove who they are.
+  // HTTP may listen only on a loopback address, unless callers must authenticate.
   const { METAD_HTTP_HOST: host = '127.0.0.1', METAD_HTTP_TLS_CA: ca } = env;
   if (ca !== undefined && env.METAD_HTTP_TLS_CERT === undefined) {
     yield faultOf('METAD_HTTP_TLS_CA', 'needs METAD_HTTP_TLS_CERT and METAD_HTTP_TLS_KEY');
@@ -229,12 +237,12 @@ function* crossFaults(env: Partial<Environment>): Generator<ConfigurationFault> 
     yield faultOf('METAD_OIDC_ISSUER', 'must be given together with METAD_OIDC_CLIENT_ID');
   }
   if (issuer !== undefined && env.METAD_HTTP_TOKENS_FILE === undefined) {
-    yield faultOf('METAD_OIDC_ISSUER', 'needs METAD_HTTP_TOKENS_FILE, which says who may do what');
+    yield faultOf('METAD_OIDC_ISSUER', 'needs METAD_HTTP_TOKENS_FILE, which assigns the roles of users');
   }
   if (!isLoopback(host) && env.METAD_HTTP_TOKENS_FILE === undefined && ca === undefined) {
     const reason =
-      `${host} can be reached from other machines: give METAD_HTTP_TOKENS_FILE, or ` +
-      'METAD_HTTP_TLS_CERT, _KEY and _CA so that clients must show a certificate';
+      `${host} can be reached from other machines: set METAD_HTTP_TOKENS_FILE, or ` +
+      'METAD_HTTP_TLS_CERT, _KEY and _CA to require client certificates';
     yield faultOf('METAD_HTTP_HOST', reason);
   }
 }
@@ -242,7 +250,10 @@ function* crossFaults(env: Partial<Environment>): Generator<ConfigurationFault> 
 const isUnder = (subject: string, prefix: string): boolean =>
   `${subject}.`.startsWith(`${prefix}.`);
 
-/** One for the cluster, or one for each node. */
+/**
+ * Returns the default PostgreSQL schema: one for the whole cluster if tables are shared, or else
+ * one per node.
+ */
 export const defaultSchema = (tables: Environment['METAD_TABLES'], node: string): string =>
   tables === 'shared' ? 'metad' : `metad_${node.toLowerCase().replaceAll('-', '_')}`;
 
@@ -265,9 +276,15 @@ function toConfiguration(env: Environment) {
     partitions: env.METAD_PARTITIONS,
     nats: {
       servers: env.NATS_URL,
-      /** The same, as they say now who this node is. */
+      /**
+       * Returns the current contents of NATS_URL_FILE, whose credentials may be renewed. Null
+       * without that file.
+       */
       latest: env.NATS_URL_FILE === undefined ? null : latestSecret(env.NATS_URL_FILE),
-      /** Where clients may be answered besides `_INBOX.…`, or each namespace's; null: nowhere. */
+      /**
+       * An inbox prefix, possibly per namespace, on which clients may receive replies besides
+       * `_INBOX.…`; null if there is none.
+       */
       inboxPrefix: env.METAD_INBOX_PREFIX ?? null,
       credsFile: env.NATS_CREDS ?? null,
       nkeyFile: env.NATS_NKEY ?? null,
@@ -287,21 +304,29 @@ function toConfiguration(env: Environment) {
     heartbeatMs: env.METAD_HEARTBEAT_MS,
     electionMs: env.METAD_ELECTION_MS,
     snapshotEntries: env.METAD_SNAPSHOT_ENTRIES,
-    /** Behind all snapshots, from which on a second thread helps at the start; 0: never. */
+    /**
+     * Number of log entries after the snapshots from which a worker thread helps with the replay at
+     * startup; 0 disables it.
+     */
     replayEntries: env.METAD_REPLAY_ENTRIES,
-    /** `keep` for ever, `off`, or milliseconds. */
+    /**
+     * How long archived log entries are retained: `keep` (forever), `off`, or a number of
+     * milliseconds.
+     */
     archive: env.METAD_ARCHIVE,
-    /** Who raises the feature level. */
+    /** Whether the feature level is raised by an operator (`manual`) or automatically (`auto`). */
     levelRaise: env.METAD_LEVEL,
     logLevel: env.METAD_LOG_LEVEL,
-    /** Null: no tracing, and no part of it is loaded. */
+    /**
+     * The tracing settings, or null if tracing is off, in which case OpenTelemetry is not loaded.
+     */
     tracing: tracingOf(env),
     audit: { rowsMax: env.METAD_AUDIT_MAX, isSentOn: env.METAD_AUDIT_FEED === 'on' },
-    /** Bytes; null: what the container or the machine has. */
+    /** The memory limit in bytes, or null to use the limit of the container or the machine. */
     memoryMax: env.METAD_MEMORY_MAX ?? null,
     /**
-     * What this node admits. Limits that decide outcomes are no node's own: they are replicated, or
-     * the same in every build (`LIMITS`).
+     * Limits on the requests that this node admits. Limits that affect a command's outcome cannot
+     * be set per node: they are replicated, or are the same in every build (`LIMITS`).
      */
     limits: {
       requestBytesMax: env.METAD_REQUEST_BYTES_MAX,
@@ -311,12 +336,15 @@ function toConfiguration(env: Environment) {
   };
 }
 
-/** On where a receiver is named, unless it is switched off. */
 function databaseOf({ DATABASE_URL: url, DATABASE_URL_FILE: file }: Environment, schema: string) {
   if (url === undefined) return null;
   return { url: file === undefined ? url : latestSecret(file), schema };
 }
 
+/**
+ * Returns the tracing settings. Tracing is on if METAD_TRACING is on, or if it is unset and an OTLP
+ * endpoint is configured.
+ */
 function tracingOf(env: Environment): TracingSettings | null {
   const { METAD_TRACING: wish, OTEL_EXPORTER_OTLP_ENDPOINT: endpoint } = env;
   if (wish === 'off' || (wish === undefined && endpoint === undefined)) return null;
@@ -332,12 +360,15 @@ function httpSettings(env: Environment) {
     port,
     probePort: env.METAD_PROBE_PORT ?? (port === 0 || port > 64_535 ? 0 : port + 1_000),
     connectionsMax: env.METAD_HTTP_CONNECTIONS_MAX,
-    /** Names besides the loopback's that a request may be addressed to. */
+    /** Host names that requests may use in addition to the loopback names. */
     hosts: env.METAD_HTTP_HOSTS ?? [],
     tokensFile: env.METAD_HTTP_TOKENS_FILE ?? null,
-    /** Who vouches for people; null: nobody. */
+    /** The OpenID Connect provider that authenticates users, or null if there is none. */
     openId: issuer && clientId ? { issuer, clientId, groupsClaim } : null,
-    /** Paths; with `ca`, clients must show a certificate of it. Null: plain HTTP. */
+    /**
+     * Paths of the TLS files, or null for plain HTTP. If `ca` is set, clients must present a
+     * certificate that it has signed.
+     */
     tls: cert === undefined || key === undefined ? null : { cert, key, ca: ca ?? null },
   };
 }

@@ -3,8 +3,8 @@ import { unwatchFile, watchFile, type Stats } from 'node:fs';
 const pollMs = 2_000;
 
 /**
- * Calls when the file has changed, until the returned function is called. By polling: mounted
- * secrets change by a swap of links, which file events miss.
+ * Calls `onChange` whenever the file changes, until the returned function is called. It polls,
+ * because mounted secrets are updated by swapping symbolic links, which file system events miss.
  */
 export function followFile(path: string, onChange: () => void): () => void {
   const look = (now: Stats, before: Stats): void => {

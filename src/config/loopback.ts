@@ -1,8 +1,8 @@
-/** Whether only programs of this machine reach what listens there. */
+/** Returns true if `host` is a loopback address, which only this machine can reach. */
 export const isLoopback = (host: string): boolean =>
   host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host);
 
-/** An absolute URL whose answers nobody on the way can read or change. */
+/** Returns true for an HTTPS URL, or an HTTP URL on a loopback address, that has no user name. */
 export function isSafeUrl(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { protocol, hostname, username } = new URL(text);

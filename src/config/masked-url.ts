@@ -1,9 +1,13 @@
 export const HIDDEN = '***';
-/** `user:password@` of a URL, and passwords among its parameters. */
+/** Matches the `user:password@` part of a URL. */
 export const credentials = /\/\/([^\s/?#@"',]*)@/g;
+/** Matches a password or token in a URL's query parameters. */
 export const passwordParameter = /([?&](?:password|pass|token|sslpassword)=)[^&\s"']*/gi;
 
-/** `nats://user:password@host` → `nats://user:***@host`; a lone token goes altogether. */
+/**
+ * Masks the secrets in a URL: `nats://user:password@host` becomes `nats://user:***@host`. A token
+ * is masked completely.
+ */
 export function maskedUrl(text: string): string {
   return text
     .replace(credentials, (_all, who: string) => {
@@ -13,7 +17,7 @@ export function maskedUrl(text: string): string {
     .replace(passwordParameter, `$1${HIDDEN}`);
 }
 
-/** What a part of a URL stands for; `otherwise` where it cannot be decoded. */
+/** Percent-decodes a part of a URL. Returns `otherwise` if it is malformed. */
 export function decoded(text: string, otherwise = text): string {
   try {
     return decodeURIComponent(text);

@@ -4,17 +4,20 @@ import type { Variable } from './configuration.js';
 
 const MASKED: Partial<Readonly<Record<Variable, 'secret' | 'url'>>> = SECRETS;
 
-/** A shorter one is a word that lines are made of; in a URL it is masked whatever its length. */
+/**
+ * Minimum length of a secret that is removed from log lines, because a shorter one could match
+ * ordinary words. A password in a URL is masked at any length.
+ */
 const secretCharsMin = 8;
 
-/** A value as it may be shown to people. */
+/** Returns a setting's value with its secrets masked, for display. */
 export function masked(variable: Variable, value: string): string {
   const how = MASKED[variable];
   if (how === 'secret') return value === '' ? '' : HIDDEN;
   return how === 'url' ? maskedUrl(value) : value;
 }
 
-/** Everything in an environment that must never be written down. */
+/** Returns all secrets in the environment, so that the logger can remove them from its output. */
 export function secretsIn(environment: Readonly<Record<string, string | undefined>>): string[] {
   const found = new Set<string>();
   for (const [variable, how] of Object.entries(MASKED)) {
@@ -24,7 +27,8 @@ export function secretsIn(environment: Readonly<Record<string, string | undefine
       value.split(',').forEach((url) => secretsOfUrl(url).forEach((s) => found.add(s)));
   }
   const long = [...found].filter((secret) => secret.length >= secretCharsMin);
-  return long.sort((a, b) => b.length - a.length); // The longest first: one may contain another.
+  // Sort the longest first, because one secret may contain another.
+  return long.sort((a, b) => b.length - a.length);
 }
 
 function secretsOfUrl(url: string): string[] {

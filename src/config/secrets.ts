@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 
-/** Settings that are a `secret`, which is never shown, or a `url`, shown without its password. */
+/** The sensitive settings. A `secret` is never shown, and a `url` is shown without its password. */
 export const SECRETS = {
   NATS_URL: 'url',
   DATABASE_URL: 'url',
@@ -8,7 +8,10 @@ export const SECRETS = {
 } as const;
 
 type Secret = keyof typeof SECRETS;
-/** Names a file that holds the setting, in place of it. */
+/**
+ * The name of a variable that gives the path of a file holding a secret setting, instead of its
+ * value.
+ */
 export type SecretFile = `${Secret}_FILE`;
 
 export const SECRET_FILES = Object.keys(SECRETS).map((name) => `${name}_FILE` as SecretFile);
@@ -16,20 +19,24 @@ export const secretIn = (file: SecretFile): Secret => file.slice(0, -'_FILE'.len
 
 const bytesMax = 64 * 1024;
 
-/** What the file holds whenever it is asked; while it cannot be read, what it held last. */
+/**
+ * Returns a function that reads the secret file anew on each call. While the file is unreadable,
+ * the function returns the last value.
+ */
 export function latestSecret(path: string): () => string {
   let latest = readSecret(path);
   return () => {
     try {
       latest = readSecret(path);
     } catch {
-      // It is being replaced. Whoever connects with what has expired is told so.
+      // The file is probably being replaced. If the old secret has expired, connecting with it
+      // reports the error.
     }
     return latest;
   };
 }
 
-/** Throws with a reason that does not quote the content. */
+/** Reads a secret from a file. Error messages never quote the file's contents. */
 export function readSecret(path: string): string {
   const text = readFileSync(path, 'utf8').trim();
   if (text === '') throw new Error(`${path} is empty`);

@@ -14,7 +14,10 @@ import { nearestVariable } from './unknown-variables.js';
 
 export type Source = 'default' | 'file' | 'environment' | 'flag';
 
-/** What a node is told, and where each of it came from. */
+/**
+ * A node's raw settings, merged from flags, environment and configuration file, with the source of
+ * each.
+ */
 export interface Gathered {
   readonly environment: NodeJS.ProcessEnv;
   readonly sources: ReadonlyMap<Variable, Source>;
@@ -24,9 +27,9 @@ const VARIABLES = Object.keys(environmentSchema.shape) as Variable[];
 const fileBytesMax = 256 * 1024;
 
 /**
- * Flags win over the environment, the environment over the file that `METAD_CONFIG_FILE` names (a
- * mapping of variables in YAML or JSON). Secrets are taken from their files. Throws
- * ConfigurationError, UnknownFlagError.
+ * Merges the settings from all sources. Flags override the environment, which overrides the YAML or
+ * JSON file that `METAD_CONFIG_FILE` names. Secrets are read from their files. Throws
+ * ConfigurationError or UnknownFlagError.
  */
 export function gather(flags: readonly string[], process: NodeJS.ProcessEnv): Gathered {
   const fromFlags = flagsToEnvironment(flags);
@@ -86,5 +89,5 @@ function faultOf(file: string, name: string, given: unknown) {
     return [{ variable: name, reason: `in ${file} is not a setting of metad${hint}` }];
   }
   if (['string', 'number'].includes(typeof given)) return [];
-  return [{ variable: name, reason: `in ${file} must be text or a number` }];
+  return [{ variable: name, reason: `in ${file} must be a string or a number` }];
 }

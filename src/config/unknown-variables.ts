@@ -1,15 +1,18 @@
 import { nearest } from '@metad/foundation';
 
-/** What an environment may hold besides: of programs that share one with a node. */
+/**
+ * `METAD_` variables that are not node settings but belong to other programs in the same
+ * environment.
+ */
 const OF_OTHERS = [
-  // The launcher, the cluster test, benchmarks and suites.
+  // Variables of the launcher, the cluster test, the benchmarks and the test suites.
   /^METAD_(NODE_PROGRAM|PLANT|CONFIG_FILE|WRITE_GOLDEN)$/,
   /^METAD_(TEST|PROPERTY|BENCH|SIM|UPDATE)_/,
-  // What metactl reads.
+  // Variables that metactl reads.
   /^METAD_(NAMESPACE|BACKUP(_SECRET|_STAGING)?)$/,
-  // What a broker's own configuration reads (deploy/nats).
+  // Variables that the NATS server's configuration in deploy/nats reads.
   /^METAD_(NODE_KEY|[A-Z0-9_]+_PASSWORD)$/,
-  // What Kubernetes adds for a Service whose name begins with metad.
+  // Variables that Kubernetes adds for a Service whose name begins with metad.
   /^METAD_([A-Z0-9_]+_)?SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$/,
   /^METAD_([A-Z0-9_]+_)?PORT_\d+_(TCP|UDP)(_(PROTO|PORT|ADDR))?$/,
 ];
@@ -22,7 +25,10 @@ interface Unknown {
   readonly reason: string;
 }
 
-/** A misspelt variable would be a setting that silently has no effect: it is a fault. */
+/**
+ * Returns an error for each unknown variable that resembles a setting, because a misspelt setting
+ * would silently have no effect.
+ */
 export function misspeltVariables(environment: Environment, known: readonly string[]): Unknown[] {
   return unknownNames(environment, known).flatMap((variable) => {
     const near = nearestVariable(variable, known);
@@ -31,7 +37,10 @@ export function misspeltVariables(environment: Environment, known: readonly stri
   });
 }
 
-/** What resembles no setting is of whoever runs the node, most likely: it is worth a warning. */
+/**
+ * Returns a warning for each unknown `METAD_` variable that resembles no setting. It probably
+ * belongs to the operator's own tools.
+ */
 export function foreignVariables(environment: Environment, known: readonly string[]): Unknown[] {
   return unknownNames(environment, known)
     .filter((variable) => nearestVariable(variable, known) === null)
@@ -46,7 +55,10 @@ function unknownNames(environment: Environment, known: readonly string[]): strin
     .sort();
 }
 
-/** By what follows the common prefix: with it, every name would resemble every other. */
+/**
+ * Returns the known variable whose name is most similar, or null. The `METAD_` prefix is ignored,
+ * because it would make all names look alike.
+ */
 export function nearestVariable(name: string, known: readonly string[]): string | null {
   const near = nearest(bare(name), known.map(bare));
   return known.find((variable) => bare(variable) === near) ?? null;

@@ -8,21 +8,21 @@ import { foreignVariables } from './unknown-variables.js';
 
 const secretCharsMin = 16;
 
-/** What a node starts with all the same, and whoever starts it should know. */
+/** Returns the configuration problems that deserve a warning but do not prevent startup. */
 export function warningsOf(environment: NodeJS.ProcessEnv): ConfigurationFault[] {
   const { METAD_NODE_SECRET: secrets = [] } = readVariables(environment).values;
   const warnings = foreignVariables(environment, Object.keys(environmentSchema.shape));
   const weakness = weaknessOf(secrets);
   if (weakness !== null) {
     const variable: Variable = 'METAD_NODE_SECRET';
-    warnings.push({ variable, reason: `${weakness}; make one with openssl rand -base64 32` });
+    warnings.push({ variable, reason: `${weakness}; generate one with openssl rand -base64 32` });
   }
   return warnings;
 }
 
 function weaknessOf(secrets: readonly string[]): string | null {
   if (secrets.length === 0) {
-    return 'is not set: whoever may publish on the broker can speak as a node';
+    return 'is not set: anyone who can publish on the broker can impersonate a node';
   }
   const isShort = secrets.some((secret) => secret.length < secretCharsMin);
   return isShort ? `is shorter than ${secretCharsMin} characters: it can be guessed` : null;

@@ -23,10 +23,16 @@ import { RulesAgreement } from './membership/rules-agreement.js';
 
 const pollMs = 50;
 const catchUpTimeoutMs = 1_000;
-/** Partitions that are asked about at once: thousands would only keep one another waiting. */
+/**
+ * Maximum number of partitions that catch up concurrently at startup. Thousands at once would only
+ * delay each other.
+ */
 const catchUpsMax = 64;
 
-/** Brings this node into its cluster and keeps its replicas open as partition 0 says. */
+/**
+ * Starts and stops consensus on this node: joins the cluster, opens a replica of every partition
+ * that partition 0 lists, and runs the background tasks.
+ */
 @Injectable()
 export class ConsensusStage {
   private opening: Promise<void> = Promise.resolve();
@@ -68,7 +74,7 @@ export class ConsensusStage {
       identity: raft.disk,
       ask: (peer) => handshake.greet(peer),
       clock: this.clock,
-      onWaiting: (reason) => this.logger.warn({ reason }, 'waiting to take part'),
+      onWaiting: (reason) => this.logger.warn({ reason }, 'waiting to join the cluster'),
     });
     this.machines.hear(list);
     await raft.node.start();
@@ -81,7 +87,8 @@ export class ConsensusStage {
       });
     });
     await this.open(SYSTEM_PARTITION, began ?? list);
-    // Only now: a newcomer without a log must ask again who it is.
+    // Store the member list only now: a new node that restarts before it has a log must repeat the
+    // join handshake.
     if (raft.disk.members === null) await raft.disk.remember(list);
     birth.rounds.start(0);
     rules.start(() => {
@@ -96,9 +103,9 @@ export class ConsensusStage {
   }
 
   /**
-   * Resolves once the map is known and every replica of this node is open, has a leader, and has
-   * applied what was acknowledged before: whoever restarts nodes one by one waits for this, else
-   * the next one that stops would leave commands waiting for this one to catch up.
+   * Resolves when the partition map is known and every replica on this node is open, has a leader
+   * and has applied all previously acknowledged entries. A rolling restart waits for this.
+   * Otherwise, stopping the next node would stall commands until this one has caught up.
    */
   async untilServing(): Promise<void> {
     const { directory, raft } = this;
@@ -107,7 +114,7 @@ export class ConsensusStage {
       if (directory.known) {
         const partitions = directory.map().partitions();
         if (partitions.every((partition) => raft.node.leaderOf(partition) !== null)) {
-          // Partition 0 too: a kind that was applied while this node was away.
+          // Include partition 0, because a kind may have been declared while this node was down.
           const waiting = [SYSTEM_PARTITION, ...partitions].values();
           const catchUp = async (): Promise<void> => {
             for (const partition of waiting) await this.caughtUp(partition);
@@ -120,7 +127,10 @@ export class ConsensusStage {
     }
   }
 
-  /** A replica that cannot be read is for readiness to report, not to be waited for. */
+  /**
+   * Waits until the replica has caught up. Does not wait for a corrupt or stopped replica, which
+   * the readiness check reports instead.
+   */
   private async caughtUp(partition: PartitionId): Promise<void> {
     const { raft, consensus } = this;
     while (!this.isStopped) {
@@ -136,7 +146,7 @@ export class ConsensusStage {
     }
   }
 
-  /** Gives all leadership away, as far as others can take it; see `undrain`. */
+  /** Transfers all leaderships that other nodes can take. `undrain` lets this node lead again. */
   drain(timeoutMs: number): Promise<void> {
     return this.raft.node.drain(timeoutMs);
   }
@@ -145,7 +155,7 @@ export class ConsensusStage {
     this.raft.node.undrain();
   }
 
-  /** Partitions that this node leads. */
+  /** Returns the number of partitions that this node leads. */
   leads(): number {
     return this.raft.node.stats().leaders;
   }
@@ -168,7 +178,10 @@ export class ConsensusStage {
     }
   }
 
-  /** A disk that was not there in the beginning takes in what the others have before it votes. */
+  /**
+   * Opens the replica of a partition. If this node's disk was not part of the cluster at bootstrap,
+   * the replica must catch up before it votes.
+   */
   private open(partition: PartitionId, began: Pick<Beginning, 'disks'>): Promise<void> {
     const { node, disk } = this.raft;
     const conf: ConfState = {

@@ -32,7 +32,7 @@ import { PartitionDirectory } from './partition-directory.js';
 import { PartitionMachines } from './partition-machines.js';
 import { Quotas } from './quotas.js';
 
-/** Opens the data directory and creates the Raft node. `ConsensusStage` starts and stops it. */
+/** Opens the data directory and creates the Raft node. `ConsensusLifecycle` starts and stops it. */
 const openedRaftProvider: Provider = {
   provide: OpenedRaft,
   inject: [CONFIGURATION, CONNECTION, PartitionMachines, PeerAdmin, Faults, CLOCK, LOGGER],

@@ -13,7 +13,8 @@ import { SYSTEM_PARTITION } from './system-partition.js';
 import { AwaitedProposal, droppedError } from './proposal-outcome.js';
 
 /**
- * Propose and await; read barriers; who leads. The only door between the service and the Raft node.
+ * The interface through which the server uses the Raft node: it proposes entries, waits for
+ * linearizable reads and tracks which partitions this node leads.
  */
 @Injectable()
 export class Consensus {
@@ -33,7 +34,7 @@ export class Consensus {
     return [...this.led.keys()].sort((a, b) => a - b);
   }
 
-  /** The term this node leads the partition in, or null. */
+  /** Returns the term in which this node leads the partition, or null if it is not the leader. */
   termOf(partition: PartitionId): Term | null {
     return this.led.get(partition) ?? null;
   }
@@ -43,8 +44,9 @@ export class Consensus {
   }
 
   /**
-   * Resolves with what the state machine returned once the entry is committed and applied here.
-   * Rejects with a definite MetadError when it surely never will be, else OUTCOME_UNKNOWN.
+   * Proposes an entry and resolves with the state machine's result once the entry is committed and
+   * applied on this node. Rejects with a specific MetadError if the entry will certainly never
+   * commit, and with OUTCOME_UNKNOWN if it still might.
    */
   propose<R>(partition: PartitionId, data: Uint8Array, attachment?: unknown): Promise<R> {
     const awaited = new AwaitedProposal<R>(partition);
@@ -52,7 +54,7 @@ export class Consensus {
     return awaited.promise;
   }
 
-  /** The same for a command of partition 0. */
+  /** Proposes a system command to partition 0, with the same guarantees as `propose`. */
   proposeSystem(stamp: EntryStamp, command: SystemCommand): Promise<SystemResult> {
     return this.propose(SYSTEM_PARTITION, encodeEntry('system', stamp, command));
   }
@@ -75,7 +77,7 @@ export class Consensus {
     }
   }
 
-  /** Waits until this node has applied `index`. Throws POSITION_NOT_REACHED at the time-out. */
+  /** Waits until this node has applied `index`. Throws POSITION_NOT_REACHED on timeout. */
   async reach(partition: PartitionId, index: LogIndex, timeoutMs: number): Promise<void> {
     if (await this.node.waitApplied(partition, index, timeoutMs)) return;
     throw new MetadError(

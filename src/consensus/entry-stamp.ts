@@ -1,7 +1,10 @@
 import type { Clock, LogTime } from '@metad/foundation';
 import type { EntryStamp } from '@metad/state-machine';
 
-/** What every entry says of the moment at which its leader proposed it: see `LogClock`. */
+/**
+ * Returns the wall time, monotonic time and feature level that a leader stores in each entry that
+ * it proposes. See `LogClock`.
+ */
 export const entryStamp = (clock: Clock, level: number): EntryStamp => ({
   time: Math.floor(clock.now()) as LogTime,
   monotonic: Math.floor(clock.monotonic()),

@@ -7,12 +7,12 @@ import type { SystemState } from '@metad/state-machine';
 export const STATIC_KINDS = Symbol('StaticKinds');
 
 /**
- * The kinds that this node knows: those of its program, and those that applications have
- * applied, as partition 0 says. Whoever makes something of them makes it anew when they change.
+ * Holds the kinds that this node knows: those compiled into the binary and the dynamic kinds stored
+ * in partition 0. Code that derives data from the kinds must rebuild it in `onChange`.
  */
 @Injectable()
 export class KnownKinds {
-  /** Those of the newest generation that this node has learned. */
+  /** The newest generation of kinds that this node knows. */
   now: AppliedKinds;
   private readonly listeners: ((kinds: AppliedKinds) => void)[] = [];
 
@@ -28,7 +28,9 @@ export class KnownKinds {
     return this.now.declarations;
   }
 
-  /** Called with what partition 0 says, whenever that has changed. */
+  /**
+   * Updates the kinds from the state of partition 0, and notifies the listeners if they changed.
+   */
   learn({ kinds }: Pick<SystemState, 'kinds'>): void {
     const now = this.now.following(kinds);
     if (now === this.now) return;
@@ -36,7 +38,7 @@ export class KnownKinds {
     for (const listener of this.listeners) listener(this.now);
   }
 
-  /** `listener` is called at every change from now on. */
+  /** Registers a listener that is called after every later change of the kinds. */
   onChange(listener: (kinds: AppliedKinds) => void): void {
     this.listeners.push(listener);
   }

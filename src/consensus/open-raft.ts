@@ -38,7 +38,9 @@ import { PeerLog } from './log/peer-log.js';
 import type { PartitionMachines } from './partition-machines.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
-/** A chunk of 128 KiB in 8 ms: nobody waits for a snapshot, and everybody for commands. */
+/**
+ * Pause after each 128 KiB chunk of a snapshot, so that writing a snapshot does not delay commands.
+ */
 const SNAPSHOT_PAUSE_MS = 8;
 
 interface RaftSurroundings {
@@ -48,11 +50,16 @@ interface RaftSurroundings {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly peers: PeerAdmin;
-  /** The log failed, or a newer program wrote it: the process must end. */
+  /**
+   * Called when the process must exit because the log has failed or was written by a newer binary.
+   */
   readonly onFatal: (error: Error) => void;
 }
 
-/** Locks and recovers the data directory and makes the Raft node over it. Nothing votes yet. */
+/**
+ * Locks and recovers the data directory and creates the Raft node. The node is not started, so it
+ * does not vote yet.
+ */
 export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRaft> {
   const { configuration, connection, machines, clock, logger, peers, onFatal } = surroundings;
   const { dataDir: directory, cluster, node: self } = configuration;
@@ -72,7 +79,7 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
   const disks = (): Disks => machines.members?.disks ?? {};
   const members = () => Object.keys(disks()).map(nodeName).sort();
   const snapshots = openSnapshotStore({ directory });
-  for (const finding of snapshots.findings) logger.warn({ finding }, 'snapshot not usable');
+  for (const finding of snapshots.findings) logger.warn({ finding }, 'skipping a snapshot that cannot be used');
   const random = seededRandom(randomInt(0x7fff_ffff));
   const transport = new NatsTransport({
     connection,
@@ -107,7 +114,7 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
     onForgotten: (partitions, reason) =>
       logger.error(
         { partitions, reason },
-        'records are lost: no vote here until they are refilled',
+        'log records were lost; this node will not vote in these partitions until it has caught up',
       ),
     limits: limitsOf(configuration),
   });
@@ -128,14 +135,20 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
   return { node, log, snapshots, transport, disk, readArchived, peerLog, close };
 }
 
-/** Nothing where leaderships are to be spread for good. */
+/**
+ * Returns a function that measures CPU use, or undefined if leaders are configured to always stay
+ * spread across nodes.
+ */
 function coreUseOf({ configuration, clock }: RaftSurroundings): (() => number) | undefined {
   if (configuration.leaders === 'apart') return undefined;
   const use = new CoreUse(clock);
   return () => use.read();
 }
 
-/** The worker loads the built-in rules only, not those that an application brings. */
+/**
+ * Creates the worker thread that replays logs at startup. It loads only the built-in rules, so it
+ * is not used if the application has custom kinds.
+ */
 function replayerOf(
   { configuration, machines }: RaftSurroundings,
   log: NodeLog,
@@ -155,8 +168,8 @@ function replayerOf(
 }
 
 function logReplay(logger: Logger, partition: PartitionId, err: unknown): void {
-  if (err === null) logger.debug({ partition }, 'replayed by a second thread');
-  else logger.warn({ partition, err }, 'not replayed by a second thread: it is done here');
+  if (err === null) logger.debug({ partition }, "replayed a partition's log in the worker thread");
+  else logger.warn({ partition, err }, "failed to replay a partition's log in the worker thread; replaying it in the main thread");
 }
 
 const limitsOf = (configuration: Configuration) => ({
@@ -169,7 +182,10 @@ const limitsOf = (configuration: Configuration) => ({
   inFlightPerNodeMax: configuration.limits.inFlightPerNodeMax,
 });
 
-/** The others go on, unless this program is too old for all of them. */
+/**
+ * Logs that a partition has stopped. The other partitions keep running, unless this binary is too
+ * old for the cluster's feature level.
+ */
 function hearStop(
   { logger, onFatal }: RaftSurroundings,
   partition: PartitionId,
@@ -179,7 +195,10 @@ function hearStop(
   if (error instanceof UnknownLevel) onFatal(error);
 }
 
-/** Null where the node keeps none: then a rebuild can only begin at a snapshot. */
+/**
+ * Opens the log archive. Returns null if archiving is off, in which case a rebuild can only start
+ * from a snapshot.
+ */
 function openNodeArchive(
   { archive, dataDir: directory }: Configuration,
   clock: Clock,

@@ -3,19 +3,25 @@ import type { Entry, NodeLog, RaftNode, SnapshotStore, Transport } from '@metad/
 import type { DiskIdentity } from '@metad/raft';
 import type { PeerLog } from './log/peer-log.js';
 
-/** The Raft node with the parts it was made of, for status, archive and shutdown. */
+/**
+ * The Raft node together with its log, snapshot store and transport, which status reports, replays
+ * and shutdown need.
+ */
 export abstract class OpenedRaft {
   abstract readonly node: RaftNode;
   abstract readonly log: NodeLog;
   abstract readonly snapshots: SnapshotStore;
   abstract readonly transport: Transport;
   abstract readonly disk: DiskIdentity;
-  /** Committed entries from the archive; null when it does not hold `from`. */
+  /**
+   * Reads committed entries from the archive. Returns null if the archive lacks the entry at
+   * `from`.
+   */
   abstract readonly readArchived: (
     partition: PartitionId,
     from: LogIndex,
   ) => Promise<readonly Entry[] | null>;
-  /** What this node never had, since a snapshot took its place. */
+  /** Fetches from other nodes the entries that this node skipped by installing a snapshot. */
   abstract readonly peerLog: PeerLog;
   abstract close(): Promise<void>;
 }

@@ -3,17 +3,22 @@ import { getPartitionKey, getPrefixPartitionKey, MetadError, PartitionMap } from
 import { nodeName, type NodeName, type PartitionId } from '@metad/foundation';
 import type { SystemState } from '@metad/state-machine';
 
-/** What partition 0 says about the cluster, as this node has applied it. */
+/** The cluster state from partition 0, without the kinds, as far as this node has applied it. */
 export type ClusterState = Omit<SystemState, 'kinds'>;
 
-/** Where keys live. Empty until partition 0 has been applied up to the cluster's beginning. */
+/**
+ * Maps keys to partitions and holds the cluster state. It is empty until this node has applied the
+ * bootstrap entry of partition 0.
+ */
 @Injectable()
 export class PartitionDirectory {
   private state: ClusterState | null = null;
   private current: PartitionMap | null = null;
   private readonly listeners: ((state: ClusterState) => void)[] = [];
 
-  /** Called by partition 0's state machine whenever what it says has changed. */
+  /**
+   * Stores the new cluster state and notifies the listeners. Called whenever partition 0 changes.
+   */
   update(state: ClusterState): void {
     this.state = state;
     this.current ??= PartitionMap.ofEqualShares(state.began.partitions);
@@ -39,14 +44,16 @@ export class PartitionDirectory {
     return this.current;
   }
 
-  /** Nodes that are there, sorted. */
+  /** Returns the names of the members that have joined the cluster, sorted. */
   members(): readonly NodeName[] {
     return this.cluster().members.flatMap(({ node, disk }) =>
       disk === null ? [] : [nodeName(node)],
     );
   }
 
-  /** The partition of a routing key; `prefix` says that the whole key is hashed. */
+  /**
+   * Returns the partition that owns a routing key. If `prefix` is true, the whole key is hashed.
+   */
   partitionOf(key: string, prefix: boolean): PartitionId {
     return this.map().ownerOf(prefix ? getPrefixPartitionKey(key) : getPartitionKey(key));
   }

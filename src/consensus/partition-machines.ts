@@ -24,23 +24,29 @@ import { PROGRAM_KINDS } from '../common/tokens.js';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
-/** Where machines report what they did. */
+/** Receives notifications from the state machines of this node. */
 export interface MachineListener {
-  /** `bytes`: about what it costs to keep the entry. */
+  /** Called for each applied entry. `bytes` estimates the memory needed to keep the entry. */
   applied(entry: AppliedEntry, bytes: number): void;
-  /** A snapshot took the place of the state. */
+  /** Called after a partition's state has been replaced by a snapshot. */
   restored(partition: PartitionId, index: LogIndex): void;
   clusterChanged(state: SystemState): void;
-  /** Partition 0 of this node may not have told of them yet, and their events come next. */
+  /**
+   * Called when a user partition switches to new kinds. Events of those kinds follow, possibly
+   * before this node's partition 0 has reported them.
+   */
   kindsTakenUp(kinds: KindsState): void;
 }
 
-/** The state machines of this node's replicas, one a partition; partition 0 has its own kind. */
+/**
+ * Holds the state machine of each replica on this node. Partition 0 has a `SystemMachine`, and
+ * every other partition a `PartitionMachine`.
+ */
 @Injectable()
 export class PartitionMachines {
   private readonly users = new Map<PartitionId, PartitionMachine>();
   readonly system: SystemMachine;
-  /** The members, as partition 0 says here. */
+  /** The member list according to this node's replica of partition 0. */
   private own: ToldMembers | null = null;
   private heard: ToldMembers | null = null;
   private listener: MachineListener | null = null;
@@ -65,8 +71,9 @@ export class PartitionMachines {
   }
 
   /**
-   * Whose votes and frames count, by the newest word on partition 0; null until there is one. A
-   * peer's may be newer: partition 0 may be led by a node that came while this one was away.
+   * The newest known member list, which decides whose votes and messages are accepted; null if none
+   * is known. A peer's list can be newer than the local one, because partition 0 may be led by a
+   * node that joined while this one was down.
    */
   get members(): ToldMembers | null {
     const { own, heard } = this;
@@ -76,13 +83,13 @@ export class PartitionMachines {
     return isOutrun ? own : newest([own, heard]);
   }
 
-  /** A peer, or this node's own disk, has told which disks belong to the cluster. */
+  /** Records a member list that came from a peer or from this node's data directory. */
   hear({ disks, asOf, incarnation = null, former = [] }: ToldMembers): void {
     const told = { disks, asOf, incarnation, former };
     this.heard = this.heard === null ? told : newest([this.heard, told]);
   }
 
-  /** For the Raft node: the machine of a partition that it opens. */
+  /** Creates the state machine for a partition that the Raft node is opening. */
   create(partition: PartitionId): StateMachine {
     const listener = this.subscriber();
     if (partition === SYSTEM_PARTITION) return this.system;
@@ -101,12 +108,12 @@ export class PartitionMachines {
     return machine;
   }
 
-  /** Of any partition that this node has a replica of. */
+  /** Returns the state machine of any partition, including partition 0, for comparing digests. */
   compared(partition: PartitionId): ComparedMachine {
     return partition === SYSTEM_PARTITION ? this.system : this.user(partition);
   }
 
-  /** User partitions opened here, ascending. */
+  /** Returns the user partitions that are open on this node, in ascending order. */
   partitions(): PartitionId[] {
     return [...this.users.keys()].sort((a, b) => a - b);
   }
@@ -117,17 +124,20 @@ export class PartitionMachines {
   }
 }
 
-/** What a proposer on this node may send along with its entry. */
+/** The part of a proposal's local attachment that carries the command's trace. */
 interface Traced {
   readonly trace?: CommandTrace | null;
 }
 
-/** What an applied entry costs in memory besides what it says. */
+/** Estimated memory overhead of an applied entry, in addition to its data. */
 const ENTRY_BYTES = 1_024;
 
-/** Tells its listener also when its state was replaced, and a traced command where it is. */
+/**
+ * A partition state machine that notifies a listener of applied entries and restored snapshots, and
+ * updates the traces of commands.
+ */
 class ListenedMachine extends PartitionMachine {
-  /** Of the entry that is being applied. */
+  /** Estimated memory size of the entry that is being applied. */
   private entryBytes = 0;
   private droppedBefore = 0;
 
@@ -138,7 +148,8 @@ class ListenedMachine extends PartitionMachine {
     levels: FeatureLevels,
   ) {
     const hashSeed = randomInt(0x7fff_ffff);
-    // It holds what its command says, and records as they were before.
+    // An applied entry holds its command and the previous versions of the changed records, so count
+    // both.
     const sink = (entry: AppliedEntry): void =>
       listener.applied(entry, this.entryBytes + this.records.dropped - this.droppedBefore);
     super({ partition: id, registry, levels, sink, hashSeed });

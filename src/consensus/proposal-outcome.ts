@@ -4,12 +4,15 @@ import type { DropReason, ProposalObserver } from '@metad/raft';
 
 const retryAfterMs = 100;
 
-/** What each way of not entering the log tells the client. All are definite. */
+/**
+ * The client error for each reason why Raft drops a proposal. In every case the command had no
+ * effect.
+ */
 const DROPPED: Readonly<Record<DropReason, { code: MetadError['code']; message: string }>> = {
-  notLeader: { code: 'NOT_LEADER', message: 'another node leads this partition; ask it' },
+  notLeader: { code: 'NOT_LEADER', message: 'another node leads this partition; send the request to that node' },
   noLeader: { code: 'NO_LEADER', message: 'this partition has no leader now; retry' },
-  replaced: { code: 'NO_LEADER', message: 'the leader changed before the command was kept; retry' },
-  transferring: { code: 'NO_LEADER', message: 'leadership is moving; retry' },
+  replaced: { code: 'NO_LEADER', message: 'the leader changed before the command was committed; retry' },
+  transferring: { code: 'NO_LEADER', message: 'leadership of this partition is being transferred; retry' },
   stopping: { code: 'NOT_LEADER', message: 'this node is stopping; ask another' },
   overloaded: {
     code: 'OVERLOADED',
@@ -18,12 +21,12 @@ const DROPPED: Readonly<Record<DropReason, { code: MetadError['code']; message: 
   },
   storageFull: {
     code: 'STORAGE_FULL',
-    message: 'the disk is nearly full; only removals are taken',
+    message: 'the disk is nearly full; only commands that remove data are accepted',
   },
   invalid: { code: 'INVALID_ARGUMENT', message: 'the change of membership is not possible' },
   tooLarge: {
     code: 'TOO_LARGE',
-    message: 'the command is larger than nodes can send each other (max_payload of the broker)',
+    message: 'the command is too large to replicate between nodes (see max_payload of the broker)',
   },
   noPartition: { code: 'PARTITION_MOVED', message: 'this node does not hold that partition' },
 };
@@ -37,19 +40,25 @@ export function droppedError(
   return new MetadError(code, message, { partition, leader, retryAfterMs });
 }
 
-/** Who asks a leader for what its partition does not own has a map that is out of date. */
+/**
+ * Builds the PARTITION_MOVED error for a client that used an outdated partition map and reached the
+ * wrong leader.
+ */
 export function movedError(owner: PartitionId, generation: number): MetadError {
-  const message = `the key belongs to partition ${owner}; refresh the map`;
+  const message = `the key belongs to partition ${owner}; refresh the partition map`;
   const details = { partition: owner, generation, retryAfterMs: 0 };
   return new MetadError('PARTITION_MOVED', message, details);
 }
 
 export function unknownError(partition: PartitionId, reason: string): MetadError {
-  const message = `${reason}; the command may take effect or not: retry with the same commandId`;
+  const message = `${reason}; the command may or may not take effect: retry with the same commandId`;
   return new MetadError('OUTCOME_UNKNOWN', message, { partition, retryAfterMs });
 }
 
-/** Turns the observer's three endings into one promise. `R` is what the state machine returned. */
+/**
+ * Adapts the three callbacks of a `ProposalObserver` to one promise. `R` is the state machine's
+ * result.
+ */
 export class AwaitedProposal<R> implements ProposalObserver {
   readonly promise: Promise<R>;
   private resolve!: (result: R) => void;

@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { quotasIn, type NamespaceQuota } from '@metad/state-machine';
 import { PartitionDirectory } from './partition-directory.js';
 
-/** What namespaces may take, as far as this node has applied partition 0. */
+/** Holds the namespace quotas, as far as this node has applied partition 0. */
 @Injectable()
 export class Quotas {
   private known = quotasIn({});
@@ -11,17 +11,20 @@ export class Quotas {
     directory.onChange((state) => void (this.known = quotasIn(state)));
   }
 
-  /** The same object until a quota changes: cheap enough for every command. */
+  /**
+   * Returns a namespace's quota. The object is cached until a quota changes, so this is cheap
+   * enough to call for every command.
+   */
   of(namespace: string): NamespaceQuota {
     return this.known.own.get(namespace) ?? this.known.usual;
   }
 
-  /** Whether somebody has said what this one may take. */
+  /** Returns true if a quota has been set specifically for this namespace. */
   isOwn(namespace: string): boolean {
     return this.known.own.has(namespace);
   }
 
-  /** Namespaces with something of their own. */
+  /** Returns the namespaces that have a quota of their own. */
   named(): Iterable<string> {
     return this.known.own.keys();
   }

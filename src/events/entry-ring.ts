@@ -2,10 +2,13 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import { invariant, logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 
 export interface EntryRingLimits {
-  /** Over all partitions of the node. */
+  /** Maximum number of buffered entries, across all partitions of the node. */
   readonly entriesMax: number;
   readonly bytesMax: number;
-  /** So many of the newest stay even if nobody reads them: a new reader begins a little back. */
+  /**
+   * Number of newest entries that are kept even without readers, because a new reader usually
+   * starts slightly behind.
+   */
   readonly entriesMin: number;
 }
 
@@ -15,7 +18,7 @@ const defaultEntryRingLimits: EntryRingLimits = {
   entriesMin: 512,
 };
 
-/** The newest entries of one partition, contiguous; `entries[skipped]` is the oldest. */
+/** The newest buffered entries of one partition, without gaps. `entries[skipped]` is the oldest. */
 interface Tail {
   readonly partition: PartitionId;
   entries: (AppliedEntry | undefined)[];
@@ -23,20 +26,23 @@ interface Tail {
   last: LogIndex;
 }
 
-/** The lowest index that a reader of the partition stands at; null when nobody reads it. */
+/** Returns the position of the slowest reader of a partition, or null if it has no readers. */
 type LowestReader = (partition: PartitionId) => LogIndex | null;
 
-/** Entries that one push may let go beyond its own: the rest waits for the next ones. */
+/** Maximum number of already-read entries that one push evicts. Later pushes evict the rest. */
 const letGoMax = 4;
 
 /**
- * The newest applied entries of all partitions of a node, in memory, for as long as somebody is
- * about to read them. When a limit is reached the oldest entry of the node goes, whichever
- * partition it is of; readers behind are served by replay.
+ * An in-memory ring buffer of the newest applied entries of all partitions on a node. An entry is
+ * kept while a reader still needs it. When a limit is reached, the oldest entry of any partition is
+ * evicted, and readers that fall behind are served by a replay.
  */
 export class EntryRing {
   private readonly tails = new Map<PartitionId, Tail>();
-  /** Whose entry came when, and how large it was: a circle of `entriesMax` slots. */
+  /**
+   * For each of the `entriesMax` ring slots, in order of arrival, the partition that owns the
+   * entry. `sizes` holds the entry's size.
+   */
   private readonly owners: (Tail | undefined)[];
   private readonly sizes: Int32Array;
   private oldest = 0;
@@ -51,12 +57,15 @@ export class EntryRing {
     this.sizes = new Int32Array(limits.entriesMax);
   }
 
-  /** Highest index taken, also when its entry is no longer held; 0 at first. */
+  /**
+   * Returns the highest log index added for a partition, even if that entry has been evicted; 0 if
+   * there is none.
+   */
   head(partition: PartitionId): LogIndex {
     return this.tails.get(partition)?.last ?? logIndex(0);
   }
 
-  /** Takes the next entry of a partition. `bytes` is an estimate of what keeping it costs. */
+  /** Adds the next entry of a partition. `bytes` is an estimate of its size in memory. */
   push(entry: AppliedEntry, bytes: number): void {
     const tail = this.tailOf(entry.partition);
     invariant(
@@ -79,17 +88,20 @@ export class EntryRing {
     this.letGo(letGoMax);
   }
 
-  /** Lets the oldest entries go that no reader is about to read. */
+  /** Evicts up to `count` of the oldest entries that no reader needs any more. */
   letGo(count = this.count): void {
     for (let gone = 0; gone < count && this.isOldestUnwanted(); gone += 1) this.evict();
   }
 
-  /** A snapshot took the place of a partition's state: what was held leads nowhere any more. */
+  /** Discards a partition's buffered entries after a snapshot has replaced its state at `index`. */
   jump(partition: PartitionId, index: LogIndex): void {
     this.tails.set(partition, { partition, entries: [], skipped: 0, last: index });
   }
 
-  /** Entries after `after`, at most `entriesMax`; null when the first of them is not held. */
+  /**
+   * Returns up to `entriesMax` entries that follow index `after`, or null if the first of them is
+   * not in the buffer.
+   */
   read(
     partition: PartitionId,
     after: LogIndex,
@@ -100,11 +112,14 @@ export class EntryRing {
     const from = after - cursorBefore(tail);
     if (from < 0) return null;
     const begin = tail.skipped + from;
-    // Everything from `skipped` on is an entry; only what was evicted before it is undefined.
+    // Only evicted slots before `skipped` are undefined, so the slice contains no gaps.
     return tail.entries.slice(begin, begin + entriesMax) as AppliedEntry[];
   }
 
-  /** The newest entries of all partitions that `wanted` takes, newest first; a walk on demand. */
+  /**
+   * Scans the buffer and returns the newest entries of any partition that match `wanted`, newest
+   * first.
+   */
   newest(entriesMax: number, wanted: (entry: AppliedEntry) => boolean): readonly AppliedEntry[] {
     const found: AppliedEntry[] = [];
     const seen = new Map<Tail, number>();
@@ -119,12 +134,12 @@ export class EntryRing {
     return found;
   }
 
-  /** True if what follows `after` is held, or nothing does. */
+  /** Returns true if all entries after index `after` are in the buffer, or if there are none. */
   holds(partition: PartitionId, after: LogIndex): boolean {
     return after >= this.lowestCursor(partition);
   }
 
-  /** The lowest index after which everything is held. */
+  /** Returns the lowest log index after which all entries are in the buffer. */
   lowestCursor(partition: PartitionId): LogIndex {
     const tail = this.tails.get(partition);
     return logIndex(tail ? cursorBefore(tail) : 0);
@@ -140,8 +155,9 @@ export class EntryRing {
   }
 
   /**
-   * Beyond the minimum, what everybody has read only makes work for the garbage collector. The
-   * entry itself is not looked at: it has left the processor's caches long ago.
+   * Returns true if the oldest entry can be evicted because every reader has passed it; keeping it
+   * would only burden the garbage collector. The entry object itself is not read, because it is
+   * unlikely to be in the CPU cache.
    */
   private isOldestUnwanted(): boolean {
     if (this.count <= this.limits.entriesMin) return false;
@@ -157,7 +173,7 @@ export class EntryRing {
     this.owners[this.oldest] = undefined;
     this.oldest = (this.oldest + 1) % this.limits.entriesMax;
     this.count -= 1;
-    // A tail that was replaced by `jump` is still counted, but no longer read.
+    // Entries that `jump` discarded still occupy ring slots, although nothing reads them.
     if (!tail || tail.skipped >= tail.entries.length) return;
     tail.entries[tail.skipped] = undefined;
     tail.skipped += 1;
@@ -168,6 +184,6 @@ export class EntryRing {
   }
 }
 
-/** The index before the oldest entry that is held. */
+/** Returns the log index just before the oldest buffered entry of a partition. */
 const cursorBefore = ({ entries, skipped, last }: Tail): number =>
   last - (entries.length - skipped);

@@ -2,23 +2,25 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 
 /**
- * Replays that are kept for the readers that go on with them, each a partition's whole state. Of
- * more readers that replay in turn, each would find its own gone, and begin it anew every time.
+ * Maximum number of replays that are cached for readers to continue. Each holds a partition's whole
+ * state. If more readers than this take turns, each finds its replay evicted and must restart it on
+ * every read.
  */
 export const replaysKeptMax = 4;
 
 /**
- * Committed entries as applied, in order, per partition: what projections, watches and the event
- * feed read. A subscriber owns its cursor; nothing here remembers subscribers.
+ * An ordered stream of applied log entries for each partition, read by projections, watches and the
+ * event feed. Each subscriber keeps its own cursor; the source does not track subscriptions.
  */
 export interface EventSource {
-  /** Highest index that can be read. */
+  /** Returns the highest log index that can be read from the partition. */
   head(partition: PartitionId): LogIndex;
   /**
-   * Entries after `after`, contiguous, at most `entriesMax`; empty at the head. Recent ones come
-   * from memory, older ones by replay of snapshot and log through a private state machine. Of each
-   * `reader` one replay is kept, so that none drives out those of the others.
-   * Throws `PositionCompacted` when what follows `after` can no longer be derived.
+   * Returns up to `entriesMax` consecutive entries that follow index `after`, or an empty list at
+   * the head. Recent entries come from memory, and older ones from replaying a snapshot and the log
+   * in a private state machine. At most one replay is cached per `reader`, so that one reader
+   * cannot evict those of the others. Throws `PositionCompacted` if the entries can no longer be
+   * reconstructed.
    */
   read(
     partition: PartitionId,
@@ -27,24 +29,33 @@ export interface EventSource {
     reader?: unknown,
   ): Promise<readonly AppliedEntry[]>;
   /**
-   * The lowest index after which nothing is missing: where a reader can begin again whose cursor is
-   * compacted. Later it may be higher, since what is kept moves on.
+   * Returns the lowest log index after which all entries are available. A reader whose cursor was
+   * compacted can restart there. The value grows as old entries are deleted.
    */
   lowestCursor(partition: PartitionId): Promise<LogIndex>;
-  /** True if a read after `after` needs a replay: a reader should follow one of these at a time. */
+  /**
+   * Returns true if reading after index `after` needs a replay. A reader should use only one replay
+   * at a time.
+   */
   isReplayed(partition: PartitionId, after: LogIndex): boolean;
-  /** The reader that stood at `at` reads no more: what follows need not be kept for it. */
+  /**
+   * Reports that the reader at index `at` has stopped, so that later entries need not be buffered
+   * for it.
+   */
   leave(partition: PartitionId, at: LogIndex): void;
   /** Calls `listener` after `head` moved, at most once per turn of the event loop. */
   onAdvance(listener: (partition: PartitionId) => void): () => void;
   /**
-   * Calls `listener` with every entry as it is applied here, before its command is answered: for
-   * what is made at once or not at all. It must not throw.
+   * Calls `listener` with each entry as this node applies it, before the command is answered. Use
+   * it for work that must happen immediately or not at all. The listener must not throw.
    */
   onApplied(listener: (entry: AppliedEntry) => void): () => void;
 }
 
-/** What followed a cursor is gone from log, archive and snapshots: begin again from a snapshot. */
+/**
+ * Thrown when the entries after a cursor are no longer in the log, the archive or the snapshots.
+ * The reader must restart from a snapshot.
+ */
 export class PositionCompacted extends Error {
   override readonly name = 'PositionCompacted';
 
@@ -52,6 +63,6 @@ export class PositionCompacted extends Error {
     readonly partition: PartitionId,
     readonly after: LogIndex,
   ) {
-    super(`entries of partition ${partition} after index ${after} can no longer be derived`);
+    super(`the entries of partition ${partition} after index ${after} have been compacted`);
   }
 }

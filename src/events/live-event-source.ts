@@ -8,12 +8,13 @@ import { lowestReplayed, Replay, type ReplayedState } from './replay.js';
 import { Replayer } from './replayer.js';
 import { REPLAY_PORTS, type ReplayPorts } from './replay-ports.js';
 
-/** What an applied entry costs in memory when its size is not known. */
+/** Assumed memory size of an applied entry whose real size is not known. */
 const ENTRY_BYTES = 1_024;
 
 /**
- * The events of this node. State machines feed it as they apply, synchronously and cheaply;
- * subscribers pull. Whoever is behind the ring gets the same entries from a replay.
+ * The node's `EventSource`. State machines push each entry into a ring buffer as they apply it, and
+ * subscribers pull from that buffer. A subscriber that falls behind the buffer gets the same
+ * entries from a replay.
  */
 @Injectable()
 export class LiveEventSource implements EventSource {
@@ -33,14 +34,17 @@ export class LiveEventSource implements EventSource {
     this.replayer = new Replayer(ports, (partition, index) => this.ring.holds(partition, index));
   }
 
-  /** Called by a partition's live machine for every entry it applied, in order. */
+  /** Called by a partition's live state machine for every entry that it applies, in order. */
   applied(entry: AppliedEntry, bytes = ENTRY_BYTES): void {
     this.ring.push(entry, bytes);
     this.announce(entry.partition);
     for (const witness of this.witnesses) witness(entry);
   }
 
-  /** Called after a live machine was replaced by a snapshot at `index`, also at start. */
+  /**
+   * Called after a live state machine was restored from a snapshot at `index`, including at
+   * startup.
+   */
   restored(partition: PartitionId, index: LogIndex): void {
     this.ring.jump(partition, index);
     this.announce(partition);
@@ -50,7 +54,10 @@ export class LiveEventSource implements EventSource {
     return this.ring.head(partition);
   }
 
-  /** True if a read after `after` needs a replay: a reader should follow one of these at a time. */
+  /**
+   * Returns true if reading after index `after` needs a replay. A reader should use only one replay
+   * at a time.
+   */
   isReplayed(partition: PartitionId, after: LogIndex): boolean {
     return !this.ring.holds(partition, after);
   }
@@ -63,13 +70,14 @@ export class LiveEventSource implements EventSource {
   ): Promise<readonly AppliedEntry[]> {
     const recent = this.ring.read(partition, after, entriesMax);
     if (recent) return this.noted(partition, after, recent);
-    // Not beyond what the live machine has applied: nobody may be ahead of this node's own state.
+    // Stop at the live state machine's applied index, so that no reader gets ahead of this node's
+    // state.
     const wanted = Math.min(entriesMax, this.head(partition) - after);
     const entries = await this.replayer.read(partition, after, wanted, reader);
     return this.noted(partition, after, entries);
   }
 
-  /** A reader that stood at `from` now stands at `to`, without having read. */
+  /** Records that a reader has skipped from index `from` to index `to` without reading. */
   moved(partition: PartitionId, from: LogIndex, to: LogIndex): void {
     this.marks.moved(partition, from, to);
   }
@@ -78,17 +86,20 @@ export class LiveEventSource implements EventSource {
     return lowestReplayed(this.ports, partition, this.ring.lowestCursor(partition));
   }
 
-  /** The newest entries applied here that `wanted` takes, newest first: for operators. */
+  /**
+   * Returns the newest buffered entries that match `wanted`, newest first, for display to
+   * operators.
+   */
   newest(entriesMax: number, wanted: (entry: AppliedEntry) => boolean): readonly AppliedEntry[] {
     return this.ring.newest(entriesMax, wanted);
   }
 
-  /** The records of a partition as they were at exactly `index`, by replay. */
+  /** Returns the records of a partition as they were at exactly `index`, by replaying the log. */
   async recordsAt(partition: PartitionId, index: LogIndex): Promise<ReplayedState> {
     return (await Replay.at(this.ports, partition, index)).state();
   }
 
-  /** The records of the newest snapshot; null when there is none. */
+  /** Returns the records in the partition's newest snapshot, or null if it has no snapshot. */
   async atSnapshot(partition: PartitionId): Promise<ReplayedState | null> {
     const replay = await Replay.atSnapshot(this.ports, partition);
     return replay.index === 0 ? null : replay.state();
@@ -110,7 +121,8 @@ export class LiveEventSource implements EventSource {
 
   private noted(partition: PartitionId, after: LogIndex, entries: readonly AppliedEntry[]) {
     this.marks.moved(partition, after, entries.at(-1)?.index ?? after);
-    // If no entry follows, nothing else lets go what has been read.
+    // Evict the entries that have been read now, because an idle partition has no later push to do
+    // it.
     this.ring.letGo();
     return entries;
   }

@@ -3,8 +3,8 @@
  *
  * Nest's default publisher pushes each event into a stream, where handlers run concurrently and
  * their errors are only logged. A projection fed that way could miss an event without noticing.
- * This publisher calls the handlers of committed events itself, so that whoever publishes in log
- * order also controls the order of the calls and learns how they end.
+ * This publisher calls the handlers of committed events itself, so a caller that publishes in log
+ * order also controls the order of the calls and sees their results.
  */
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { EventBus, type IEvent, type IEventPublisher } from '@nestjs/cqrs';

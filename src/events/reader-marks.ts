@@ -1,9 +1,9 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 
-/** Somebody has read up to `index`, and is taken to go on from there. */
+/** The position of one reader: it has read up to `index` and is expected to continue from there. */
 interface Mark {
   index: LogIndex;
-  /** Monotonic milliseconds. */
+  /** Time of the reader's last read, in monotonic milliseconds. */
   at: number;
 }
 
@@ -11,17 +11,17 @@ const marksMax = 16;
 const patienceMs = 60_000;
 
 /**
- * Where the readers of each partition stand, guessed from what they read: whoever has read up to
- * an index in the last minute is taken to go on from there. Wrong guesses cost memory, or a
- * replay, and never an entry. At most 16 readers a partition are followed; of more, the ones ahead
- * are not.
+ * Estimates the positions of each partition's readers from their reads. A reader that has read up
+ * to an index within the last minute is expected to continue from there. A wrong estimate costs
+ * memory or a replay, but never loses an entry. At most 16 readers are tracked per partition;
+ * beyond that, the one furthest ahead is dropped.
  */
 export class ReaderMarks {
   private readonly marks = new Map<PartitionId, Mark[]>();
 
   constructor(private readonly monotonic: () => number) {}
 
-  /** A reader that stood at `from` has read up to `to`. */
+  /** Records that the reader at index `from` has read up to index `to`. */
   moved(partition: PartitionId, from: LogIndex, to: LogIndex): void {
     let marks = this.marks.get(partition);
     if (marks === undefined) {
@@ -39,14 +39,14 @@ export class ReaderMarks {
     marks.push({ index: to, at });
   }
 
-  /** A reader that stood at `at` has gone. */
+  /** Forgets the reader at index `at`, which has stopped reading. */
   left(partition: PartitionId, at: LogIndex): void {
     const marks = this.marks.get(partition);
     const found = marks?.findIndex(({ index }) => index === at) ?? -1;
     if (found >= 0) marks?.splice(found, 1);
   }
 
-  /** The lowest index that a reader of the partition stands at; null when nobody reads it. */
+  /** Returns the position of the slowest reader of a partition, or null if it has no readers. */
   lowest(partition: PartitionId): LogIndex | null {
     const marks = this.marks.get(partition);
     if (marks === undefined) return null;

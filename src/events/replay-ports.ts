@@ -2,33 +2,36 @@ import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { Entry, SnapshotMeta, StateMachine } from '@metad/raft';
 
-/** Committed entries from the log, and before it from the archive. */
+/** Reads committed entries from the Raft log, or from the archive if they are older. */
 export interface CommittedLog {
   /**
-   * Entries from `from`, contiguous, at least one unless `from` is beyond the last committed one,
-   * then up to `bytesMax`. Null when `from` is in neither log nor archive.
+   * Returns consecutive entries that start at `from`, up to `bytesMax` but at least one. Returns an
+   * empty list if `from` is not committed yet, and null if it is in neither the log nor the
+   * archive.
    */
   read(partition: PartitionId, from: LogIndex, bytesMax: number): Promise<readonly Entry[] | null>;
 }
 
 export interface ReplaySnapshot {
   readonly meta: SnapshotMeta;
-  /** The image's chunks, verified. Throws on corruption. */
+  /** Streams the snapshot data in verified chunks. Throws if the data is corrupt. */
   open(): AsyncIterable<Uint8Array>;
 }
 
 export interface SnapshotSource {
-  /** The newest retained snapshot whose index is at most `atMost`, or null. */
+  /**
+   * Returns the newest retained snapshot whose index is at most `atMost`, or null if there is none.
+   */
   newest(partition: PartitionId, atMost: LogIndex): Promise<ReplaySnapshot | null>;
 }
 
-/** A state machine of its own for a replay: nothing it does is seen by clients. */
+/** A private state machine for a replay. Clients never see its changes. */
 export interface ReplayMachine extends Pick<StateMachine, 'apply' | 'restore' | 'appliedIndex'> {
-  /** The present records, in any order. Valid until the next `apply`. */
+  /** Returns the current records in any order. The result is valid until the next `apply`. */
   records(): Iterable<StoredRecord>;
 }
 
-/** Makes a machine whose every applied entry goes to `onApplied`. */
+/** Creates a replay state machine that passes every applied entry to `onApplied`. */
 type ReplayMachineFactory = (
   partition: PartitionId,
   onApplied: (entry: AppliedEntry) => void,
@@ -38,7 +41,10 @@ export interface ReplayPorts {
   readonly log: CommittedLog;
   readonly snapshots: SnapshotSource;
   readonly machine: ReplayMachineFactory;
-  /** Monotonic milliseconds, for slices. */
+  /**
+   * Returns monotonic time in milliseconds, which a replay uses to decide when to yield to the
+   * event loop.
+   */
   monotonic(): number;
 }
 

@@ -7,7 +7,7 @@ import type { ReplayMachine, ReplayPorts } from './replay-ports.js';
 const READ_BYTES = 256 * 1024;
 const SLICE_MS = 4;
 
-/** A partition's records at one index. */
+/** The records of a partition at one log index. */
 export interface ReplayedState {
   readonly index: LogIndex;
   readonly term: Term;
@@ -16,15 +16,21 @@ export interface ReplayedState {
 }
 
 /**
- * One run of committed entries through a private state machine, from a snapshot or from the very
- * beginning. Works in slices: consensus and commands share the event loop.
+ * Replays committed entries in a private state machine, starting from a snapshot or from the first
+ * entry. It yields regularly, because it shares the event loop with consensus and commands.
  */
 export class Replay {
-  /** Where applied entries go; null while nobody wants them, and then they are not kept. */
+  /**
+   * Collects applied entries during `next`. It is null at other times, and the entries are then
+   * discarded.
+   */
   private out: AppliedEntry[] | null = null;
   private readonly machine: ReplayMachine;
   private sliceStart: number;
-  /** Of the entry at `index`; after a snapshot its time is not known, and 0. */
+  /**
+   * The term and time of the last applied entry. The time is 0 directly after a snapshot, which
+   * does not store it.
+   */
   private last: { readonly term: Term; readonly time: LogTime } = {
     term: term(0),
     time: logTime(0),
@@ -42,8 +48,8 @@ export class Replay {
   }
 
   /**
-   * A replay that stands at exactly `index`. Throws `PositionCompacted` when neither a snapshot at
-   * or below it, followed by the log, nor the log from its beginning is there.
+   * Creates a replay and advances it to exactly `index`. Throws `PositionCompacted` if that index
+   * can be reached neither from a snapshot nor from the start of the log.
    */
   static async at(ports: ReplayPorts, partition: PartitionId, index: LogIndex): Promise<Replay> {
     const replay = new Replay(ports, partition);
@@ -60,7 +66,7 @@ export class Replay {
     return replay;
   }
 
-  /** A replay that stands at the newest snapshot, or at 0 when there is none. */
+  /** Creates a replay at the newest snapshot, or at index 0 if there is no snapshot. */
   static async atSnapshot(ports: ReplayPorts, partition: PartitionId): Promise<Replay> {
     const newest = await ports.snapshots.newest(partition, logIndex(Number.MAX_SAFE_INTEGER));
     return Replay.at(ports, partition, newest?.meta.index ?? logIndex(0));
@@ -70,13 +76,16 @@ export class Replay {
     return this.machine.appliedIndex();
   }
 
-  /** The state as of `index`; its records are valid until the next call of `next`. */
+  /** Returns the replay's current state. Its records are valid until the next call of `next`. */
   state(): ReplayedState {
     const { term, time } = this.last;
     return { index: this.index, term, time, records: this.machine.records() };
   }
 
-  /** The next entries, at most `entriesMax`; empty at the end of what is committed. */
+  /**
+   * Applies and returns up to `entriesMax` more entries. Returns an empty list at the end of the
+   * committed log.
+   */
   async next(entriesMax: number): Promise<readonly AppliedEntry[]> {
     const out: AppliedEntry[] = [];
     this.out = out;
@@ -88,7 +97,7 @@ export class Replay {
     return out;
   }
 
-  /** Stops short of `index` at the end of what is committed. */
+  /** Applies entries up to `index`, or up to the end of the committed log if that comes first. */
   private async advanceTo(index: number): Promise<void> {
     while (this.index < index) {
       const from = logIndex(this.index + 1);
@@ -110,8 +119,9 @@ export class Replay {
 }
 
 /**
- * The lowest index from which a replay can begin and reach `held`: that of the oldest snapshot that
- * is followed by log or archive without a gap, or 0. `held` itself when there is none.
+ * Returns the lowest index from which a replay can reach index `held`. That is the index of the
+ * oldest snapshot that the log or archive follows without a gap, or 0 if the whole log exists.
+ * Returns `held` if no replay is possible.
  */
 export async function lowestReplayed(
   { log, snapshots }: ReplayPorts,

@@ -4,30 +4,42 @@ import { replaysKeptMax } from './event-source.js';
 import { Replay } from './replay.js';
 import type { ReplayPorts } from './replay-ports.js';
 
-/** A replay, and what it gave in its last two reads: entries after `from`, to where it stands. */
+/**
+ * A cached replay with the entries from its last two reads, which run from after `from` to its
+ * current index.
+ */
 interface Kept {
   readonly partition: PartitionId;
   readonly from: LogIndex;
   readonly entries: readonly AppliedEntry[];
-  /** Null when memory serves from where it stands: only its last entries are still wanted. */
+  /**
+   * Null once the replay has reached the in-memory buffer, when only its last entries are still
+   * needed.
+   */
   readonly replay: Replay | null;
-  /** Who moved it on last, and has no other. Undefined for readers that do not say. */
+  /**
+   * The reader that last advanced this replay, or undefined if it did not identify itself. Each
+   * reader has at most one replay.
+   */
   readonly reader: unknown;
 }
 
 /**
- * Serves readers that are behind the ring. A replay is kept for the reader that goes on with it,
- * with the entries that it gave last: a reader may not have had room for all of them, and others
- * that are nearly as far go on with the same replay. At most `replaysMax` are kept, as each holds a
- * partition's whole state, and the one unused for longest goes first. Readers of many partitions
- * should therefore follow one replay at a time.
+ * Serves readers that have fallen behind the in-memory ring buffer. A replay is cached so that its
+ * reader can continue it. Its latest entries are cached too, because the reader may not have
+ * consumed them all, and readers at nearby positions can share them. Each replay holds a
+ * partition's whole state, so at most `replaysMax` are cached and the least recently used is
+ * evicted. A reader of many partitions should therefore use one replay at a time.
  */
 export class Replayer {
   private kept: Kept[] = [];
 
   constructor(
     private readonly ports: ReplayPorts,
-    /** True for an index from which on memory serves: a replay that came so far is let go. */
+    /**
+     * Returns true if the ring buffer holds all entries after `index`. A replay that gets that far
+     * is released.
+     */
     private readonly isHeld: (partition: PartitionId, index: LogIndex) => boolean,
     private readonly replaysMax = replaysKeptMax,
   ) {}
@@ -55,7 +67,10 @@ export class Replayer {
     return entries;
   }
 
-  /** What goes on after `index`; rather one whose reader took all than one that left something. */
+  /**
+   * Removes and returns a cached replay that can continue after `index`, preferring one that ends
+   * exactly there.
+   */
   private take(partition: PartitionId, index: LogIndex): Kept | null {
     let found = -1;
     for (const [at, { from, entries, ...kept }] of this.kept.entries()) {

@@ -1,12 +1,15 @@
 import { readFileSync } from 'node:fs';
 import type { Clock } from '@metad/foundation';
 
-/** Weight of the newest reading: with one a second, the last ten or so count. */
+/**
+ * Weight of the newest sample in the moving average. At one sample per second, it covers about ten
+ * seconds.
+ */
 const SMOOTHING = 0.1;
 
 /**
- * What part of a processor core this process uses, as of late: more than 1 where threads of the
- * collector help it. Of what its container allows, where that is less than a core.
+ * Measures the recent CPU use of this process as a fraction of one core, or of the container's
+ * limit if that is less than one core. Garbage collector threads can push the value above 1.
  */
 export class CoreUse {
   private average = 0;
@@ -22,7 +25,7 @@ export class CoreUse {
     this.used = usedMs();
   }
 
-  /** To be called about once a second. */
+  /** Takes a sample and returns the moving average of CPU use. Call it about once per second. */
   read(): number {
     const [at, used] = [this.clock.monotonic(), this.usedMs()];
     if (at > this.at) {
@@ -39,12 +42,12 @@ function processorMs(): number {
   return (user + system) / 1_000;
 }
 
-/** What the container is limited to (cgroup v2); Infinity where nothing says so. */
+/** Returns the container's CPU limit in cores (cgroup v2), or Infinity if there is no limit. */
 export function coresAllowed(file = '/sys/fs/cgroup/cpu.max'): number {
   try {
     const [quota, period] = readFileSync(file, 'utf8').split(' ').map(Number);
     return quota !== undefined && quota > 0 && period ? quota / period : Infinity;
   } catch {
-    return Infinity; // Not Linux, or no such limit.
+    return Infinity; // The system is not Linux, or it has no cgroup CPU limit.
   }
 }

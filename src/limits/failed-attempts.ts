@@ -8,9 +8,10 @@ interface Failures {
 }
 
 /**
- * Counts refusals by the address they came from. Beyond `max` in a minute they are left out of the
- * log and the audit, and refused tokens are told when to come back. A good token is let in all the
- * same: 256 bits are not found by trying, and callers may share an address.
+ * Counts rejected requests by source address. Beyond `max` per minute, rejections are no longer
+ * logged or audited, and callers with an invalid token are told when to retry. A valid token is
+ * still accepted, because a 256-bit token cannot be guessed and several callers may share an
+ * address.
  */
 export class FailedAttempts {
   private readonly byAddress = new Map<string, Failures>();
@@ -20,7 +21,10 @@ export class FailedAttempts {
     private readonly max = failuresMax,
   ) {}
 
-  /** Milliseconds after which to try again, or null while there have not been too many. */
+  /**
+   * Counts a failure. Returns the milliseconds to wait before retrying, or null if the address is
+   * within its limit.
+   */
   fail(address: string): number | null {
     const now = this.now();
     const known = this.byAddress.get(address);
@@ -38,7 +42,10 @@ export class FailedAttempts {
     return this.byAddress.size;
   }
 
-  /** The map keeps the order in which windows began. */
+  /**
+   * If the map is full, drops the address whose time window began first. The map keeps insertion
+   * order.
+   */
   private forgetOldest(): void {
     const [oldest] = this.byAddress.keys();
     if (this.byAddress.size >= addressesMax && oldest !== undefined) this.byAddress.delete(oldest);

@@ -14,7 +14,10 @@ interface QuotaSource {
 /** Injection token for the `QuotaSource`. */
 export const QUOTA_SOURCE = Symbol('QuotaSource');
 
-/** What this node has for all namespaces, and how much of it each may take at once. */
+/**
+ * Creates this node's per-namespace concurrency limiters and rate limiters from the quotas, and
+ * reports their metrics.
+ */
 @Injectable()
 export class NodeShares {
   private readonly opened: Shares[] = [];
@@ -24,14 +27,20 @@ export class NodeShares {
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
-  /** `quota` limits each namespace, `max` all together. */
+  /**
+   * Creates a concurrency limiter. The quota field `quota` limits each namespace, and `max` limits
+   * all of them together.
+   */
   open(name: string, quota: keyof NamespaceQuota, max: number): Shares {
     const shares = new Shares({ name, quota, of: this.limit(quota), max }, this.clock);
     this.opened.push(shares);
     return shares;
   }
 
-  /** `quota` says how many a namespace may begin in a second. */
+  /**
+   * Creates a rate limiter. The quota field `quota` gives the operations per second that a
+   * namespace may start.
+   */
   pace(name: string, quota: keyof NamespaceQuota): Pace {
     return new Pace({ name, quota, of: this.limit(quota) }, this.clock);
   }
@@ -45,11 +54,11 @@ export class NodeShares {
       this.opened.flatMap((one) => Array.from(read(one), (row) => [one.name, ...row] as const));
     return {
       'metad_namespace_in_use{share,namespace}': [
-        'What namespaces have of this node now: the 50 that have most, others as `_other`.',
+        'Concurrency slots in use on this node, for the 50 busiest namespaces; the rest count as `_other`.',
         rows((shares) => shares.inUse()),
       ],
       'metad_namespace_refused_total{share,namespace}': [
-        'Requests refused because a share was used up; after 50 namespaces, others as `_other`.',
+        'Requests rejected by a concurrency limit, for the first 50 namespaces; the rest count as `_other`.',
         rows((shares) => shares.refused()),
       ],
     };

@@ -1,29 +1,32 @@
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 
-/** What a namespace may begin ahead of its pace: timers are not exact, clients send in bursts. */
+/**
+ * How far a namespace may run ahead of its rate limit, to allow for imprecise timers and bursts.
+ */
 const aheadMs = 100;
-/** Nobody waits for longer. */
+/** Maximum time that a request waits for the rate limiter. */
 const waitMsMax = 2_000;
-/** With more namespaces than this, those that have rested are forgotten. */
+/** Number of tracked namespaces above which idle ones are forgotten. */
 const rememberedMin = 1_000;
 
 interface PaceLimits {
-  /** What is paced, in the plural: `commands`. */
+  /** Plural name of the rate-limited operations, such as `commands`. */
   readonly name: string;
-  /** The field of a namespace's quota that limits them. */
+  /** The field of a namespace's quota that sets the rate limit. */
   readonly quota: string;
-  /** How many a namespace may begin a second. */
+  /** Returns the number of operations per second that a namespace may start. */
   readonly of: (namespace: string) => number;
 }
 
 /**
- * Lets each namespace begin so many things a second. What comes sooner waits for its turn, and what
- * would wait too long is refused after that time, not before: a client that repeats its request at
- * once would cost more than the work that it is refused. Who waits must be counted elsewhere.
+ * Limits the number of operations that each namespace may start per second. An early operation
+ * waits for its turn. One that would wait too long is rejected only after the maximum wait, because
+ * a client that retries immediately would cost more than the rejected work. The caller must limit
+ * the number of waiting operations.
  */
 export class Pace {
-  /** By namespace, when the next would begin if all came evenly. */
+  /** By namespace, the time at which the next operation would start if all were evenly spaced. */
   private readonly nextAt = new Map<string, number>();
   private remembered = rememberedMin;
 
@@ -60,7 +63,7 @@ export class Pace {
 
   private refusal(namespace: string, max: number): MetadError {
     const { name, quota } = this.limits;
-    const message = `${namespace} may send a node ${max} ${name} a second (quota ${quota})`;
+    const message = `namespace ${namespace} exceeds its limit of ${max} ${name} per second on a node (quota ${quota})`;
     const details = { namespace, limit: quota, max, retryAfterMs: waitMsMax };
     return new MetadError('RATE_LIMITED', message, details);
   }

@@ -1,34 +1,39 @@
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 
-/** Requests of a namespace that wait for a place at once, and how long each waits at most. */
+/**
+ * Maximum number of requests per namespace that may wait for a slot. `waitMsMax` limits how long
+ * each waits.
+ */
 const waitingMax = 1_024;
 const waitMsMax = 2_000;
 const retryAfterMs = 250;
-/** Namespaces whose numbers are shown by themselves, and what the sum of the others is called. */
+/**
+ * Maximum number of namespaces that get their own metric label. The rest are summed under `OTHERS`.
+ */
 const shownMax = 50;
 const OTHERS = '_other';
 
 interface ShareLimits {
-  /** What there are places for, in the plural: `watches`. */
+  /** Plural name of the limited resource, such as `watches`. */
   readonly name: string;
-  /** The field of a namespace's quota that limits them. */
+  /** The field of a namespace's quota that sets the concurrency limit. */
   readonly quota: string;
-  /** Places that a namespace may have at once. */
+  /** Returns the number of slots that a namespace may hold at once. */
   readonly of: (namespace: string) => number;
-  /** Places that all may have together. */
+  /** Number of slots that all namespaces together may hold. */
   readonly max: number;
 }
 
 /**
- * Counts the places that each namespace has at something that all share, so that none takes them
- * all. Places are taken at once or not at all, or they are waited for: each namespace has a queue
- * of its own, and the queues take turns.
+ * Limits how many slots of a shared resource each namespace holds, so that no namespace can take
+ * them all. A caller either takes slots immediately or waits for one. Each namespace has its own
+ * wait queue, and the queues are served round-robin.
  */
 export class Shares {
   private readonly taken = new Map<string, number>();
   private total = 0;
-  /** By namespace, in the order of their turns. No queue is empty. */
+  /** Wait queues by namespace, in the order in which they are served. Empty queues are removed. */
   private readonly queues = new Map<string, Set<() => void>>();
   private readonly refusals = new Map<string, number>();
 
@@ -41,14 +46,14 @@ export class Shares {
     return this.limits.name;
   }
 
-  /** Whether somebody waits who would get a place that this namespace gives back. */
+  /** Returns true if a waiting request would get a slot that this namespace releases. */
   isWanted(namespace: string): boolean {
     return this.queues.has(namespace) || (this.total >= this.limits.max && this.queues.size > 0);
   }
 
   /**
-   * Takes `count` places if there is one: what needs many must not wait for ever. Throws OVERLOADED
-   * naming the limit.
+   * Takes `count` slots if at least one is free, so that a large request cannot starve. Otherwise
+   * throws OVERLOADED, naming the limit.
    */
   take(namespace: string, count = 1): void {
     if (!this.hasRoom(namespace)) throw this.refuse(namespace);
@@ -61,8 +66,8 @@ export class Shares {
   }
 
   /**
-   * Calls `granted` when there is a place, maybe at once; from then on it is taken. Returns what
-   * ends the wait.
+   * Takes a slot as soon as one is free, possibly at once, and calls `granted`. Returns a function
+   * that cancels the wait.
    */
   ask(namespace: string, granted: () => void): () => void {
     const queue = this.queues.get(namespace) ?? new Set();
@@ -73,7 +78,10 @@ export class Shares {
     };
   }
 
-  /** Waits a bounded time for a place, and has it while `work` runs. Throws OVERLOADED. */
+  /**
+   * Waits a limited time for a slot and holds it while `work` runs. Throws OVERLOADED if none
+   * becomes free.
+   */
   async during<Result>(namespace: string, work: () => Promise<Result>): Promise<Result> {
     await this.turn(namespace);
     try {
@@ -83,7 +91,7 @@ export class Shares {
     }
   }
 
-  /** Places taken now: by the namespaces that have most, and by the others together. */
+  /** Returns the slots in use by each of the busiest namespaces, and one sum for all others. */
   inUse(): readonly (readonly [namespace: string, places: number])[] {
     const most = [...this.taken].sort(([, one], [, other]) => other - one);
     const others = most.splice(shownMax).reduce((sum, [, places]) => sum + places, 0);
@@ -91,8 +99,9 @@ export class Shares {
   }
 
   /**
-   * Refusals since the start. The first namespaces that met one keep a number of their own: if it
-   * went to whoever has most, the sum of the others could fall, which a counter must not.
+   * Returns the number of rejections since startup, by namespace. The first namespaces to be
+   * rejected keep their own counter. Choosing the largest instead could make the sum of the others
+   * fall, which a Prometheus counter must not do.
    */
   refused(): ReadonlyMap<string, number> {
     return this.refusals;
@@ -112,7 +121,7 @@ export class Shares {
     });
   }
 
-  /** Gives a place to the first of every queue in turn, as long as there are any. */
+  /** Grants free slots to the waiting requests, taking one from each namespace's queue in turn. */
   private grant(): void {
     for (const [namespace, queue] of this.queues) {
       if (this.total >= this.limits.max) return;
@@ -120,7 +129,7 @@ export class Shares {
       if (first === undefined || !this.hasRoom(namespace)) continue;
       queue.delete(first);
       this.queues.delete(namespace);
-      if (queue.size > 0) this.queues.set(namespace, queue); // Behind the others.
+      if (queue.size > 0) this.queues.set(namespace, queue); // Move the queue to the back.
       this.add(namespace, 1);
       first();
     }
@@ -145,10 +154,10 @@ export class Shares {
     refusals.set(shown, (refusals.get(shown) ?? 0) + 1);
     const share = of(namespace);
     if ((this.taken.get(namespace) ?? 0) < share) {
-      const message = `this node has ${max} ${name}, and takes no more; ask another`;
+      const message = `this node has reached its limit of ${max} ${name}; try another node`;
       return new MetadError('OVERLOADED', message, { limit: `${name}Max`, max, retryAfterMs });
     }
-    const message = `${namespace} may have ${share} ${name} at once on a node (quota ${quota})`;
+    const message = `namespace ${namespace} has reached its limit of ${share} concurrent ${name} on a node (quota ${quota})`;
     const details = { namespace, limit: quota, max: share, retryAfterMs };
     return new MetadError('OVERLOADED', message, details);
   }

@@ -23,8 +23,8 @@ const FILES = [
 ] as const satisfies readonly Variable[];
 
 /**
- * `readConfiguration`, and the files it names are there, readable and what they should be. Throws
- * ConfigurationError with the faults of both.
+ * Reads the configuration and also checks that the files it names exist, are readable and are
+ * valid. Throws one ConfigurationError that lists all problems.
  */
 export function checkedConfiguration(environment: NodeJS.ProcessEnv): Configuration {
   const { values } = readVariables(environment);
@@ -60,7 +60,10 @@ function fileFault(variable: Variable, path: string | undefined): ConfigurationF
 
 type Files = Readonly<Partial<Record<(typeof FILES)[number], string | undefined>>>;
 
-/** What stands in the files: a node that starts with half a certificate fails at the first call. */
+/**
+ * Validates the contents of the TLS and token files, so that a bad certificate fails at startup and
+ * not at the first connection.
+ */
 function contentFaults(files: Files): ConfigurationFault[] {
   const read = (path: string | undefined): Buffer | undefined =>
     path === undefined ? undefined : readFileSync(path);

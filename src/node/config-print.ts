@@ -13,12 +13,12 @@ import { gather, type Gathered, type Source } from '../config/sources.js';
 
 interface PrintedSetting {
   readonly variable: Variable;
-  /** Null when it is not set and has no default. Secrets are masked. */
+  /** The setting's value with secrets masked, or null if it is not set and has no default. */
   readonly value: string | null;
   readonly source: Source;
 }
 
-/** What a node started like this would run with. */
+/** Returns the value and source of every setting that a node would use. */
 function effectiveSettings({ environment, sources }: Gathered): PrintedSetting[] {
   return (Object.keys(environmentSchema.shape) as Variable[]).map((variable) => {
     const source = sources.get(variable) ?? 'default';
@@ -28,7 +28,7 @@ function effectiveSettings({ environment, sources }: Gathered): PrintedSetting[]
   });
 }
 
-/** Defaults that follow from another variable. */
+/** Returns a variable's default, including defaults that depend on another variable. */
 function derivedDefault(variable: Variable, environment: NodeJS.ProcessEnv): string | null {
   const node = givenIn(environment, 'METAD_NODE');
   if (node !== undefined) {
@@ -42,18 +42,18 @@ function derivedDefault(variable: Variable, environment: NodeJS.ProcessEnv): str
   return defaultOf(variable);
 }
 
-/** The default that the schema gives, as text, or null. */
+/** Returns a variable's default from the schema as a string, or null if it has none. */
 export function defaultOf(variable: Variable): string | null {
   const parsed = environmentSchema.shape[variable].safeParse(undefined);
   if (!parsed.success || parsed.data === undefined) return null;
   return String(parsed.data);
 }
 
-/** Whether a node does not start without it. */
+/** Returns true if a node cannot start without this variable. */
 export const isRequired = (variable: Variable): boolean =>
   !environmentSchema.shape[variable].safeParse(undefined).success;
 
-/** One line for each setting, in columns. */
+/** Formats the settings as a table with one line for each. */
 function settingsTable(settings: readonly PrintedSetting[]): string {
   const rows = settings.map(({ variable, value, source }) => {
     const absent = isRequired(variable) ? '(missing)' : '(not set)';
@@ -71,8 +71,9 @@ function settingsTable(settings: readonly PrintedSetting[]): string {
 const OUTPUT_FLAG = /^--output(=|$)/;
 
 /**
- * `metad config print [--output json] [flags…]`: what a node started like this would run with.
- * Faults are told as well, on standard error, and make the exit code 1. Throws what `gather` does.
+ * Implements `metad config print [--output json] [flags…]`. Returns the effective settings as text,
+ * and the configuration errors, which the caller prints before exiting with code 1. Throws the same
+ * errors as `gatherSettings`.
  */
 export function configPrint(
   args: readonly string[],
@@ -83,7 +84,7 @@ export function configPrint(
   const inline = given.includes('=');
   const output = at < 0 ? 'table' : inline ? given.split('=')[1] : args[at + 1];
   if (output !== 'table' && output !== 'json') {
-    throw new UnknownFlagError('--output is table or json');
+    throw new UnknownFlagError('--output must be table or json');
   }
   const rest = at < 0 ? args : args.filter((_, i) => i !== at && (inline || i !== at + 1));
   const gathered = gather(rest, environment);

@@ -64,7 +64,8 @@ export class CoreModule {
       Stages,
       { provide: EXTENSIONS, useValue: extensions },
       Faults,
-      // Created here because it must measure its baseline before the log is recovered.
+      // `ProcessMemory` is created here because it must measure its baseline before the log is
+      // recovered.
       {
         provide: ProcessMemory,
         useValue: new ProcessMemory(configuration.memoryMax ?? memoryMax()),

@@ -14,25 +14,34 @@ import { systemClock } from '@metad/client';
 import { CONFIGURATION, LOGGER } from '../common/tokens.js';
 
 const drainTimeoutMs = 10_000;
-/** Whatever hangs: below what service managers wait before they kill. */
+/**
+ * Time limit for a graceful shutdown, even if a component hangs. It is below the time after which
+ * service managers kill a process.
+ */
 const stopMsMax = 25_000;
-/** For the stages of a node that has failed: what they leave undone is done at the next start. */
+/**
+ * Time limit for shutting down after a fatal error. Unfinished work is completed at the next start.
+ */
 const failedStopMsMax = 300;
 const stageTimeoutMs = 5_000;
-/** A stage that keeps to its time is not cut short. */
+/**
+ * Extra time beyond a lifecycle hook's own timeout, so that a hook that meets its timeout is not
+ * interrupted.
+ */
 const stageGraceMs = 1_000;
 const pendingPollMs = 20;
 const neededAfterMs = 3_000;
 
-/** Where, as URLs. */
+/** The URLs on which the node serves the HTTP API and the health probes. */
 interface Listens {
   readonly http: string;
   readonly probes: string;
 }
 
 /**
- * Start: recover → join → serve. Drain: stop taking new work, give leadership away, finish what is
- * in flight, flush projections, leave. A second signal stops at once.
+ * Starts, drains and stops the node. Startup recovers the log, joins the cluster and begins to
+ * serve. Shutdown stops accepting work, transfers leaderships, finishes in-flight requests and
+ * flushes the projections. A second signal exits at once.
  */
 @Injectable()
 export class Lifecycle {
@@ -55,7 +64,10 @@ export class Lifecycle {
     this.stopReason = new Promise((resolve) => (this.stopRequested = resolve));
   }
 
-  /** `shut` closes a door in the very turn in which the node fails; it must not throw. */
+  /**
+   * Registers a callback that stops accepting requests. It is called synchronously when the node
+   * fails, and must not throw.
+   */
   onFailure(shut: () => void): void {
     this.shutters.push(shut);
   }
@@ -65,9 +77,9 @@ export class Lifecycle {
   }
 
   /**
-   * Gives leadership away and leaves the subjects that any node answers, so that the node can be
-   * stopped without anybody noticing. Lasts until `undrain` or the next start. Throws RULE_VIOLATED
-   * when nobody could take over, or when the node does not serve.
+   * Transfers this node's leaderships and unsubscribes from the shared subjects, so that it can be
+   * stopped without affecting clients. The node stays drained until `undrain` or a restart. Throws
+   * RULE_VIOLATED if no other node can take over, or if the node is starting or stopping.
    */
   async drain(): Promise<void> {
     if (this.state === 'drained') return;
@@ -82,11 +94,13 @@ export class Lifecycle {
       return;
     }
     this.undrain();
-    const message = 'no other node can take over what this one leads: it goes on serving';
+    const message = 'cannot drain: no other node can take over the partitions that this node leads, so it goes on serving';
     throw ruleViolated('drain-needs-successor', message);
   }
 
-  /** Lets a drained node lead and answer again. Without effect on any other. */
+  /**
+   * Lets a drained node lead partitions and accept requests again. Does nothing in other states.
+   */
   undrain(): void {
     if (this.state !== 'draining' && this.state !== 'drained') return;
     this.consensus.undrain();
@@ -95,15 +109,17 @@ export class Lifecycle {
     this.logger.info('undrained');
   }
 
-  /** Stops the node for a reason it cannot go on with. */
+  /** Stops the node after a fatal error. */
   fail(error: Error): void {
-    this.logger.fatal({ err: error }, 'this node can no longer keep its promises and stops');
+    this.logger.fatal({ err: error }, 'stopping this node after a fatal error');
     this.exitCode = 1;
     for (const shut of this.shutters) shut();
     this.stopRequested('fault');
   }
 
-  /** Starts, serves, and resolves with the exit code once everything has stopped. */
+  /**
+   * Starts the node and serves requests. Resolves with the exit code when everything has stopped.
+   */
   async untilStopped(listens: Listens): Promise<number> {
     this.listenToSignals();
     void this.natsHealth.follow();
@@ -128,17 +144,18 @@ export class Lifecycle {
     for (const stage of this.stages.all) {
       if (this.isStopping) return;
       await stage.start?.();
-      this.logger.debug({ stage: stage.name }, 'stage started');
+      this.logger.debug({ stage: stage.name }, 'started a component');
     }
     await this.consensus.untilServing();
     if (this.isStopping) return;
     this.strategy.openShared();
     this.facts.state = 'serving';
-    // Whoever asks it while it goes would wait for leaders that it no longer hears of.
+    // Drain a node that is being removed. It no longer hears from leaders, so requests to it would
+    // stall.
     this.membership.onLeaving(() => {
-      this.drain().catch((error: unknown) => this.logger.debug({ err: error }, 'cannot leave yet'));
+      this.drain().catch((error: unknown) => this.logger.debug({ err: error }, 'cannot drain this leaving node yet'));
     });
-    // At whatever level: whoever starts a node waits for this line.
+    // Log this line at every log level, because launchers wait for it.
     this.logger.child({}, { level: 'info' }).info({ ...listens, members, partitions }, 'ready');
   }
 
@@ -152,7 +169,9 @@ export class Lifecycle {
     await this.consensus.stop();
   }
 
-  /** Nobody new asks, others lead, and what was asked before is answered. */
+  /**
+   * Stops accepting new requests, transfers leaderships and waits for in-flight requests to finish.
+   */
   private async retire(): Promise<void> {
     if (this.state !== 'stopping') this.facts.state = 'draining';
     const startedAt = systemClock.monotonic();
@@ -164,15 +183,16 @@ export class Lifecycle {
   }
 
   /**
-   * In the reverse of their order. One that fails or hangs, as with a database that no longer
-   * answers, must not keep the others from their turn: what it leaves is done at the next start.
+   * Calls `act` for each lifecycle hook in reverse start order. A hook that fails or hangs, for
+   * example on an unreachable database, must not block the others. Its unfinished work is completed
+   * at the next start.
    */
   private async eachStage(act: (stage: Stage) => Promise<void> | undefined): Promise<void> {
     for (const stage of [...this.stages.all].reverse()) {
       try {
         await within(stageTimeoutMs + stageGraceMs, act(stage) ?? Promise.resolve());
       } catch (error) {
-        this.logger.warn({ stage: stage.name, err: error }, 'a stage did not stop cleanly');
+        this.logger.warn({ stage: stage.name, err: error }, 'a component did not stop cleanly');
       }
     }
   }
@@ -184,7 +204,7 @@ export class Lifecycle {
     }
   }
 
-  /** A leader answers on its partition's own subjects exactly while it serves. */
+  /** Subscribes to a partition's leader subjects exactly while this node serves as its leader. */
   private follow(): void {
     this.consensus.onServing((partition: PartitionId, serving: boolean) => {
       if (serving) this.strategy.openLeader(partition);
@@ -193,7 +213,10 @@ export class Lifecycle {
     });
   }
 
-  /** A drained node that still leads has found no successor: whoever served then may be gone. */
+  /**
+   * Undrains the node if it is drained but still leads a partition, because the nodes that could
+   * take over may be gone.
+   */
   private help(): void {
     if (this.state === 'drained' && this.consensus.leads() > 0) this.undrain();
   }

@@ -5,7 +5,7 @@ import type { Readings } from '../telemetry/metrics.js';
 
 const STATES: readonly NodeState[] = ['starting', 'serving', 'draining', 'drained', 'stopping'];
 
-/** What this process is, how it stands, and the disk it lives on. */
+/** Returns the metrics for the node's version, state, broker connection and disk space. */
 export const nodeReadings = (
   facts: NodeFacts,
   dataDir: string,
@@ -21,13 +21,13 @@ export const nodeReadings = (
   ],
   metad_broker_connected: ['1 while NATS is connected.', () => (isConnected() ? 1 : 0)],
   metad_disk_available_bytes: [
-    'Room left on the disk of the data directory.',
+    'Free space on the disk that holds the data directory.',
     () => disk(dataDir).available,
   ],
   metad_disk_size_bytes: ['Size of the disk of the data directory.', () => disk(dataDir).size],
 });
 
-/** Requests over NATS by kind, counted by the strategy. */
+/** Returns the metrics for NATS requests by type, as counted by `NatsServerStrategy`. */
 export function requestReadings(
   statistics: ReadonlyMap<string, EndpointStatistics>,
   unanswerable: () => number,
@@ -44,17 +44,20 @@ export function requestReadings(
       of((one) => one.errors),
     ],
     'metad_requests_in_flight{kind}': [
-      'Requests over NATS taken and not yet answered, by kind.',
+      'Requests over NATS that were received and not yet answered, by kind.',
       of((one) => one.inFlight),
     ],
     metad_unanswerable_requests_total: [
-      'Requests ignored: they want their answer where it may not go.',
+      'Requests ignored because their reply subject is not an allowed inbox.',
       unanswerable,
     ],
   };
 }
 
-/** NaN when the directory is not there yet. */
+/**
+ * Returns the free and total bytes of the disk that holds `path`, or NaN if the path does not exist
+ * yet.
+ */
 function disk(path: string): { available: number; size: number } {
   try {
     const { bavail, blocks, bsize } = statfsSync(path);

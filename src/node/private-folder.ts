@@ -3,13 +3,19 @@ import { join } from 'node:path';
 
 const OTHERS = 0o077;
 
-/** How many files and folders were open to others, and how many files still are: not our own. */
+/**
+ * `closed` counts the files and directories that were made private. `open` counts the files whose
+ * permissions could not be changed.
+ */
 interface Tightened {
   closed: number;
   open: number;
 }
 
-/** Takes everybody but the owner their rights to a folder and all in it. Links are left alone. */
+/**
+ * Removes all group and other permissions from a directory and its contents. Symbolic links are
+ * skipped.
+ */
 export function keepPrivate(folder: string): Tightened {
   const found = { closed: 0, open: 0 };
   visit(folder, found);
@@ -22,13 +28,17 @@ function visit(path: string, found: Tightened): void {
   if ((entry.mode & OTHERS) !== 0) {
     const isClosed = tried(() => chmodSync(path, entry.mode & 0o700));
     if (isClosed) found.closed += 1;
-    else if (entry.isFile()) found.open += 1; // A volume's own folder may be the system's.
+    // Count only files, because the root directory of a volume may belong to the system.
+    else if (entry.isFile()) found.open += 1;
   }
   if (!entry.isDirectory()) return;
   tried(() => readdirSync(path).forEach((name) => visit(join(path, name), found)));
 }
 
-/** False for what belongs to somebody else, such as `lost+found`. */
+/**
+ * Runs `act` and returns false if permission is denied, as for a `lost+found` that another user
+ * owns.
+ */
 function tried(act: () => void): boolean {
   try {
     act();

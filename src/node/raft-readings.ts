@@ -7,7 +7,7 @@ interface RaftSources {
   readonly transport: { stats(): TransportStats };
 }
 
-/** Consensus, log and transport as Prometheus sees them. */
+/** Returns the Prometheus metrics for Raft, the write-ahead log and the transport between nodes. */
 export const raftReadings = ({ node, log, transport }: RaftSources): Readings => ({
   ...nodeReadings(node),
   ...replicaReadings(node),
@@ -17,45 +17,48 @@ export const raftReadings = ({ node, log, transport }: RaftSources): Readings =>
 
 const nodeReadings = (node: RaftSources['node']): Readings =>
   readingsOf(() => node.stats(), {
-    metad_raft_proposals_total: ['Proposals taken.', (s) => s.proposals],
-    metad_raft_proposals_in_flight: ['Proposals not yet applied.', (s) => s.proposalsInFlight],
-    metad_raft_applied_entries_total: ['Entries applied.', (s) => s.applied],
+    metad_raft_proposals_total: ['Raft proposals accepted by this node.', (s) => s.proposals],
+    metad_raft_proposals_in_flight: ['Raft proposals accepted and not yet applied.', (s) => s.proposalsInFlight],
+    metad_raft_applied_entries_total: ['Log entries applied to the state machines.', (s) => s.applied],
     metad_raft_rounds_total: [
-      'Durable writes, each for all partitions that had something.',
+      'Durable log writes. Each one covers all partitions that had pending data.',
       (s) => s.rounds,
     ],
-    metad_raft_written_entries_total: ['Entries in durable writes.', (s) => s.entriesWritten],
-    metad_raft_write_seconds: ['Duration of a durable write, smoothed.', (s) => s.writeMs / 1_000],
+    metad_raft_written_entries_total: ['Log entries written durably.', (s) => s.entriesWritten],
+    metad_raft_write_seconds: ['Moving average of the duration of a durable log write.', (s) => s.writeMs / 1_000],
     metad_raft_write_max_seconds: [
-      'Longest durable write of the last second or two.',
+      'Longest durable log write in the last one to two seconds.',
       (s) => s.writeMsMax / 1_000,
     ],
-    metad_event_loop_delay_seconds: ['How late ticks are, smoothed.', (s) => s.loopDelayMs / 1_000],
+    metad_event_loop_delay_seconds: ['Moving average of the event loop delay.', (s) => s.loopDelayMs / 1_000],
     metad_event_loop_delay_max_seconds: [
-      'Latest tick of the last second or two.',
+      'Longest event loop delay in the last one to two seconds.',
       (s) => s.loopDelayMsMax / 1_000,
     ],
-    metad_raft_quiet_partitions: ['Replicas at rest: no heartbeats.', (s) => s.quietPartitions],
+    metad_raft_quiet_partitions: ['Idle replicas that exchange no heartbeats.', (s) => s.quietPartitions],
     metad_raft_led_partitions: ['Partitions that this node leads.', (s) => s.leaders],
     metad_raft_frames_in_flight: [
-      'Frames sent to peers and not yet answered.',
+      'Frames (batches of Raft messages) sent to peers and not yet answered.',
       (s) => s.framesInFlight,
     ],
-    metad_raft_gathered_bytes: ['Bytes that wait for a frame to peers.', (s) => s.gatheredBytes],
+    metad_raft_gathered_bytes: ['Bytes of Raft messages waiting to be sent to peers.', (s) => s.gatheredBytes],
     metad_raft_dropped_messages_total: [
-      'Messages dropped at a full outbox, to be probed for again.',
+      'Raft messages dropped because the send queue was full. Replication resends the data.',
       (s) => s.droppedMessages,
     ],
-    metad_raft_malformed_frames_total: ['Frames that were unreadable.', (s) => s.malformedFrames],
+    metad_raft_malformed_frames_total: ['Frames from peers that could not be decoded.', (s) => s.malformedFrames],
     metad_snapshots_taken_total: ['Snapshots written.', (s) => s.snapshotsTaken],
     metad_snapshot_failures_total: ['Snapshots that failed.', (s) => s.snapshotFailures],
     'metad_raft_refused_messages_total{reason}': [
-      'Messages of peers that cannot be true, by what is wrong with them.',
+      'Invalid Raft messages from peers that were rejected, by reason.',
       (s) => Object.entries(s.refusedMessages),
     ],
   });
 
-/** What takes a walk over the replicas: one for all that is read in the same turn. */
+/**
+ * Returns the metrics that need a scan of all replicas. One scan serves all metrics that are read
+ * in the same event loop turn.
+ */
 function replicaReadings(node: RaftSources['node']): Readings {
   let leaderChanges = 0;
   node.onLeaderChange(({ leader, serving }) => {
@@ -81,15 +84,15 @@ function replicaReadings(node: RaftSources['node']): Readings {
       () => leaderChanges,
     ],
     metad_raft_leaderless_partitions: [
-      'Replicas here that know no leader.',
+      'Replicas on this node that have no known leader.',
       () => all().filter(({ leader }) => leader === null).length,
     ],
     metad_raft_apply_lag_entries: [
-      'Entries committed and not yet applied, of the replica here that is most behind.',
+      'Largest number of committed but unapplied entries among the replicas on this node.',
       most(({ commit, applied }) => commit - applied),
     ],
     metad_raft_follower_lag_entries: [
-      'Entries that the slowest follower of a partition led here does not have yet.',
+      'Largest number of entries that a follower lacks, among the partitions that this node leads.',
       most(followerLag),
     ],
   };
@@ -106,12 +109,12 @@ const logReadings = (log: RaftSources['log']): Readings =>
     metad_log_written_bytes_total: ['Bytes written to the log.', (s) => s.bytesWritten],
     metad_log_syncs_total: ['Calls of fdatasync.', (s) => s.syncs],
     metad_log_last_sync_seconds: ['Duration of the last fdatasync.', (s) => s.syncMsLast / 1_000],
-    metad_log_segments: ['Segments on disk.', (s) => s.segments],
+    metad_log_segments: ['Log segment files on disk.', (s) => s.segments],
     metad_log_disk_bytes: ['Bytes of the log on disk.', (s) => s.bytesOnDisk],
-    metad_log_live_bytes: ['Bytes of entries that are still needed.', (s) => s.liveBytes],
-    metad_log_tail_bytes: ['Entries kept in memory.', (s) => s.tailBytes],
+    metad_log_live_bytes: ['Bytes of log entries that have not been compacted.', (s) => s.liveBytes],
+    metad_log_tail_bytes: ['Bytes of recent log entries cached in memory.', (s) => s.tailBytes],
     metad_log_storage_full: [
-      '1 while only removals are admitted because the disk is nearly full.',
+      '1 while the disk is nearly full and only commands that remove data are accepted.',
       (s) => (s.storageFull ? 1 : 0),
     ],
     metad_log_cleaning_failed: [
@@ -122,12 +125,12 @@ const logReadings = (log: RaftSources['log']): Readings =>
 
 const transportReadings = (transport: RaftSources['transport']): Readings =>
   readingsOf(() => transport.stats(), {
-    metad_transport_sent_frames_total: ['Frames to other nodes.', (s) => s.framesSent],
-    metad_transport_received_frames_total: ['Frames from other nodes.', (s) => s.framesReceived],
-    metad_transport_sent_bytes_total: ['Bytes to other nodes.', (s) => s.bytesSent],
-    metad_transport_received_bytes_total: ['Bytes from other nodes.', (s) => s.bytesReceived],
+    metad_transport_sent_frames_total: ['Frames (batches of Raft messages) sent to other nodes.', (s) => s.framesSent],
+    metad_transport_received_frames_total: ['Frames (batches of Raft messages) received from other nodes.', (s) => s.framesReceived],
+    metad_transport_sent_bytes_total: ['Bytes sent to other nodes.', (s) => s.bytesSent],
+    metad_transport_received_bytes_total: ['Bytes received from other nodes.', (s) => s.bytesReceived],
     'metad_transport_refused_frames_total{reason}': [
-      'Frames refused, by reason: forged, misdirected, of another cluster, too large.',
+      'Frames rejected, by reason: forged, misdirected, from another cluster or too large.',
       (s) => Object.entries(s.refused),
     ],
   });

@@ -17,10 +17,10 @@ const nanosPerMs = 1_000_000;
 const typeOf = (kind: string): string => `io.nats.micro.v1.${kind}_response`;
 
 /**
- * NATS' own discovery of services (ADR-32): answers `$SRV.PING`, `$SRV.INFO` and `$SRV.STATS`, to
- * everybody, by the service's name, and by this instance's id, so that `nats micro ls` finds the
- * nodes. By hand, since the subjects are served by the strategy and not by the services library;
- * the tests hold these answers against that library's client and service.
+ * Implements the NATS service discovery protocol, so that `nats micro ls` finds the nodes. It
+ * answers `$SRV.PING`, `$SRV.INFO` and `$SRV.STATS` requests addressed to all services, to this
+ * service's name or to this instance's id. The NATS services library is not used, because
+ * `NatsServerStrategy` serves the subjects. The tests compare these replies with that library's.
  */
 @Injectable()
 export class ServiceDiscovery {
@@ -95,8 +95,8 @@ export class ServiceDiscovery {
   }
 
   /**
-   * The subjects of partitions that this node leads come and go, so they are named by area.
-   * Names hold no dots (ADR-32), where areas do.
+   * Lists the endpoints for service discovery. The leader subjects change at run time, so they are
+   * listed with a wildcard. The protocol forbids dots in endpoint names, so hyphens replace them.
    */
   private endpoints() {
     const { commands, queries, watches, prefix } = this.subjects;

@@ -11,7 +11,10 @@ import type { PartitionMachines } from '../consensus/partition-machines.js';
 import type { ProjectionStatus } from '../projection/projection-status.js';
 import type { Readings } from '../telemetry/metrics.js';
 
-/** What the state machines hold, and whether replicas and clocks agree with the other nodes'. */
+/**
+ * Returns the metrics for the contents of the state machines, replica divergence, backups and clock
+ * skew.
+ */
 export function stateReadings(
   machines: PartitionMachines,
   states: Pick<StateComparison, 'undecided'>,
@@ -28,23 +31,23 @@ export function stateReadings(
   return {
     metad_records: ['Records of all kinds held by this node.', sum(({ records }) => records.size)],
     'metad_namespace_records{namespace}': [
-      'Records held by this node: the 50 namespaces that take most memory, others as `_other`.',
+      'Records on this node, for the 50 namespaces that use most memory; the rest count as `_other`.',
       byNamespace('records'),
     ],
     'metad_namespace_record_bytes{namespace}': [
-      'Memory that these records take, not counting what is shared.',
+      'Memory used by the records of a namespace, excluding shared data.',
       byNamespace('bytes'),
     ],
     metad_leases: [
-      'Records here with a time to live; ended ones count until they are swept.',
+      'Records on this node that have a time to live, including expired ones not yet removed.',
       sum(({ records }) => records.leases.size),
     ],
     metad_state_differs: [
-      "Replicas here that stopped because their state differs from the majority's.",
+      "Replicas on this node that stopped because their state differs from the majority's.",
       () => [machines.system, ...users()].filter(({ differs }) => differs).length,
     ],
     metad_state_undecided: [
-      'Partitions led here whose replicas differ, and no state has a majority.',
+      'Partitions led by this node whose replicas differ and have no majority state.',
       () => states.undecided.size,
     ],
     metad_backup_age_seconds: [
@@ -52,11 +55,11 @@ export function stateReadings(
       () => backupAgeMs(machines) / 1_000,
     ],
     metad_clock_offset_seconds: [
-      'How far the clock of this node is ahead of the median of all; 0 while that is not known.',
+      "Offset of this node's clock from the cluster median; positive if ahead, 0 if unknown.",
       () => (clocks.offsetMs ?? 0) / 1_000,
     ],
     metad_lease_expiries_total: [
-      'Times to live that ended, as proposed by this node and committed.',
+      'Lease expiries that this node proposed and that were committed.',
       () => leases.expired,
     ],
   };
@@ -68,13 +71,13 @@ function backupAgeMs({ system }: PartitionMachines): number {
   return until === 0 ? Infinity : Math.max(0, Date.now() - until);
 }
 
-/** How the tables of this node stand. */
+/** Returns the metrics for the lag, version and state of this node's projections. */
 export function projectionReadings(list: () => readonly ProjectionStatus[]): Readings {
   const of = (value: (status: ProjectionStatus) => number) => () =>
     list().map((status) => [status.name, value(status)] as const);
   return {
     'metad_projection_lag_entries{projection}': [
-      'Entries applied here that the tables do not hold yet.',
+      'Log entries applied on this node that the projection has not yet written to its tables.',
       of((status) => status.lagEntries),
     ],
     'metad_projection_lag_seconds{projection}': [
@@ -82,11 +85,11 @@ export function projectionReadings(list: () => readonly ProjectionStatus[]): Rea
       of((status) => status.lagMs / 1_000),
     ],
     'metad_projection_version{projection}': [
-      'Version of the tables in use.',
+      "Version of the projection's tables that is in use.",
       of((status) => status.version),
     ],
     'metad_projection_heartbeat_age_seconds{projection}': [
-      "Time since the processor's last sign of life.",
+      "Time since the last heartbeat of the projection's processor.",
       of((status) => status.heartbeatAgeMs / 1_000),
     ],
     'metad_projection_state{projection,state}': [

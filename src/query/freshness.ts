@@ -12,28 +12,40 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ListQuery } from '@metad/kinds/queries';
 import type { Checkpoints, ReadBarrier, ReadModel } from './query-ports.js';
 
-/** What an answer from the tables must hold, and what it is measured by. */
+/**
+ * The consistency requirements of a query on the PostgreSQL tables, with the measurements needed to
+ * check them.
+ */
 export interface TablesDemand {
   readonly projection: string;
   readonly request: CheckedRequest;
-  /** Without these indexes it is no answer. */
+  /** By partition, the log index that the tables must have reached for the answer to be valid. */
   readonly wanted: Checkpoints;
-  /** What this node had applied before the tables were read, of the partitions it is about. */
+  /**
+   * This node's applied index for each partition that the query covers, taken before the tables
+   * were read.
+   */
   readonly applied: Checkpoints;
-  /** How old the node's own state was by then, at most; 0 where nobody asked. */
+  /**
+   * Upper bound on the staleness of the node's own state. It is 0 unless the query asked for
+   * bounded consistency.
+   */
   readonly boundMs: number;
-  /** How far the tables were behind it, as far as the node knew. */
+  /** The node's estimate of how far the tables lagged behind its own state. */
   readonly behindMs: number;
 }
 
-/** Makes a query wait until this node can answer with the consistency it asked for, or refuse. */
+/**
+ * Makes a query wait until this node can answer it at the requested consistency level, or rejects
+ * the query.
+ */
 export class Freshness {
   constructor(
     private readonly barrier: ReadBarrier,
     private readonly waitMs: number,
   ) {}
 
-  /** For what is read from memory: the state machine's applied index counts. */
+  /** Waits until the partition's in-memory state machine is fresh enough for the request. */
   async memory(partition: PartitionId, request: CheckedRequest): Promise<void> {
     const { barrier, waitMs } = this;
     const index = this.positionOf(request)?.get(partition);
@@ -47,16 +59,18 @@ export class Freshness {
     }
   }
 
-  /** At the leader an index is nearly always applied by the time it is confirmed. */
+  /**
+   * Waits until `index` is applied. Skips the wait if it already is, which is nearly always the
+   * case on the leader.
+   */
   private reach(partition: PartitionId, index: LogIndex): Promise<void> | undefined {
     if (this.barrier.appliedIndex(partition) >= index) return undefined;
     return this.barrier.reach(partition, index, this.waitMs);
   }
 
   /**
-   * For what is read from SQL: rows of these partitions. Waits until the tables are probably as
-   * fresh as was asked: whether they are, `judge` decides by the checkpoint that comes with the
-   * rows.
+   * Waits until the PostgreSQL tables are probably fresh enough for the given partitions.
+   * `checkResult` makes the final decision from the checkpoint that is read with the rows.
    */
   async tables(
     model: ReadModel,
@@ -79,7 +93,10 @@ export class Freshness {
     return { projection, request, wanted, applied, boundMs, behindMs };
   }
 
-  /** What the reply says of an answer read `at`. Throws where that is less than was asked. */
+  /**
+   * Returns the position and lag for rows that were read at checkpoint `at`. Throws
+   * POSITION_NOT_REACHED if they are less fresh than requested.
+   */
   judge(
     model: ReadModel,
     demand: TablesDemand,
@@ -92,7 +109,8 @@ export class Freshness {
       const hint = request.consistency === 'linearizable' ? orOlder : '';
       throw notReached(partition, index, held(partition), hint);
     }
-    // Behind the node is exactly nothing, or an estimate and so at least a millisecond.
+    // The lag is exactly 0 if the tables have caught up with the node. Otherwise it is an estimate
+    // of at least 1 ms.
     const isLevel = [...applied].every(([partition, index]) => held(partition) >= index);
     const behindMs = isLevel ? 0 : Math.max(1, demand.behindMs, model.lagMs(projection));
     if (request.consistency === 'bounded') this.mustBeWithin(behindMs + demand.boundMs, request);
@@ -102,14 +120,14 @@ export class Freshness {
       incarnation,
       partitions.map((partition) => [partition, held(partition)] as const),
     );
-    // The node itself may be behind its leaders.
+    // Add the node's own lag behind the partition leaders.
     const nodeLagMs = Math.max(0, ...partitions.map((partition) => this.barrier.lagMs(partition)));
     return { position, lagMs: Math.round(behindMs + nodeLagMs) };
   }
 
   /**
-   * A position among the parameters means something in the history that it is of alone, and in the
-   * partition whose rows are asked for.
+   * Checks that each position in the query's parameters belongs to the current cluster incarnation
+   * and to a partition that the query reads. It would be meaningless anywhere else.
    */
   checkMoments(
     { moments = [] }: Pick<ListQuery, 'moments'>,
@@ -122,7 +140,7 @@ export class Freshness {
       const field = `params.${name}`;
       for (const partition of this.oursOf(parsePosition(value, field), field).keys()) {
         if (partitions.includes(partition)) continue;
-        throw invalidField(field, `names partition ${partition}, where the record does not lie`);
+        throw invalidField(field, `refers to partition ${partition}, which does not hold the record`);
       }
     }
   }
@@ -132,7 +150,7 @@ export class Freshness {
     return Math.max(0, ...(await Promise.all(bounds)));
   }
 
-  /** What the tables must hold of each of the partitions. */
+  /** Returns the log index that the tables must have reached in each partition. */
   private async wantedOf(
     request: CheckedRequest,
     partitions: readonly PartitionId[],
@@ -146,13 +164,16 @@ export class Freshness {
     return new Map((await Promise.all(indexes)).filter(([, index]) => index > 0));
   }
 
-  /** The index that holds all that was acknowledged. Throws NO_LEADER naming the partition. */
+  /**
+   * Returns a read index that covers all acknowledged writes. Throws NO_LEADER, naming the
+   * partition.
+   */
   private async confirm(partition: PartitionId): Promise<LogIndex> {
     try {
       return await this.barrier.readIndex(partition, this.waitMs);
     } catch (error) {
       if (!(error instanceof MetadError)) throw error;
-      const message = `partition ${partition} cannot confirm what is newest: ${error.message}`;
+      const message = `cannot confirm the latest state of partition ${partition}: ${error.message}`;
       throw new MetadError(error.code, `${message}${orOlder}`, error.details);
     }
   }
@@ -169,18 +190,18 @@ export class Freshness {
 
   private mustBeWithin(lagMs: number, { maxLagMs = 0 }: CheckedRequest): void {
     if (lagMs <= maxLagMs) return;
-    // Rounded up: less than a millisecond is more than none.
+    // Round up, so that a lag below one millisecond is not reported as zero.
     const whole = Math.ceil(lagMs);
     const known = Number.isFinite(lagMs) ? `${whole} ms behind` : 'cut off from a leader';
-    const message = `this node may be ${known}: more than maxLagMs ${maxLagMs}`;
+    const message = `this node may be ${known}, which exceeds maxLagMs (${maxLagMs})`;
     const behind = Number.isFinite(lagMs) ? { lagMs: whole } : {};
     const details = { ...behind, maxLagMs, retryAfterMs: 100 };
     throw new MetadError('POSITION_NOT_REACHED', message, details);
   }
 }
 
-/** What somebody can do who would rather have an older answer than none. */
-const orOlder = '; consistency session or any gives an answer that may be older';
+/** A hint in error messages for callers that would accept a stale answer. */
+const orOlder = '; use consistency session or any to accept an answer that may be older';
 
 function notReached(
   partition: PartitionId,
@@ -188,7 +209,7 @@ function notReached(
   absorbed: LogIndex,
   hint: string,
 ): MetadError {
-  const message = `the tables hold index ${absorbed} of partition ${partition}, not yet ${index}`;
+  const message = `the tables have reached index ${absorbed} of partition ${partition}, but the query needs index ${index}`;
   const details = { partition, index, absorbed, retryAfterMs: 100 };
   return new MetadError('POSITION_NOT_REACHED', `${message}${hint}`, details);
 }

@@ -11,7 +11,10 @@ interface QueryNames {
   readonly query: string;
 }
 
-/** Queries at any node that need a leader to say how far they must read. */
+/**
+ * Handles queries that need a partition's leader: retries them during a leader change, and forwards
+ * lookups that this node cannot answer.
+ */
 @Injectable()
 export class LeaderLookUps {
   constructor(
@@ -21,8 +24,9 @@ export class LeaderLookUps {
   ) {}
 
   /**
-   * Repeats `answer` through a change of leader. What cannot be confirmed here at all is answered
-   * by the leader: a replica that has stopped must not refuse what the others know.
+   * Retries `answer` during a leader change. If this node's replica is not running, forwards a
+   * lookup to the leader, so that one stopped replica does not fail a query that other nodes can
+   * answer.
    */
   through(
     answer: () => Promise<QueryReply>,
@@ -45,7 +49,10 @@ export class LeaderLookUps {
     });
   }
 
-  /** Returns true if this node's replica takes no part in the partition, whoever leads it. */
+  /**
+   * Returns true if this node's replica of the partition is not running, regardless of which node
+   * leads.
+   */
   private isCutOff(partition: PartitionId): boolean {
     const state = this.consensus.node.status(partition)?.state;
     return state !== 'running' && state !== 'quiet';

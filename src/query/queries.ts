@@ -7,7 +7,10 @@ import type { IncomingRequest } from '../transport/incoming-request.js';
 export class RunQuery extends Query<QueryReply> {
   constructor(
     readonly request: IncomingRequest,
-    /** Set if the request was sent to this partition's leader, which answers look-ups only. */
+    /**
+     * The partition whose leader received the request, or null if it went to any node. A leader's
+     * subject accepts only lookups by key.
+     */
     readonly partition: PartitionId | null = null,
   ) {
     super();

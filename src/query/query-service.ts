@@ -34,14 +34,17 @@ import {
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 
 interface QueryServiceOptions {
-  /** How long a query waits to be as fresh as it was asked to be. */
+  /** Maximum time that a query waits for the node to reach the requested consistency. */
   readonly waitMs: number;
 }
 
 /**
- * Answers queries: checks the request, waits until this node is as fresh as was asked, then reads
- * from memory (one record by key) or from SQL (lists). The reply's position is what the answer
- * holds at least: of memory it is taken before reading, of SQL the reading statement tells it.
+ * Answers queries. It validates the request, waits until this node meets the requested consistency,
+ * and then reads one record by key from memory, or a list from PostgreSQL.
+ *
+ * Invariant: an answer includes every change up to the position in its reply. For memory, the
+ * position is the applied index at the time of the read. For PostgreSQL, the statement that reads
+ * the rows also reads the position.
  */
 @Injectable()
 export class QueryService {
@@ -63,10 +66,10 @@ export class QueryService {
   }
 
   /**
-   * Throws UNKNOWN_QUERY, INVALID_ARGUMENT naming fields, NOT_FOUND for what a look-up does not
-   * find, POSITION_NOT_REACHED, INCARNATION_CHANGED, NO_LEADER, RESTORING, OVERLOADED. Asked `at`
-   * the subject of one partition's leader it answers only look-ups, and throws PARTITION_MOVED for
-   * those that belong elsewhere.
+   * Runs a query. Throws UNKNOWN_QUERY, INVALID_ARGUMENT (naming the fields), NOT_FOUND (for a
+   * lookup without a result), POSITION_NOT_REACHED, INCARNATION_CHANGED, NO_LEADER, RESTORING or
+   * OVERLOADED. If `at` is set, the request came to that partition's leader: only lookups are
+   * allowed, and a key of another partition throws PARTITION_MOVED.
    */
   async execute(
     namespace: string,
@@ -98,7 +101,10 @@ export class QueryService {
     return catalogOf(this.kinds.now);
   }
 
-  /** Whether one partition answers it, and its leader may be asked. */
+  /**
+   * Returns true if the query is a lookup that a single partition answers, so that it may be sent
+   * to that partition's leader.
+   */
   isLookUp(name: string): boolean {
     const mode = this.catalog.find(name)?.mode;
     return mode === 'record' || mode === 'outcome';
@@ -132,8 +138,8 @@ export class QueryService {
   ): Promise<QueryReply> {
     mustBeAboutOne(request.namespace, query.name);
     const { commandId, key } = request.params as { commandId: string; key: string };
-    // A routing key does not tell how its kind hashes it: the two partitions it can be in are
-    // asked.
+    // A routing key does not show how its kind hashes it, so check both partitions that it could
+    // belong to.
     const candidates = [this.lookup.partitionOf(key, false), this.lookup.partitionOf(key, true)];
     const partitions = [...new Set(candidates)];
     this.mustOwn(at, partitions);
@@ -142,7 +148,7 @@ export class QueryService {
       const item = this.lookup.outcomeOf(partition, request.namespace, commandId);
       if (item) return { item, ...this.standing(partition) };
     }
-    const message = `command ${commandId} is not remembered under this key`;
+    const message = `the outcome of command ${commandId} is not stored under this key; it may have expired`;
     throw new MetadError('NOT_FOUND', message, { commandId, key });
   }
 
@@ -171,7 +177,9 @@ export class QueryService {
     return { item, ...standing };
   }
 
-  /** Asks only the partitions that can hold what the query is about. */
+  /**
+   * Waits for the tables to be fresh enough, in only those partitions that can hold matching rows.
+   */
   private async demandOf(
     model: ReadModel,
     query: ListQuery | RowQuery,
@@ -186,7 +194,10 @@ export class QueryService {
     return this.freshness.tables(model, query.projection, request, partitions);
   }
 
-  /** `at` is the partition that was asked for; null when any was. */
+  /**
+   * Throws PARTITION_MOVED if the request was sent to partition `at` and that partition is not
+   * among `owners`.
+   */
   private mustOwn(at: PartitionId | null, owners: readonly PartitionId[]): void {
     const [owner] = owners;
     if (at === null || owner === undefined || owners.includes(at)) return;
@@ -199,7 +210,7 @@ export class QueryService {
 
   private readModel(): ReadModel {
     if (this.model) return this.model;
-    const message = 'this node runs without a projection database: only look-ups by key are served';
+    const message = 'this node has no projection database, so it serves only look-ups by key';
     throw new MetadError('RESTORING', message, { retryAfterMs: 60_000 });
   }
 
@@ -212,4 +223,4 @@ export class QueryService {
 }
 
 const noLookUp = (query: string): MetadError =>
-  invalidField('query', `names no look-up that one partition answers: ask any node for ${query}`);
+  invalidField('query', `must be a look-up by key on a leader's subject; send ${query} to any node instead`);

@@ -7,10 +7,10 @@ import { LeaderLookUps } from './leader-look-ups.js';
 import { ReadEventsQuery, RunQuery } from './queries.js';
 import { QueryService } from './query-service.js';
 
-/** The metric label of a query that does not exist. A caller must not be able to add labels. */
+/** The metric label for all unknown queries, so that callers cannot create arbitrary labels. */
 const UNKNOWN = 'unknown';
 
-/** Reads the names of a query from its request, has it answered, and records its metrics. */
+/** Reads the namespace and query name from a request, runs the query and records its metrics. */
 @QueryHandler(RunQuery)
 export class RunQueryHandler implements IQueryHandler<RunQuery> {
   constructor(
@@ -27,7 +27,7 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
     try {
       const { value, body } = request.read();
       const { namespace: namespaceInBody, query: queryInBody, ...envelope } = value;
-      // On a leader's subject, only the body has the names.
+      // On a leader's subject, the namespace and query name are only in the body.
       const [inAddress = null, queryInAddress = null] = partition === null ? request.names : [];
       const namespace = namespaceOf(inAddress, namespaceInBody);
       const query = nameOf('query', queryInAddress, queryInBody);

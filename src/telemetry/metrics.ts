@@ -3,18 +3,24 @@ import { collectDefaultMetrics, Counter, Gauge, Registry, type Metric } from 'pr
 import { FixedHistogram } from '@metad/foundation';
 import { OutcomeCounts } from './outcome-counts.js';
 
-/** Values of the labels, in the order of the name, and then the number. */
+/**
+ * One sample of a metric: the label values, in the order in which the metric's name lists them,
+ * followed by the value.
+ */
 type Row = readonly [...labels: string[], value: number];
 
 /**
- * Numbers that a part of the node keeps anyway, read when Prometheus asks. The name says all:
- * `metad_requests_total{kind}` has one label, and is a counter since it ends in `_total`.
+ * Metrics whose values a component already keeps and that are read at each Prometheus scrape. The
+ * key defines the metric: `metad_requests_total{kind}` has one label, and is a counter because it
+ * ends in `_total`.
  */
 export type Readings = Readonly<
   Record<string, readonly [help: string, read: () => number | Iterable<Row>]>
 >;
 
-/** Readings of one source, which is asked anew for each. */
+/**
+ * Defines metrics that are all derived from one source. `source` is called again for each metric.
+ */
 export const readingsOf = <Source>(
   source: () => Source,
   rows: Readonly<Record<string, readonly [string, (of: Source) => number | Iterable<Row>]>>,
@@ -33,8 +39,9 @@ interface DefaultLabels {
 export const DEFAULT_LABELS = Symbol('DefaultLabels');
 
 /**
- * Everything `/metrics` shows. Names follow Prometheus: base units, `_total` for counters. What is
- * counted on the way of a command lies in plain fields; labels and text are made at the scrape.
+ * The registry of all metrics that `/metrics` serves. Names follow the Prometheus conventions: base
+ * units, and `_total` for counters. Handling a request only updates plain counters; labels and text
+ * are built at scrape time.
  */
 @Injectable()
 export class Metrics {
@@ -43,11 +50,11 @@ export class Metrics {
   private readonly queries = new OutcomeCounts();
   private readonly commandSeconds = new FixedHistogram(
     'metad_command_duration_seconds',
-    'From the arrival of a command at the leader to its reply.',
+    'Time from the arrival of a command at the leader to its reply.',
   );
   private readonly querySeconds = new FixedHistogram(
     'metad_query_duration_seconds',
-    'From the arrival of a query at this node to its reply.',
+    'Time from the arrival of a query at this node to its reply.',
   );
 
   constructor(@Inject(DEFAULT_LABELS) { node, cluster }: DefaultLabels) {
@@ -55,7 +62,7 @@ export class Metrics {
     collectDefaultMetrics({ register: this.registry });
     this.expose({
       'metad_commands_total{command,outcome}': [
-        'Commands that this node led to their end, by outcome or error code.',
+        'Commands that this node completed as leader, by outcome or error code.',
         () => this.commands.rows(),
       ],
       'metad_queries_total{query,outcome}': [
@@ -69,7 +76,7 @@ export class Metrics {
     }
   }
 
-  /** `startedAt`: on the `performance.now()` clock. */
+  /** Counts a command and records its duration. `startedAt` is a `performance.now()` value. */
   commandAnswered(command: string, outcome: string, startedAt: number): void {
     this.commands.add(command, outcome);
     this.commandSeconds.observe((performance.now() - startedAt) / 1_000);
@@ -80,7 +87,7 @@ export class Metrics {
     this.querySeconds.observe((performance.now() - startedAt) / 1_000);
   }
 
-  /** Exports numbers that a part keeps by itself. */
+  /** Registers metrics whose values a component keeps itself. */
   expose(readings: Readings): void {
     for (const [described, [help, read]] of Object.entries(readings)) {
       const [name = '', ...labelNames] = described.split(/[{},]/).filter((word) => word !== '');

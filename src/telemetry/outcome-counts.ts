@@ -1,9 +1,12 @@
-/** Names that come from outside could be without end: what is beyond this is counted as `other`. */
+/**
+ * Maximum number of distinct names that are counted, because names come from clients. Further names
+ * count as `other`.
+ */
 const namesMax = 256;
 
 /**
- * Counts by name and outcome in plain maps: two look-ups and an addition on the way of a request,
- * labels and text only when somebody asks.
+ * Counts requests by name and outcome in plain maps. A request costs only a few map operations;
+ * labels are built when the metrics are scraped.
  */
 export class OutcomeCounts {
   private readonly counts = new Map<string, Map<string, number>>();
@@ -18,7 +21,7 @@ export class OutcomeCounts {
     byOutcome.set(outcome, (byOutcome.get(outcome) ?? 0) + 1);
   }
 
-  /** Name, outcome and count. */
+  /** Yields the name, outcome and count of each counter. */
   *rows(): Generator<readonly [string, string, number]> {
     for (const [name, byOutcome] of this.counts) {
       for (const [outcome, count] of byOutcome) yield [name, outcome, count];

@@ -14,12 +14,13 @@ import { KINDS } from '@metad/kinds/rules';
 type DataOf<K extends OwnKind> = RecordOf<K> & Value;
 
 interface Scenario<K extends OwnKind, C extends OwnCommands, E extends string> {
-  /** The record as it is; nothing means that there is none. */
+  /** Sets the record's initial state. Without an argument, the record does not exist. */
   given(record?: RecordOf<K>): Given<DataOf<K>, CommandOf<K, C>, EventOf<K, E>>;
 }
 
 /**
- * Given-when-then for the rules of a kind. What the declaration decides takes part, as in a node:
+ * Creates a given-when-then test scenario for the rules of a kind. The checks from the kind's
+ * declaration apply too, as they do in a node:
  *
  *     const pools = scenarioOf(pool, poolRules);
  *     pools
@@ -27,8 +28,8 @@ interface Scenario<K extends OwnKind, C extends OwnCommands, E extends string> {
  *       .when('ReserveGpus', { region: 'eu-1', pool: 'a100', count: 9 })
  *       .thenRefused('RULE_VIOLATED', 'pool-fits');
  *
- * Each step also checks what every replica relies on: rules change nothing that they are given, and
- * decide the same twice.
+ * Each step also checks two properties that replication relies on: the rules do not modify their
+ * inputs, and they give the same result when they run twice.
  */
 export function scenarioOf<K extends OwnKind, C extends OwnCommands, E extends string>(
   kind: K,

@@ -4,7 +4,7 @@ import { MetadError, packetIdIn, readRequestBody, type RequestBody } from '@meta
 import type { Logger } from '../common/logger.js';
 import { encodeJson, JsonText } from './json-text.js';
 
-/** What the subject or the path of a request says. */
+/** The names and the caller that are parsed from a request's NATS subject or HTTP path. */
 export interface Address {
   /** The tokens that follow the type of request, such as `['prod', 'AssignResource']`. */
   readonly names: readonly string[];
@@ -12,7 +12,7 @@ export interface Address {
   readonly provedBy: string | null;
 }
 
-/** What all requests of a node have in common. */
+/** Settings that are shared by all requests to a node. */
 export interface RequestSettings {
   readonly requestBytesMax: number;
   readonly logger: Pick<Logger, 'error'>;
@@ -97,7 +97,7 @@ export function asMetadError(exception: unknown): MetadError {
     const code = exception.getStatus() === 401 ? 'UNAUTHENTICATED' : 'FORBIDDEN';
     return new MetadError(code, exception.message);
   }
-  const error = new MetadError('OUTCOME_UNKNOWN', 'internal fault; retry with the same commandId');
+  const error = new MetadError('internal error; retry with the same commandId', 'internal fault; retry with the same commandId');
   error.cause = exception;
   return error;
 }

@@ -1,12 +1,15 @@
 import { LIMITS, MetadError } from '@metad/contract';
 
-/** Of what a refusal says in brief: a caller can have made its text as long as a request. */
+/**
+ * Maximum length of an error's message or details in a shortened reply. They can quote the request,
+ * so they could be as long as the request.
+ */
 const refusalCharsMax = 500;
 const bytesPerCharMax = 3;
 
 /**
- * The JSON list of answers. Where they take more than `bytesMax` together, the last ones are told
- * in brief, as many as it needs.
+ * Joins the replies to a list of requests into a JSON array. If the array exceeds `bytesMax`,
+ * replies are shortened, starting with the last, until it fits.
  */
 export function listReply(
   answers: readonly string[],
@@ -39,7 +42,10 @@ interface Answer {
   readonly error?: { message: string; details: Record<string, unknown> };
 }
 
-/** Leaves out events and records, and says so. A look-up without its item is to be made again. */
+/**
+ * Shortens a reply by removing its events and record, and marks it `brief`. A lookup result is
+ * replaced by an error that tells the client to repeat the lookup.
+ */
 function inBrief(text: string): string {
   const answer = JSON.parse(text) as Answer;
   const { outcome, error, item } = answer;
@@ -61,7 +67,7 @@ function inBrief(text: string): string {
 const NO_ROOM = JSON.stringify(
   new MetadError(
     'TOO_LARGE',
-    'the answers to this list are larger than listReplyBytesMax: ask for this one alone',
+    'the replies to this list of requests exceed listReplyBytesMax; send this request on its own',
     { limit: 'listReplyBytesMax', max: LIMITS.listReplyBytesMax },
   ).toBody(),
 );

@@ -17,9 +17,15 @@ import { partition } from '../schemas.js';
 import { SystemLeader } from '../system-leader.js';
 
 const count = z.int().min(0);
-/** Reads to the end of this node's log, committed or not, when no quorum is available. */
+/**
+ * If true, the backup reads to the end of this node's log, committed or not. Used when there is no
+ * quorum.
+ */
 const unconfirmed = z.boolean().default(false);
-/** `until` is in milliseconds since the Unix epoch. */
+/**
+ * The body of `backup.note`. `until` is the backup's end time, in milliseconds since the Unix
+ * epoch.
+ */
 const noteBody = z.strictObject({ until: count });
 type NoteBody = z.infer<typeof noteBody>;
 const clusterBody = z.strictObject({ unconfirmed });
@@ -30,12 +36,15 @@ const chunksBody = z.strictObject({
   first: count,
 });
 
-/** An encoded snapshot chunk has up to 700,000 characters, and a message about one million. */
+/**
+ * Reply size after which no further snapshot chunk is added. An encoded chunk has up to 700,000
+ * characters, and a NATS message holds about one million.
+ */
 const replyCharsWanted = 300_000;
 const readBytesMax = 1024 * 1024;
 const noteMs = 5_000;
 const noteEveryMs = 60_000;
-/** Time for this node to apply everything that was acknowledged before the request. */
+/** Time limit for this node to apply everything that was acknowledged before the request. */
 const confirmMs = 5_000;
 
 /**

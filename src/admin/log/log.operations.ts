@@ -11,7 +11,10 @@ import { partition } from '../schemas.js';
 
 const readBytesMax = 256 * 1024;
 const entriesBytesMax = 256 * 1024;
-/** Room for all of them, and under the broker's usual payload of 1 MiB in base64. */
+/**
+ * Maximum size of the entries in one reply. It holds a whole read, and stays under the broker's
+ * default 1 MiB payload limit in base64.
+ */
 const replyBytesMax = 384 * 1024;
 const entryOverheadBytes = 64;
 
@@ -20,7 +23,7 @@ const readBody = z.strictObject({ partition, from, limit: z.int().min(1).max(1_0
 const entriesBody = z.strictObject({
   partition,
   from,
-  /** Includes entries that may never have been committed. Recovery uses this. */
+  /** If true, includes entries that may never have been committed. Recovery uses this. */
   unconfirmed: z.boolean().default(false),
 });
 
@@ -63,12 +66,12 @@ export class LogOperations {
 }
 
 const notYet = (partition: number, from: number): MetadError =>
-  new MetadError('NO_LEADER', `entry ${from} of partition ${partition} is not known here yet`, {
+  new MetadError('NO_LEADER', `entry ${from} of partition ${partition} is not available on this node yet`, {
     partition,
     retryAfterMs: 250,
   });
 
-/** At least one entry, then as many as one reply carries. */
+/** Returns as many leading entries as fit into one reply, and at least one. */
 function withinReply(entries: readonly Entry[]): readonly Entry[] {
   let bytes = 0;
   const fits = entries.findIndex(({ data }, at) => {

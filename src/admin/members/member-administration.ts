@@ -20,7 +20,7 @@ import { PartitionMachines } from '../../consensus/partition-machines.js';
 import { SystemLeader } from '../system-leader.js';
 
 const changeMs = 5_000;
-/** Of partitions in the text of a refusal. */
+/** Maximum number of partitions that an error message lists. */
 const namedMax = 10;
 
 type MemberChange = Extract<
@@ -28,7 +28,7 @@ type MemberChange = Extract<
   { type: 'ExpectMember' | 'DismissMember' | 'PinVoters' }
 >;
 
-/** Nodes that come, go and are replaced, and who votes where. */
+/** Adds, removes and replaces cluster members, and pins the voters of partitions. */
 @Injectable()
 export class MemberAdministration {
   constructor(
@@ -52,7 +52,7 @@ export class MemberAdministration {
     };
   }
 
-  /** Who holds a partition, as its log says, and who should. */
+  /** Returns a partition's current voters and learners, and the voters that it should have. */
   async replicas(partition: PartitionId): Promise<object> {
     await this.leader.caughtUp();
     const status = this.node.status(partition);
@@ -67,7 +67,10 @@ export class MemberAdministration {
     return { partition, voters, learners, wanted: wanted.voters, pinned, changing };
   }
 
-  /** What any node is asked for; it answers the row of the member. */
+  /**
+   * Commits a membership change from any node. Returns the member's new status, or the partition's
+   * replicas after a pin.
+   */
   async change(command: MemberChange): Promise<object> {
     const { leader } = this;
     await leader.do(['member', 'change', command], changeMs, () => this.lead(command));
@@ -78,7 +81,10 @@ export class MemberAdministration {
     return row ?? { node, state: 'gone' };
   }
 
-  /** For the leader of partition 0. Throws RULE_VIOLATED. */
+  /**
+   * Commits a membership change on this node, which must lead partition 0. Throws RULE_VIOLATED if
+   * it is not allowed.
+   */
   async lead(command: MemberChange): Promise<object> {
     return this.leader.here(async () => {
       if (command.type === 'DismissMember') await this.mayGo(command);
@@ -89,18 +95,21 @@ export class MemberAdministration {
     });
   }
 
-  /** Throws if the node is still needed: for its disk, or for a majority. */
+  /**
+   * Throws if removing the node would cost a partition its majority, or if a node to be replaced is
+   * still running with its disk.
+   */
   private async mayGo(command: MemberChange & { type: 'DismissMember' }): Promise<void> {
     const state = this.state();
     const { state: after } = decideSystem(state, command);
-    if (after === null) return; // The rules refuse it, with their own words.
+    if (after === null) return; // The state machine rejects it with its own message.
     const { node } = command;
     const alive = [this.handshake.hello(), ...(await this.handshake.greetAll())];
     const disks = disksOf(state);
     const isAlive = (name: string): boolean =>
       alive.some((one) => one.node === name && one.identity === disks[name]);
     if (command.returns && isAlive(node)) {
-      const message = `${node} answers, with the disk that it has: there is nothing to replace`;
+      const message = `cannot replace ${node}: it is still running with its original disk`;
       throw violated('disk-still-there', message, { node });
     }
     const lost = this.node.partitions().filter((partition) => {
@@ -112,7 +121,7 @@ export class MemberAdministration {
     const silent = Object.keys(disks).filter((name) => !isAlive(name));
     const message =
       `without ${node}, too few voters are alive for partition ${named}: ` +
-      `${silent.join(', ')} must answer first, with the disk they had`;
+      `restart ${silent.join(', ')} with the original disk first`;
     throw violated('cluster-keeps-quorum', message, { node, partitions: lost });
   }
 

@@ -39,7 +39,10 @@ export class JobOperations {
     return { items: jobs.map(describeJob) };
   }
 
-  /** Applies the action here, or forwards it to the node that runs the job. */
+  /**
+   * Pauses, resumes or cancels a job on this node, or forwards the request to the node that runs
+   * the job.
+   */
   private async control(jobId: string, action: 'pause' | 'resume' | 'cancel'): Promise<object> {
     const { jobs } = requireProjections(this.projections);
     const owner = await jobs.elsewhere(jobId);

@@ -13,7 +13,7 @@ const rebuildBody = z.strictObject({
   source: z.enum(['log', 'snapshot']).default('log'),
   throttle: z.int().min(1).nullable().default(null),
   activate: z.boolean().default(true),
-  /** Rebuilds on every node in turn. The job that coordinates this runs on this node. */
+  /** If true, rebuilds the projection on every node in turn, coordinated by a job on this node. */
   allNodes: z.boolean().default(false),
 });
 

@@ -1,8 +1,8 @@
 /**
- * How far this node's wall clock is from the median of all, in milliseconds: above 0 when it is
- * ahead. `others` says the same of each other node's clock as seen from here. Null with fewer than
- * three clocks: of two that disagree nobody can say which is wrong. With an even number, all that
- * lies between the two in the middle counts as right.
+ * Returns the offset of this node's wall clock from the median of all nodes' clocks, in
+ * milliseconds; positive if it is ahead. `others` holds each other node's offset from this node.
+ * Returns null with fewer than three clocks, because two cannot show which one is wrong. With an
+ * even number of clocks, any time between the two middle ones counts as correct.
  */
 export function offsetFromMedian(others: readonly number[]): number | null {
   const all = [0, ...others].sort((a, b) => a - b);

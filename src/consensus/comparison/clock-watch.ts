@@ -12,22 +12,25 @@ import { offsetFromMedian } from './clock-offset.js';
 const roundMs = 5_000;
 const askMs = 1_000;
 const drainMs = 5_000;
-/** A clock that is further from the median of all is off. */
+/** Maximum distance of a node's clock from the cluster's median before it counts as skewed. */
 const clockOffsetMsMax = 5_000;
 
-/** Answer of `node.clock`. */
+/** The reply to a `node.clock` request. */
 interface ToldTime {
   /** The node's wall clock, in milliseconds since 1970. */
   readonly now: number;
 }
 
 /**
- * Compares the wall clocks of the nodes. Leases do not depend on them, but what people read and
- * what deadlines are compared with does: a node whose clock is off leads nothing.
+ * Monitors clock skew between the nodes. Leases do not depend on wall clocks, but timestamps and
+ * deadlines do, so a node whose clock is skewed gives up its leaderships.
  */
 @Injectable()
 export class ClockWatch {
-  /** From the median of all, as last measured; null while fewer than three clocks are known. */
+  /**
+   * This node's last measured offset from the median clock, or null if fewer than three clocks are
+   * known.
+   */
   offsetMs: number | null = null;
   private hasRetired = false;
   private isStopped = false;
@@ -47,7 +50,7 @@ export class ClockWatch {
       clock,
       roundMs,
       () => this.round(),
-      (error) => logger.error({ err: error }, 'clocks could not be compared'),
+      (error) => logger.error({ err: error }, 'failed to compare the clocks of the nodes'),
     );
   }
 
@@ -64,17 +67,20 @@ export class ClockWatch {
     void this.rounds.stop();
   }
 
-  /** Measures once, and gives leadership away or takes it again. */
+  /**
+   * Measures the clock offset once. Gives up leadership if the clock is skewed, and accepts it
+   * again after recovery.
+   */
   async round(): Promise<void> {
     const told = await Promise.all(this.otherMembers().map((node) => this.offsetOf(node)));
     const wasOff = this.isOff;
     this.offsetMs = offsetFromMedian(told.filter((offset) => offset !== null));
     const { isOff, offsetMs } = this;
     if (isOff && !wasOff) {
-      const say = 'the clock of this node is off the median of all: it gives its leadership away';
+      const say = "this node's clock is too far from the cluster's median; transferring its leaderships";
       this.logger.error({ offsetMs }, say);
     }
-    if (wasOff && !isOff) this.logger.info({ offsetMs }, 'the clock of this node is right again');
+    if (wasOff && !isOff) this.logger.info({ offsetMs }, "this node's clock agrees with the cluster again");
     // A node that is starting, stopping or drained by an operator is left as it is.
     if (this.facts.state !== 'serving' || this.isStopped) return;
     if (isOff) await this.retire();
@@ -86,7 +92,10 @@ export class ClockWatch {
     return members.filter((member) => member !== this.raft.self);
   }
 
-  /** What nobody else can take is led on: a wrong time is better than none. */
+  /**
+   * Transfers this node's leaderships. If no other node can take one, this node keeps leading,
+   * because a wrong timestamp is better than no leader.
+   */
   private async retire(): Promise<void> {
     const { raft } = this;
     if (this.hasRetired && raft.stats().leaders === 0) return;
@@ -100,12 +109,15 @@ export class ClockWatch {
     this.raft.undrain();
   }
 
-  /** How far the other's clock is ahead of this one; null when it does not answer. */
+  /**
+   * Returns how many milliseconds another node's clock is ahead of this one, or null if the node
+   * does not reply.
+   */
   private async offsetOf(node: NodeName): Promise<number | null> {
     const { clock } = this;
     const askedAt = clock.monotonic();
     const told = await this.peers.askOrNull<ToldTime>(node, 'node', 'clock', {}, askMs);
-    // It was read somewhere between question and answer.
+    // Assume that the peer read its clock halfway between the request and the reply.
     return told && told.now - (clock.now() - (clock.monotonic() - askedAt) / 2);
   }
 }

@@ -1,16 +1,19 @@
 import type { StateMark } from '@metad/state-machine';
 
-/** What the replicas of a partition say of their state at one index. */
+/** The result of comparing the state digests of a partition's replicas at one log index. */
 export interface Verdict {
-  /** Held by more than half of the voters; null when no digest is. */
+  /** The digest that more than half of the voters have, or null if there is no majority. */
   readonly agreed: StateMark | null;
-  /** Some have another digest than others. */
+  /** True if the replicas reported at least two different digests. */
   readonly differs: boolean;
-  /** Every voter has been heard. */
+  /** True if every voter has reported a digest. */
   readonly isComplete: boolean;
 }
 
-/** `marks`: one for each voter; null, or of another index, for one that cannot say. */
+/**
+ * Compares the voters' digests at `index`. `marks` has one element per voter; a null or a digest
+ * for another index counts as no answer.
+ */
 export function verdictOf(index: number, marks: readonly (StateMark | null)[]): Verdict {
   const votes = new Map<string, number>();
   let heard = 0;

@@ -10,41 +10,49 @@ import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionMachines } from '../partition-machines.js';
 import { verdictOf } from './majority.js';
 
-/** Shorter than a partition takes to come to rest: only one that is awake is given an entry. */
+/**
+ * Interval of the check for partitions that need a digest entry. It is shorter than the time a
+ * partition takes to quiesce, because only active partitions get such an entry.
+ */
 const markRoundMs = 250;
-/** A busy partition notes its digest so often. */
+/** Interval at which a busy partition records a digest of its state. */
 const markEveryMs = 10_000;
 const compareRoundMs = 3_000;
 const askMs = 2_000;
-/** Partitions in one question to a node; more wait for the next round. */
+/**
+ * Maximum number of partitions whose digests are requested from a node at once. The rest wait for
+ * the next round.
+ */
 export const comparedMax = 1_000;
 
-/** Answer of `partition.marks`, in the order of the question. */
+/** The reply to `partition.marks`: one digest per requested partition, in the same order. */
 interface ToldMarks {
   readonly marks: readonly (StateMark | null)[];
 }
 
-/** What this node knows of a partition that it leads. */
+/** The progress of the digest comparison for a partition that this node leads. */
 interface Comparison {
   markedAt: number;
-  /** What a majority had at the newest mark. */
+  /** The digest that a majority of the replicas had in the latest comparison. */
   agreed: StateMark | null;
-  /** The mark of which nothing more is to be learnt, and the one whose difference was logged. */
+  /** The log index of the last digest that every voter has reported. */
   settledIndex: number;
+  /** The log index of the last digest for which a mismatch was logged. */
   loggedIndex: number;
   isProposing: boolean;
 }
 
 /**
- * Finds replicas whose state has gone another way. The leader of a busy partition proposes an entry
- * now and then with which every replica notes its digest, and asks the others for theirs. The next
- * such entry names the digest that a majority had, and comes at once when somebody has another:
- * whoever differs stops when it applies that entry, be it the leader itself. So a majority of equal
- * replicas always serves on; without one, nobody stops, and this node says so.
+ * Detects replicas whose state has diverged. The leader of a busy partition periodically proposes
+ * an entry that makes every replica record a digest of its state, and then collects the digests.
+ * The next such entry names the majority's digest, and is proposed at once after a mismatch. A
+ * replica with a different digest, even the leader, stops when it applies that entry. A majority of
+ * equal replicas therefore keeps serving. If there is no majority, no replica stops and this node
+ * reports the mismatch.
  */
 @Injectable()
 export class StateComparison {
-  /** Partitions led here whose replicas differ without a majority. */
+  /** Partitions that this node leads whose replicas differ and have no majority digest. */
   readonly undecided = new Set<PartitionId>();
   private readonly known = new Map<PartitionId, Comparison>();
   private readonly rounds: readonly Rounds[];
@@ -58,7 +66,7 @@ export class StateComparison {
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
     const onTrouble = (error: unknown): void =>
-      logger.error({ err: error }, 'the states of replicas could not be compared');
+      logger.error({ err: error }, 'failed to compare the state digests of replicas');
     this.rounds = [
       new Rounds(clock, markRoundMs, () => this.markRound(), onTrouble),
       new Rounds(clock, compareRoundMs, () => this.compareRound(), onTrouble),
@@ -73,7 +81,10 @@ export class StateComparison {
     for (const rounds of this.rounds) void rounds.stop();
   }
 
-  /** Has busy partitions note their digests. Wakes none that rests. */
+  /**
+   * Proposes a digest entry in each busy partition that is due for one. Does not wake quiescent
+   * partitions.
+   */
   markRound(): void {
     if (!this.directory.known) return;
     const now = this.clock.monotonic();
@@ -87,7 +98,7 @@ export class StateComparison {
     }
   }
 
-  /** Asks the other voters for their digests at the newest marks. */
+  /** Collects the other voters' latest digests and compares them with this node's. */
   async compareRound(): Promise<void> {
     const open = this.led().filter((partition) => {
       const { mark } = this.machines.compared(partition);
@@ -115,7 +126,9 @@ export class StateComparison {
     }
   }
 
-  /** Returns null if the node does not answer. */
+  /**
+   * Requests a node's latest digests for the given partitions. Returns null if it does not reply.
+   */
   private askForMarks(
     node: NodeName,
     partitions: readonly PartitionId[],
@@ -132,7 +145,7 @@ export class StateComparison {
     else this.undecided.delete(partition);
     if (!differs) return;
     if (comparison.loggedIndex !== index) {
-      this.logger.error({ partition, marks }, 'the replicas of a partition differ in their state');
+      this.logger.error({ partition, marks }, 'the replicas of a partition have different state digests');
     }
     comparison.loggedIndex = index;
     if (agreed !== null && !comparison.isProposing) void this.propose(partition, comparison);
@@ -146,14 +159,14 @@ export class StateComparison {
       const entry = encodeEntry('digest', stamp, { agreed: comparison.agreed });
       await this.consensus.propose(partition, entry);
     } catch (error) {
-      // Tried again by this leader or the next.
-      this.logger.debug({ partition, err: error }, 'a digest was not noted');
+      // This leader or the next one proposes the digest entry again later.
+      this.logger.debug({ partition, err: error }, 'failed to commit a digest entry');
     } finally {
       comparison.isProposing = false;
     }
   }
 
-  /** Partitions that this node leads; what is known of others is dropped. */
+  /** Returns the partitions that this node leads, and drops the comparison state of all others. */
   private led(): PartitionId[] {
     const led = this.consensus.ledPartitions();
     if (this.known.size > led.length) {

@@ -17,16 +17,19 @@ const roundMs = 50;
 const recordsToldMax = 10;
 const attemptsMax = 10;
 
-/** How far a change has come: forgotten with the leadership of partition 0, and then begun anew. */
+/**
+ * The partitions that have been checked for a pending kind change. The check starts again if
+ * partition 0 changes its leader.
+ */
 interface Progress {
   readonly generation: number;
   readonly done: Set<PartitionId>;
 }
 
 /**
- * Ends what is prepared: the leader of partition 0 asks the leaders of all partitions whether the
- * records of a kind fit what it is to become. If all do, that comes about; the first that does not
- * ends it.
+ * Completes pending changes of kinds. The leader of partition 0 asks every partition's leader
+ * whether the existing records satisfy the kind's new declaration. The change takes effect if all
+ * records do, and is rejected as soon as one does not.
  */
 @Injectable()
 export class KindChanges {
@@ -43,14 +46,14 @@ export class KindChanges {
     @Inject(LOGGER) logger: Logger,
   ) {
     const onTrouble = (error: unknown): void =>
-      logger.warn({ err: error }, 'a change of a kind has to wait');
+      logger.warn({ err: error }, 'failed to advance a pending kind change; retrying');
     this.rounds = new Rounds(clock, roundMs, () => this.round(), onTrouble);
   }
 
   /**
-   * For the leader of partition 0, which decides what becomes of the kinds: the others may have
-   * programs that do not know them. Returns the generation of the kinds after the command. Throws
-   * why it is refused, and NO_LEADER.
+   * Decides and commits a change of kinds. Runs on the leader of partition 0, which decides alone
+   * because other nodes may run binaries that do not know the kinds. Returns the generation of the
+   * kinds after the command. Throws the reason for a rejection, or NO_LEADER.
    */
   async change(command: KindCommand): Promise<number> {
     for (let attempt = 1; ; attempt += 1) {
@@ -61,7 +64,7 @@ export class KindChanges {
       const stamp = entryStamp(this.clock, this.directory.cluster().featureLevel);
       const change = { type: 'ChangeKinds', from: now.generation, step } as const;
       if ((await this.consensus.proposeSystem(stamp, change)).accepted) return after.generation;
-      // Another change came first; this one is decided anew, by what that has left.
+      // Another change was committed first, so decide this one again against the new state.
       if (attempt === attemptsMax) throw droppedError(SYSTEM_PARTITION, 'overloaded', null);
     }
   }

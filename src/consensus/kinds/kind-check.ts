@@ -13,30 +13,32 @@ import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionMachines } from '../partition-machines.js';
 import { KindsUptake } from './kinds-uptake.js';
 
-/** After so many records the node does other things before it goes on. */
+/** Number of records that are checked before yielding to the event loop. */
 const recordsPerTurn = 500;
-/** A node answers after so long, with the partitions that it has gone through by then. */
+/** Time after which a node replies with the partitions that it has checked so far. */
 const answerMs = 500;
 const recordsToldMax = 10;
 const removalsAtOnce = 256;
 
 export interface KindQuestion {
   readonly kind: string;
-  /** In which its change began. */
+  /** The generation of the kinds in which the pending change began. */
   readonly generation: number;
   readonly partitions: readonly number[];
 }
 
-/** What the leader of some partitions found there. */
+/** The result of checking a kind's records in the partitions that one node leads. */
 export interface KindFindings {
-  /** Those that were gone through. */
+  /** The partitions that were checked completely. */
   readonly partitions: readonly number[];
-  /** The first of the records that stand in the way, and how many there are. */
+  /** The first few records that prevent the change. `count` is their total number. */
   readonly records: readonly OffendingRecord[];
   readonly count: number;
 }
 
-/** Goes through the records of a kind that is changing, in the partitions that this node leads. */
+/**
+ * Checks the records of a kind against its pending change, in the partitions that this node leads.
+ */
 @Injectable()
 export class KindCheck {
   constructor(
@@ -47,7 +49,10 @@ export class KindCheck {
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
-  /** Leaves out partitions that it cannot speak for now; whoever asks asks again. */
+  /**
+   * Checks the requested partitions. Those that cannot be checked now are left out of the result,
+   * and the caller asks again.
+   */
   async answer(question: KindQuestion): Promise<KindFindings> {
     const endsAt = this.clock.monotonic() + answerMs;
     const partitions: number[] = [];
@@ -59,7 +64,8 @@ export class KindCheck {
       const found = await this.misfits(partition, kind);
       if (this.machines.user(partition).kinds.find(kind.kind)?.withRecords === true) {
         await this.remove(partition, kind, found);
-        // What was removed is looked for again: somebody may have kept it.
+        // The partition is done only when a later check finds no records, because a deletion may
+        // have failed.
         if (found.length === 0) partitions.push(partition);
       } else {
         count += found.length;
@@ -71,7 +77,10 @@ export class KindCheck {
     return { partitions, records, count };
   }
 
-  /** The kind once its change is prepared in the partition; null where that cannot be said now. */
+  /**
+   * Returns the kind's definition once the partition has applied the pending change, or null if the
+   * partition cannot be checked now.
+   */
   private async changing(
     partition: PartitionId,
     { kind, generation }: KindQuestion,
@@ -100,7 +109,10 @@ export class KindCheck {
     return found;
   }
 
-  /** By the command that everybody has for it, so that history, tables and watchers know. */
+  /**
+   * Deletes records with the kind's ordinary delete command, so that history, projections and
+   * watchers see the deletions.
+   */
   private async remove(
     partition: PartitionId,
     { kind, declaration }: KindDefinition,

@@ -4,10 +4,16 @@ import { Consensus } from '../consensus.js';
 import { KnownKinds } from '../known-kinds.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 
-/** For the leader of partition 0 to answer, and again for what it said to be applied here. */
+/**
+ * Time limit for getting a read index from the leader of partition 0, and again for applying up to
+ * that index.
+ */
 const timeoutMs = 1_000;
 
-/** Refusals that a kind which this node does not know yet may have caused. */
+/**
+ * Error codes that a request can get because this node has not yet learned of a new or changed
+ * kind.
+ */
 const REFUSALS: readonly ErrorCode[] = [
   ...(['UNKNOWN_COMMAND', 'UNKNOWN_QUERY', 'UNKNOWN_KIND', 'INVALID_ARGUMENT'] as const),
 ];
@@ -16,15 +22,17 @@ const mayBeForKinds = (refusal: unknown): boolean =>
   refusal instanceof MetadError && REFUSALS.includes(refusal.code);
 
 /**
- * Brings this node's knowledge of kinds up to date before a request is refused for good: what it
- * names may have been applied a moment ago, through another node. However many requests are
- * refused, there is one read of partition 0 at a time.
+ * Refreshes this node's kinds before a request is finally rejected, because the request may use a
+ * kind that was just declared through another node. At most one read of partition 0 runs at a time,
+ * however many requests fail.
  */
 @Injectable()
 export class KindsBarrier {
-  /** Ends with the read that was asked for last. */
+  /** Resolves when the most recently requested read of partition 0 has finished. */
   private last: Promise<void> = Promise.resolve();
-  /** A read that has not begun: it also answers those who ask now. */
+  /**
+   * The queued read of partition 0, if any. It has not started yet, so new callers can share it.
+   */
   private next: Promise<void> | null = null;
 
   constructor(
@@ -33,8 +41,8 @@ export class KindsBarrier {
   ) {}
 
   /**
-   * Learns every kind that was applied before the call. Returns whether there was anything new.
-   * Never rejects.
+   * Waits until this node knows every kind that was declared before the call. Returns true if the
+   * kinds changed. Never rejects.
    */
   async learned(): Promise<boolean> {
     const before = this.known.now;
@@ -43,7 +51,10 @@ export class KindsBarrier {
     return this.known.now !== before;
   }
 
-  /** Asks once more where the first answer is a refusal that newer kinds may change. */
+  /**
+   * Runs `ask`. If it fails with an error that outdated kinds could explain, refreshes the kinds
+   * and, if they changed, runs it once more.
+   */
   async through<Answer>(ask: () => Answer | Promise<Answer>): Promise<Answer> {
     try {
       return await ask();
@@ -58,7 +69,8 @@ export class KindsBarrier {
     try {
       await this.consensus.linearize(SYSTEM_PARTITION, timeoutMs);
     } catch {
-      // Without a leader of partition 0 nobody can say more: the refusal stands.
+      // If partition 0 has no leader, the kinds cannot be refreshed and the original error is
+      // returned.
     }
   }
 }

@@ -15,9 +15,10 @@ interface Step {
 }
 
 /**
- * Brings what applications have applied into the partitions that this node leads. A kind is in
- * force in a partition from an entry of its own log on, so on all replicas at one index; taken from
- * partition 0 at apply, it would be so at another one on each.
+ * Copies changes of dynamic kinds from partition 0 into the logs of the partitions that this node
+ * leads. A kind takes effect in a partition through an entry in that partition's own log, so all
+ * replicas switch at the same index. If replicas read the kinds from partition 0 instead, each
+ * would switch at a different index.
  */
 @Injectable()
 export class KindsUptake {
@@ -32,8 +33,9 @@ export class KindsUptake {
   ) {}
 
   /**
-   * Proposes what the partition does not know yet of the kinds that this node knows: null when that
-   * is nothing. What is proposed after this call comes after it in the log, without waiting.
+   * Proposes the kind changes that this node knows and the partition lacks. Returns null if there
+   * are none. An entry that is proposed after this call follows them in the log, so the caller need
+   * not wait.
    */
   bring(partition: PartitionId): Promise<void> | null {
     const { now } = this.kinds;

@@ -1,24 +1,33 @@
 import { logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import { ArchiveGap, type Archive, type Entry } from '@metad/raft';
 
-/** Reads that are gone on with; beyond it the one unused longest is begun anew. */
+/** Maximum number of open archive readers. Beyond it, the least recently used one is closed. */
 const readersMax = 16;
 
 interface Reader {
   readonly runs: AsyncGenerator<readonly Entry[]>;
-  /** The index that its next run begins with. */
+  /** The log index at which the reader's next batch of entries starts. */
   next: LogIndex;
-  /** The last one: who took a part of it comes back for the rest. */
+  /**
+   * The batch that was read last. It is kept because a caller may consume only part of it and
+   * return for the rest.
+   */
   run: readonly Entry[];
 }
 
-/** Reads committed entries that have left the log, run by run, for replays. */
+/**
+ * Reads committed entries from the log archive in batches, for replays that start before the live
+ * log.
+ */
 export class ArchiveReader {
   private readonly readers = new Map<PartitionId, Reader>();
 
   constructor(private readonly archive: Archive) {}
 
-  /** Entries from `from` on, a run of them; null when the archive does not hold the first. */
+  /**
+   * Returns a batch of consecutive entries that starts at `from`, or null if the archive lacks that
+   * entry.
+   */
   async read(partition: PartitionId, from: LogIndex): Promise<readonly Entry[] | null> {
     let reader = this.readers.get(partition);
     const at = reader?.run.findIndex(({ index }) => index === from) ?? -1;

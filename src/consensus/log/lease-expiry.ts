@@ -9,20 +9,20 @@ import { PartitionMachines } from '../partition-machines.js';
 import { Consensus } from '../consensus.js';
 
 const roundMs = 100;
-/** Records named in one entry; more wait for the next round. */
+/** Maximum number of expired records in one log entry. The rest wait for the next round. */
 const expiriesPerEntryMax = 256;
 
 /**
- * Ends times to live. The leader of a partition proposes an entry that names what it believes is
- * over; every replica checks it again when it is applied. Only an entry ends a lease, so that all
- * nodes agree, and a leader without a quorum ends none.
+ * Expires records whose time to live has passed. A partition's leader proposes an entry that lists
+ * the leases it considers expired, and every replica checks them again when it applies the entry.
+ * Only a log entry ends a lease, so all nodes agree, and a leader without a quorum expires nothing.
  */
 @Injectable()
 export class LeaseExpiry {
-  /** Committed so far, for metrics. */
+  /** Number of lease expiries that have been committed, for metrics. */
   expired = 0;
   readonly rounds: Rounds;
-  /** Partitions whose proposal is under way: one at a time for each. */
+  /** Partitions that have an expiry entry in flight. Each may have only one at a time. */
   private readonly proposing = new Set<PartitionId>();
 
   constructor(
@@ -48,7 +48,8 @@ export class LeaseExpiry {
     const stamp = entryStamp(this.clock, this.directory.cluster().featureLevel);
     const isMeasuring = machine.isLeaseClockStarted(term);
     const due = machine.takeDueExpiries(term, stamp.monotonic, expiriesPerEntryMax);
-    // A new leader's first entry only begins to measure: every lease gets its full time again.
+    // A new leader's first expiry entry only starts the lease clock, which gives every lease its
+    // full time again.
     if (isMeasuring && due.length === 0) return;
     this.proposing.add(partition);
     const records = due.map(({ kind, namespace, key, version }) => ({
@@ -70,8 +71,8 @@ export class LeaseExpiry {
       await this.consensus.propose(partition, encodeEntry('expiry', stamp, { term, records }));
       this.expired += records.length;
     } catch (error) {
-      // Tried again in a later round, by this leader or the next.
-      this.logger.debug({ partition, term, err: error }, 'an expiry was not committed');
+      // This leader or the next one proposes the expiry again in a later round.
+      this.logger.debug({ partition, term, err: error }, 'failed to commit a lease expiry');
     } finally {
       this.proposing.delete(partition);
     }

@@ -4,28 +4,29 @@ import { heardEntry, type Entry, type ToldEntry } from '@metad/raft';
 import type { PeerAdmin } from '../membership/peer-admin.js';
 
 const askMs = 5_000;
-/** How long a reader waits for a node that is away before the entries count as gone. */
+/** How long a reader waits for an unreachable node before it treats the entries as lost. */
 const giveUpMs = 300_000;
 
 /**
- * Committed entries from other nodes. A replica that was brought up to date by a snapshot never had
- * the entries before it; they are the same everywhere, so whoever holds them can tell them. A node
- * that is away may be the one that does: it is waited for, up to `giveUpMs`.
+ * Fetches committed entries from other nodes. A replica that was restored from a snapshot lacks the
+ * earlier entries, but they are identical on all nodes, so any node that has them can supply them.
+ * An unreachable node may be the only one that does, so the reader waits for it for up to
+ * `giveUpMs`.
  */
 export class PeerLog {
-  /** Monotonic time since which nobody has answered with a partition's entries. */
+  /** By partition, the monotonic time since which no peer has supplied the requested entries. */
   private readonly waitingSince = new Map<PartitionId, number>();
 
   constructor(
     private readonly peers: PeerAdmin,
-    /** The other members, sorted. */
+    /** Returns the names of the other cluster members, sorted. */
     private readonly others: () => readonly NodeName[],
     private readonly clock: Clock,
   ) {}
 
   /**
-   * Consecutive entries from `from`, at least one; null when nobody holds it. Throws NO_LEADER
-   * while a node that may hold it does not answer: ask again.
+   * Returns one or more consecutive entries that start at `from`, or null if no node has that
+   * entry. Throws NO_LEADER while a node that may have it is unreachable; the caller should retry.
    */
   async read(partition: PartitionId, from: LogIndex): Promise<readonly Entry[] | null> {
     const silent: NodeName[] = [];
@@ -39,8 +40,8 @@ export class PeerLog {
       return entries;
     }
     if (silent.length > 0 && this.mayWait(partition)) {
-      const message = `entries of partition ${partition} from ${from} may be with ${silent.join()}`;
-      throw new MetadError('NO_LEADER', `${message}, which does not answer; asking again`);
+      const message = `entries of partition ${partition} from index ${from} may be on ${silent.join()}`;
+      throw new MetadError('NO_LEADER', `${message}, which does not answer; retrying`);
     }
     this.waitingSince.delete(partition);
     return null;
@@ -53,7 +54,10 @@ export class PeerLog {
     return now - since < giveUpMs;
   }
 
-  /** Null when it does not answer; empty when it does not hold `from`. */
+  /**
+   * Requests entries from one peer. Returns null if it does not reply, and an empty list if it
+   * lacks the entry at `from`.
+   */
   private async ask(
     peer: NodeName,
     partition: PartitionId,

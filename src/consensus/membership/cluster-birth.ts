@@ -14,12 +14,12 @@ import { OpenedRaft } from '../opened-raft.js';
 const roundMs = 200;
 
 /**
- * Tells partition 0 that the cluster exists, once. Whoever leads it proposes, and it is decided at
- * apply, so that proposing twice does no harm.
+ * Writes the `InitCluster` entry to partition 0 when a new cluster starts. Any leader of partition
+ * 0 may propose it. The state machine accepts only the first, so a duplicate is harmless.
  */
 @Injectable()
 export class ClusterBirth {
-  /** Watch over partition 0 until it knows. */
+  /** The periodic task that runs until partition 0 has been initialized. */
   readonly rounds: Rounds;
   private isProposing = false;
 
@@ -45,7 +45,7 @@ export class ClusterBirth {
     this.isProposing = true;
     try {
       const { cluster: clusterId, partitions } = this.configuration;
-      this.logger.info({ members: Object.keys(disks), partitions }, 'a new cluster begins');
+      this.logger.info({ members: Object.keys(disks), partitions }, 'bootstrapping a new cluster');
       const incarnation = randomBytes(6).toString('hex');
       const about = { clusterId, incarnation, began: { disks, partitions } };
       const command: SystemCommand = {
@@ -57,7 +57,7 @@ export class ClusterBirth {
       const stamp = entryStamp(this.clock, FEATURE_LEVELS.length);
       await this.consensus.proposeSystem(stamp, command);
     } catch (error) {
-      this.logger.debug({ err: error }, 'partition 0 did not take it yet; trying again');
+      this.logger.debug({ err: error }, 'failed to initialize partition 0; retrying');
     } finally {
       this.isProposing = false;
     }

@@ -12,24 +12,27 @@ import { PeerAdmin } from './peer-admin.js';
 
 const roundMs = 60_000;
 const askMs = 1_000;
-/** All members must have known a level for so long before it is raised without being asked for. */
+/** How long all members must have supported a feature level before it is raised automatically. */
 const knownMsMin = 24 * 3_600_000;
 
-/** A level never falls: before it is raised unasked, there must be a backup younger than this. */
+/**
+ * Maximum age of the newest backup for an automatic raise. A backup is required because the feature
+ * level can never be lowered.
+ */
 const backupMsMax = 24 * 3_600_000;
 
-/** What a node says of its program, in `node.describe`. */
+/** The version and feature levels that a node reports in `node.describe`. */
 interface ToldProgram {
   readonly version: string;
-  /** The highest feature level that the program knows. */
+  /** The highest feature level that the node's binary supports. */
   readonly knownLevel: number;
-  /** The one in force, as far as the node knows; null until it knows of the cluster. */
+  /** The cluster's active feature level as the node knows it, or null until the node has joined. */
   readonly featureLevel: number | null;
 }
 
 interface AskedMember {
   readonly node: string;
-  /** Null when it does not answer. */
+  /** The member's reply, or null if it did not answer. */
   readonly told: ToldProgram | null;
 }
 
@@ -37,18 +40,26 @@ export interface RaisedLevel {
   readonly outcome: 'raised' | 'unchanged';
   readonly before: number;
   readonly featureLevel: number;
-  /** What the levels between them bring. */
+  /** Descriptions of the features that the raise enables. */
   readonly brings: readonly string[];
 }
 
-/** Raises the feature level, once the programs of all members know the new one. */
+/** Raises the cluster's feature level once the binaries of all members support the new level. */
 @Injectable()
 export class LevelRaises {
-  /** For clusters that raise it by themselves. */
+  /**
+   * The periodic task that raises the feature level. It runs only if automatic raises are enabled.
+   */
   readonly rounds: Rounds;
-  /** By level: when this leader of partition 0 first found that all members know it. */
+  /**
+   * By feature level, the time at which this leader of partition 0 first saw that all members
+   * support it.
+   */
   private readonly knownSince = new Map<number, number>();
-  /** End of the newest backup that this leader was told of: below level 2 nobody else remembers. */
+  /**
+   * End time of the newest backup reported to this leader. Below feature level 2, backups are not
+   * recorded in partition 0.
+   */
   private backedUpUntil = 0;
 
   constructor(
@@ -64,7 +75,7 @@ export class LevelRaises {
       clock,
       roundMs,
       () => this.round(),
-      (error) => logger.info({ err: error }, 'the feature level has to wait'),
+      (error) => logger.info({ err: error }, 'the feature level cannot be raised yet'),
     );
   }
 
@@ -76,15 +87,18 @@ export class LevelRaises {
   }
 
   /**
-   * For the leader of partition 0: to the highest level that any member knows. Throws RULE_VIOLATED
-   * with the names of those that do not know it or do not answer.
+   * Raises the feature level to the highest that any member supports. Runs on the leader of
+   * partition 0. Throws RULE_VIOLATED, naming the members that do not support the level or do not
+   * reply.
    */
   async raise(dryRun: boolean): Promise<RaisedLevel> {
     const members = await this.askAll();
     return this.raiseTo(Math.max(...members.map(levelOf)), members, dryRun);
   }
 
-  /** For the leader of partition 0: there is a backup of everything until then. */
+  /**
+   * Records on the leader of partition 0 that a backup covers all changes up to the time `until`.
+   */
   noteBackup(until: number): void {
     this.backedUpUntil = Math.max(this.backedUpUntil, until);
   }
@@ -96,7 +110,8 @@ export class LevelRaises {
       return;
     }
     const members = await this.askAll();
-    // A node that restarts holds up the raise, but does not begin the day anew.
+    // An unreachable node, such as one that is restarting, delays the raise but does not reset the
+    // 24-hour wait.
     const answers = members.flatMap(({ told }) => (told === null ? [] : [told.knownLevel]));
     const known = Math.min(this.own().knownLevel, ...answers);
     const now = clock.monotonic();
@@ -114,8 +129,8 @@ export class LevelRaises {
     const { machines, clock } = this;
     const until = Math.max(this.backedUpUntil, newestBackup(machines.system.state()) ?? 0);
     if (clock.now() - until <= backupMsMax) return;
-    const message = `feature level ${level} waits for a backup of the last 24 hours`;
-    throw new MetadError('RULE_VIOLATED', `${message}: metactl backup create`);
+    const message = `raising the feature level to ${level} requires a backup from the last 24 hours`;
+    throw new MetadError('RULE_VIOLATED', `${message}; run: metactl backup create`);
   }
 
   private async raiseTo(
@@ -143,7 +158,7 @@ export class LevelRaises {
   private askAll(): Promise<readonly AskedMember[]> {
     const { self, machines, peers } = this;
     const members = machines.system.state()?.members ?? [];
-    // Who has not come yet is told at the door.
+    // Skip members that have not joined yet. Their feature level is checked when they join.
     const present = members.filter(({ disk }) => disk !== null);
     const asked = present.map(async ({ node }) => ({
       node,
@@ -163,10 +178,10 @@ function mustAllKnow(level: number, members: readonly AskedMember[]): void {
   const older = members.filter(({ told }) => told !== null && told.knownLevel < level);
   if (silent.length + older.length === 0) return;
   const reasons = [
-    ...older.map(({ node, told }) => `${node} (metad ${told?.version}) does not`),
+    ...older.map(({ node, told }) => `${node} (metad ${told?.version}) does not support it`),
     ...silent.map((node) => `${node} does not answer`),
   ];
-  const message = `feature level ${level} waits until all members know it: ${reasons.join(', ')}`;
+  const message = `cannot raise the feature level to ${level}: ${reasons.join(', ')}`;
   const unaware = older.map(({ node }) => node);
   throw new MetadError('RULE_VIOLATED', message, {
     rule: 'members-know-level',

@@ -18,41 +18,52 @@ import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerHandshake } from './peer-handshake.js';
 
 const roundMs = 200;
-/** Changes begun in one round: each lets a partition's leader send a replica all it has. */
+/**
+ * Maximum number of membership changes started per round. Each can make a leader send a whole
+ * partition to a new replica.
+ */
 const changesPerRound = 64;
 const linearizeMs = 1_000;
-/** A node that wants to join asks several times a second. */
+/**
+ * How long a join request is remembered. A joining node repeats its request several times per
+ * second.
+ */
 const askerMs = 5_000;
 const askersMax = 32;
 /**
- * Rounds between two looks whether this node still belongs, while it is in doubt, and between two
- * calls to those that may not know that a new history has begun.
+ * Number of rounds between two checks of whether this node is still a member, and between two
+ * greetings to nodes that may have missed a forced recovery.
  */
 const doubtRounds = 10;
 
-/** A node that has asked whether the cluster exists. */
+/** A node that has sent `node.hello` to find or join the cluster. */
 export type Asker = Pick<Hello, 'node' | 'identity' | 'hasLog' | 'former'>;
 
 /**
- * Brings the replicas of each partition to where partition 0 wants them. Each partition's leader
- * takes its own steps; the leader of partition 0 lets disks in, and forgets them once no partition
- * counts on them. All of it is computed from what is, so that nothing is left over after a crash.
+ * Moves the replicas of each partition to the nodes that partition 0 assigns. Each partition's
+ * leader changes its own Raft configuration. The leader of partition 0 admits new disks, and
+ * forgets old ones once no partition includes them. Every step is derived from the current state,
+ * so a crash leaves nothing to clean up.
  */
 @Injectable()
 export class Membership {
   readonly rounds: Rounds;
   private readonly askers = new Map<string, { readonly asker: Asker; readonly at: number }>();
-  /** Partitions that stand as these members want it. */
+  /** The partitions whose Raft configuration already matches the given member list. */
   private settled: { readonly members: readonly Member[]; readonly done: Set<PartitionId> } | null =
     null;
   private pinned: SystemState['pinned'] = undefined;
-  /** By partition: who is waited for. */
+  /** By partition, the nodes for which a membership change is waiting. */
   readonly waiting = new Map<PartitionId, readonly NodeName[]>();
   private doubts = 0;
   private calls = 0;
-  /** Somebody says that the history of this node has ended. */
+  /**
+   * True if a peer has reported that this node's cluster incarnation was replaced by a newer one.
+   */
   private isLeftBehind = false;
-  /** Partitions that this node leads, in the term in which it has made sure of the members. */
+  /**
+   * For each partition that this node leads, the term in which it last refreshed the member list.
+   */
   private currentIn: ReadonlyMap<PartitionId, Term | null> = new Map();
   private leave: () => void = () => undefined;
 
@@ -65,16 +76,18 @@ export class Membership {
     @Inject(LOGGER) logger: Logger,
   ) {
     const onTrouble = (error: unknown): void =>
-      logger.debug({ err: error }, 'a change of members has to wait');
+      logger.debug({ err: error }, 'failed to advance a membership change; retrying');
     this.rounds = new Rounds(clock, roundMs, () => this.round(), onTrouble);
   }
 
-  /** `leave` is called now and then while this node is being taken out of the cluster. */
+  /**
+   * Sets the callback that is called repeatedly while this node is being removed from the cluster.
+   */
   onLeaving(leave: () => void): void {
     this.leave = leave;
   }
 
-  /** Another node has asked whether the cluster exists. */
+  /** Records a `node.hello` from another node, which may be a request to join. */
   heard(asker: Asker): void {
     const { incarnation } = this.machines.system.state() ?? {};
     if (incarnation !== undefined && asker.former?.includes(incarnation)) this.isLeftBehind = true;
@@ -82,7 +95,7 @@ export class Membership {
     this.askers.set(asker.node, { asker, at: this.clock.monotonic() });
   }
 
-  /** Nodes with an empty disk that want to join, by name. */
+  /** Returns the nodes with an empty disk that have recently asked to join. */
   asking(): readonly Asker[] {
     const since = this.clock.monotonic() - askerMs;
     for (const [node, { at }] of this.askers) if (at < since) this.askers.delete(node);
@@ -91,7 +104,7 @@ export class Membership {
     return askers.filter(({ node, identity }) => disks?.[node] !== identity);
   }
 
-  /** For the leader of partition 0. */
+  /** Proposes a system command. Must be called on the leader of partition 0. */
   async propose(command: SystemCommand): Promise<SystemResult> {
     const { consensus, machines, clock } = this;
     const stamp = entryStamp(clock, machines.system.state()?.featureLevel ?? 1);
@@ -114,27 +127,33 @@ export class Membership {
   }
 
   /**
-   * Nodes that were given up may come back, a majority of them together: they would go on with the
-   * history that has ended, and serve it. Being asked, they hear of the new one.
+   * Greets the nodes that a forced recovery left out, so that they learn of the new cluster
+   * incarnation. Otherwise a majority of them could return together and keep serving the old
+   * history.
    */
   private async callLeftBehind({ former = [] }: SystemState): Promise<void> {
     this.calls = former.length === 0 ? 0 : this.calls + 1;
     if (this.calls % doubtRounds === 1) await this.handshake.greetAll();
   }
 
-  /** A new leader may know of members that are gone by now: it must not bring them back. */
+  /**
+   * Refreshes the member list after this node gains a leadership, so that it does not add back
+   * members that have been removed.
+   */
   private async beCurrent(): Promise<void> {
     const { consensus } = this;
     const led = consensus.ledPartitions().map((id) => [id, consensus.termOf(id)] as const);
     const isNew = led.filter(([id, term]) => this.currentIn.get(id) !== term);
     if (isNew.length === 0) return;
     await consensus.linearize(SYSTEM_PARTITION, linearizeMs);
-    // Whoever led them meanwhile may have changed them.
+    // Check these partitions again, because another leader may have changed their configuration.
     for (const [id] of isNew) this.settled?.done.delete(id);
     this.currentIn = new Map(led);
   }
 
-  /** Takes the next step of every partition that this node leads. */
+  /**
+   * Takes the next step towards the wanted configuration in every partition that this node leads.
+   */
   private async move(state: SystemState): Promise<void> {
     const { consensus } = this;
     if (this.settled?.members !== state.members || this.pinned !== state.pinned) {
@@ -155,7 +174,7 @@ export class Membership {
     }
   }
 
-  /** Lets in who is expected and has come with an empty disk. */
+  /** Admits each expected member that has asked to join with an empty disk. */
   private async admit(state: SystemState): Promise<void> {
     for (const { node, identity: disk } of this.asking()) {
       const isExpected = state.members.some((one) => one.node === node && one.disk === null);
@@ -165,8 +184,9 @@ export class Membership {
   }
 
   /**
-   * Every member has recorded that the node's former disk is gone. Who has not could count its
-   * vote, if it came back, for a partition in whose log the new disk votes already.
+   * Returns true if every member has recorded that the node's former disk is gone. Otherwise, if
+   * the old disk came back, a member could count its vote in a partition in which the new disk
+   * already votes.
    */
   private async haveForgotten({ members, forgotten }: SystemState, node: string): Promise<boolean> {
     const before = forgotten?.[node];
@@ -177,7 +197,9 @@ export class Membership {
     return counting.every((member) => recorded.includes(member.node));
   }
 
-  /** Forgets the disks of those that leave, once no partition has them any more. */
+  /**
+   * Forgets the disk of each leaving member once no partition's configuration includes that member.
+   */
   private async forget(state: SystemState): Promise<void> {
     const { consensus } = this;
     for (const { node, disk, leaving } of state.members) {
@@ -185,7 +207,7 @@ export class Membership {
       let isGone = true;
       for (const partition of consensus.node.partitions()) {
         isGone = isGone && !this.counts(partition, node);
-        // What this replica has applied may be old, and so may be whom it counts.
+        // This replica's configuration may be stale, so catch up and check again.
         if (isGone) await consensus.linearize(partition, linearizeMs);
         isGone = isGone && !this.counts(partition, node);
       }
@@ -196,7 +218,7 @@ export class Membership {
   private counts(partition: PartitionId, node: string): boolean {
     const status = this.consensus.node.status(partition);
     if (status === null || (status.state !== 'running' && status.state !== 'quiet')) return true;
-    // A change that is not committed yet may come to be.
+    // Also check the uncommitted configuration, because it may still be committed.
     return [status.conf, status.confInForce].some(
       ({ voters, votersOutgoing, learners, learnersNext }) =>
         [voters, votersOutgoing, learners, learnersNext].some((names) =>
@@ -205,7 +227,10 @@ export class Membership {
     );
   }
 
-  /** A node that nobody speaks to any more may have been removed, or replaced. */
+  /**
+   * Asks the peers whether this node is still a member, and stops the node if not. A node that
+   * hears from no leader may have been removed or replaced.
+   */
   private async doubt({ members }: SystemState): Promise<void> {
     const { consensus, handshake, faults } = this;
     const own = members.find(({ node }) => node === consensus.node.self);

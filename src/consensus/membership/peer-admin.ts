@@ -4,7 +4,10 @@ import { MetadError, type ErrorBody } from '@metad/contract';
 import { NatsRequester } from '@metad/client';
 import { SUBJECTS } from '../../common/tokens.js';
 
-/** Asks another node's administration. Throws what it answers, NO_LEADER when nobody is there. */
+/**
+ * Sends admin requests to other nodes. A request throws the peer's error, or NO_LEADER if the peer
+ * does not reply.
+ */
 @Injectable()
 export class PeerAdmin {
   constructor(
@@ -35,7 +38,7 @@ export class PeerAdmin {
     return reply;
   }
 
-  /** The same; null where there is no answer, or a refusal. */
+  /** Like `ask`, but returns null if the peer does not reply or replies with an error. */
   async askOrNull<Reply>(...question: Parameters<PeerAdmin['ask']>): Promise<Reply | null> {
     try {
       return await this.ask<Reply>(...question);

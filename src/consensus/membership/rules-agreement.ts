@@ -20,26 +20,27 @@ import { PeerAdmin } from './peer-admin.js';
 const roundMs = 200;
 const catchUpTimeoutMs = 1_000;
 
-/** What a node tells the leader of partition 0. */
+/** The rules fingerprint and zone that a node reports to the leader of partition 0. */
 export interface ToldRules {
   readonly node: string;
   readonly rules: RulesFingerprint;
-  /** What fails together with it; null where nobody has said. */
+  /** The node's failure zone, or null if none is configured. */
   readonly zone: string | null;
 }
 
 /**
- * Keeps nodes with different rules from deciding together: their replicas would differ. Every node
- * tells partition 0 which rules its program has. Until the cluster agrees on these, the node holds
- * no partition of users; when it agrees on others, the node stops.
+ * Prevents nodes with different rules from applying the same log, which would make their replicas
+ * diverge. Every node registers the fingerprint of its binary's rules in partition 0. A node opens
+ * no user partition until its rules are the cluster's active rules, and it stops if other rules
+ * become active.
  */
 @Injectable()
 export class RulesAgreement {
   readonly rounds: Rounds;
-  /** The cluster decides by the rules that this program has. */
+  /** True once the cluster's active rules match the rules of this binary. */
   mayDecide = false;
   private state: SystemState | null = null;
-  /** What is known of partition 0 is not from before this node was started. */
+  /** True once this node has caught up with partition 0 since it started. */
   private isCurrent = false;
   private told: AgreedRules['others'] = {};
   private onAgreed: () => void = () => undefined;
@@ -58,23 +59,29 @@ export class RulesAgreement {
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
     const onTrouble = (error: unknown): void =>
-      logger.debug({ err: error }, 'partition 0 has not taken the rules of this node yet');
+      logger.debug({ err: error }, "failed to register this node's rules in partition 0; retrying");
     this.rounds = new Rounds(clock, roundMs, () => this.round(), onTrouble);
   }
 
-  /** `onAgreed` is called when this node may decide, which it could not before. */
+  /**
+   * Starts the periodic registration. `onAgreed` is called when this node's rules first match the
+   * cluster's active rules.
+   */
   start(onAgreed: () => void): void {
     this.onAgreed = onAgreed;
     this.rounds.start(0);
   }
 
-  /** Called with what partition 0 says, whenever that has changed. */
+  /**
+   * Compares this node's rules with the active rules. Called whenever the state of partition 0
+   * changes.
+   */
   learn(state: SystemState): void {
     this.state = state;
     this.judge(state);
   }
 
-  /** For the leader of partition 0: a node says which rules it has. */
+  /** Records a node's rules and zone. Must be called on the leader of partition 0. */
   async register({ node, rules, zone }: ToldRules): Promise<void> {
     const { consensus, clock } = this;
     const stamp = entryStamp(clock, this.state?.featureLevel ?? 1);
@@ -105,7 +112,7 @@ export class RulesAgreement {
     const { logger, faults } = this;
     const self = this.configuration.node;
     const own = this.application.fingerprint;
-    // Where nobody has ever had rules of their own, a node need not wait for partition 0.
+    // If no node has ever had custom rules, this node need not wait to catch up with partition 0.
     const isUsual = rules === undefined && Object.keys(own).length === 0;
     if (!this.isCurrent && !isUsual) return;
     const { agreed, others } = rules ?? BUILT_IN_RULES;
@@ -124,7 +131,10 @@ export class RulesAgreement {
   }
 }
 
-/** In which kinds a node differs from the nodes that agree, and what to do about it. */
+/**
+ * Builds the message that lists the kinds in which a node's rules differ from the active rules, and
+ * says how to fix it.
+ */
 function refusalOf(
   node: string,
   own: RulesFingerprint,
@@ -138,7 +148,7 @@ function refusalOf(
     .filter((kind) => own[kind] !== agreed[kind])
     .map((kind) => `${kind} (${told(kind, own, agreed)} instead of ${told(kind, agreed, own)})`);
   return (
-    `${node} has other rules than ${agreeing.join(', ')} for kind ${differing.join(', ')}. It ` +
-    'decides nothing until it runs the program that they run, or most nodes run the one that it has'
+    `${node} has different rules from ${agreeing.join(', ')} for kind ${differing.join(', ')}. It ` +
+    'serves no data until it runs the same binary as those nodes, or a majority runs its binary'
   );
 }

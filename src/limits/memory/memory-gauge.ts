@@ -5,37 +5,49 @@ import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { ProcessMemory } from './process-memory.js';
 
-/** What a process has of its memory, in bytes. */
+/** The memory use and memory limits of the process, in bytes. */
 export interface MemoryReading {
   readonly usedBytes: number;
-  /** More, and the process dies. */
+  /** The memory limit, above which the process is killed. */
   readonly maxBytes: number;
-  /** The same for the part that V8 keeps objects in. */
+  /** The used size of the V8 heap. `heapMaxBytes` is its limit. */
   readonly heapUsedBytes: number;
   readonly heapMaxBytes: number;
 }
 
 export interface MeasuredMemory {
   read(): MemoryReading;
-  /** Frees what nobody needs any more. Nothing else runs meanwhile. */
+  /** Runs a full garbage collection, which blocks the process. */
   collect(): void;
 }
 
 const MEASURE_EVERY_MS = 250;
-/** After so many were admitted it is measured at once: each byte may be there several times. */
+/**
+ * After this many request bytes, memory is measured again at once, because each byte may be copied
+ * several times.
+ */
 const MEASURE_EVERY_BYTES = 2 * 1_024 ** 2;
 const COLLECT_EVERY_MS = 5_000;
-/** Collections take a fiftieth of the time at most, however large the heap is. */
+/**
+ * Ratio of the interval between forced garbage collections to their duration. It limits them to 2%
+ * of the time.
+ */
 const COLLECT_REST = 50;
-/** What is kept free for garbage, snapshots, rebuilds, and the next start. */
+/** Fraction of memory that is kept free for garbage, snapshots, rebuilds and the next startup. */
 const RESERVE = 0.2;
-/** The same in bytes, at least: a few requests of full size at once take as much. */
+/** Minimum memory reserve in bytes. A few concurrent requests of maximum size need this much. */
 const RESERVE_BYTES_MIN = 128 * 1_024 ** 2;
-/** Full ends when so much more is free, so that it does not flicker. */
+/**
+ * Extra fraction of memory that must become free before the "full" state ends, so that the state
+ * does not flap.
+ */
 const RELIEF = 0.08;
 const retryAfterMs = 5_000;
 
-/** Says when a process has used so much of its memory that nothing in it must grow. */
+/**
+ * Detects when the process is so close to its memory limit that records must not be added or
+ * enlarged.
+ */
 @Injectable()
 export class MemoryGauge {
   private full = false;
@@ -53,8 +65,9 @@ export class MemoryGauge {
   }
 
   /**
-   * Measures a few times a second, and more often where much comes; between that it answers from
-   * memory. `bytes`: what is about to be admitted.
+   * Returns true if memory is nearly full. Measures a few times per second, or more often under
+   * heavy writes, and otherwise returns the cached result. `bytes` is the size of the request that
+   * is about to be admitted.
    */
   isFull(bytes = 0): boolean {
     const now = this.clock.monotonic();
@@ -64,39 +77,45 @@ export class MemoryGauge {
     this.measuredAt = now;
     this.admitted = 0;
     this.reading = this.memory.read();
-    // Much of it may be garbage: V8 does not know that memory is short.
+    // Much of the used memory may be garbage, because V8 does not know that memory is short.
     if (this.isShort() && now >= this.collectFrom) this.collect(now);
     const isFull = this.isShort();
     if (isFull !== this.full) {
       this.full = isFull;
       const { use } = this;
-      if (isFull) this.logger.error({ use }, 'the memory is nearly full: no record may grow');
-      else this.logger.info({ use }, 'there is memory again: records may grow');
+      if (isFull) this.logger.error({ use }, 'memory is nearly full; rejecting commands that add or enlarge records');
+      else this.logger.info({ use }, 'memory is available again; accepting commands that add or enlarge records');
     }
     return isFull;
   }
 
-  /** As measured last. */
+  /** The most recent memory measurement. */
   get latest(): MemoryReading {
     return this.reading;
   }
 
-  /** Bytes that may be taken until it is full, as measured last. */
+  /**
+   * Number of bytes that can still be used before memory counts as full, as of the last
+   * measurement.
+   */
   get left(): number {
     const { usedBytes, maxBytes } = this.reading;
     return Math.max(0, maxBytes - reserveOf(maxBytes) - usedBytes);
   }
 
-  /** The same in words. */
+  /** The last memory measurement as human-readable text. */
   get use(): string {
     const { usedBytes, maxBytes, heapUsedBytes, heapMaxBytes } = this.reading;
     const heap = `${byteSizeText(heapUsedBytes)} of ${byteSizeText(heapMaxBytes)}`;
     return `${byteSizeText(usedBytes)} of ${byteSizeText(maxBytes)} in use, heap ${heap}`;
   }
 
-  /** For what would make a record larger while the memory is full. */
+  /**
+   * Returns the STORAGE_FULL error for a command that would add or enlarge a record while memory is
+   * full.
+   */
   refusal(): MetadError {
-    const message = `the memory of this node is nearly full (${this.use}): no record may grow`;
+    const message = `the memory of this node is nearly full (${this.use}): cannot add or enlarge records`;
     const details = { limit: 'memory', max: this.reading.maxBytes, retryAfterMs };
     return new MetadError('STORAGE_FULL', message, details);
   }

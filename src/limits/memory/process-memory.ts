@@ -4,26 +4,34 @@ import { runInNewContext } from 'node:vm';
 import { once } from '@metad/foundation';
 import type { MeasuredMemory, MemoryReading } from './memory-gauge.js';
 
-/** What this process may have: what its container may, else what the machine has. */
+/**
+ * Returns the memory limit of this process in bytes: the container's limit, or else the machine's
+ * total memory.
+ */
 export function memoryMax(): number {
   const machine = totalmem();
   const container = process.constrainedMemory();
   return container > 0 ? Math.min(container, machine) : machine;
 }
 
-/** V8 lets a program ask for a garbage collection only if it is told so. */
+/**
+ * Returns V8's garbage collection function, which is available only after setting `--expose-gc`.
+ */
 const collectGarbage = once((): (() => void) => {
   setFlagsFromString('--expose-gc');
   return runInNewContext('gc') as () => void;
 });
 
 /**
- * The memory of this process. What was freed is used again, but seldom goes back to the system, so
- * the resident set hardly ever shrinks: use is what V8 counts now, and what else was resident when
- * nothing had been freed yet.
+ * Measures the memory use of this process. The resident set rarely shrinks, because freed memory is
+ * reused instead of being returned to the operating system. Use is therefore computed as V8's
+ * current count plus the other resident memory at startup.
  */
 export class ProcessMemory implements MeasuredMemory {
-  /** The program itself, its libraries, and buffers of theirs. */
+  /**
+   * Resident bytes at startup that V8 does not count: the executable, its libraries and their
+   * buffers.
+   */
   private readonly besides: number;
 
   constructor(private readonly maxBytes: number) {
@@ -49,6 +57,6 @@ export class ProcessMemory implements MeasuredMemory {
 
 function measured(): { rss: number; counted: number; heapUsed: number } {
   const { rss, heapTotal, heapUsed, external, arrayBuffers } = process.memoryUsage();
-  // Shared buffers count as `arrayBuffers` only, the others as both.
+  // Shared buffers count only as `arrayBuffers`; other buffers also count as `external`.
   return { rss, heapUsed, counted: heapTotal + Math.max(external, arrayBuffers) };
 }

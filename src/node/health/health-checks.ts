@@ -3,7 +3,7 @@ import { invariant } from '@metad/foundation';
 
 export interface CheckResult {
   readonly ok: boolean;
-  /** One line for the operator: what is wrong, or how it stands. */
+  /** A one-line description of the problem or the current state, for operators. */
   readonly detail: string;
 }
 
@@ -20,7 +20,10 @@ interface ProbeReport {
   readonly checks: readonly (CheckResult & { readonly name: string })[];
 }
 
-/** Each part registers what it knows of its own health; a probe asks the parts it concerns. */
+/**
+ * A registry of health checks. Each component registers its own checks, and a probe runs those that
+ * apply to it.
+ */
 @Injectable()
 export class HealthChecks {
   private readonly checks: Check[] = [];

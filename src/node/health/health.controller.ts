@@ -2,7 +2,10 @@ import { Controller, Get, Query, Res } from '@nestjs/common';
 import type { Response } from 'express';
 import { HealthChecks, type Probe } from './health-checks.js';
 
-/** `/livez` speaks of this process alone: losing quorum must not get a healthy process killed. */
+/**
+ * Serves the health probes. `/livez` checks only this process, so that losing the quorum does not
+ * get a healthy process killed.
+ */
 @Controller()
 export class HealthController {
   constructor(private readonly checks: HealthChecks) {}

@@ -53,7 +53,7 @@ export class NodeHealth implements OnModuleInit {
 
   private checkEventLoop(): CheckResult {
     const late = this.consensus.node.stats().loopDelayMsMax;
-    return { ok: late < loopDelayMsMax, detail: `latest tick came ${Math.round(late)} ms late` };
+    return { ok: late < loopDelayMsMax, detail: `event loop delay is up to ${Math.round(late)} ms` };
   }
 
   private checkClock(): CheckResult {
@@ -62,9 +62,12 @@ export class NodeHealth implements OnModuleInit {
     return { ok: !isOff, detail: offsetMs === null ? 'too few nodes to compare with' : detail };
   }
 
-  /** Always passes: a node that is short of memory must still receive commands that delete. */
+  /**
+   * Reports memory use. The check always passes, because a node that is short of memory must still
+   * receive delete commands.
+   */
   private checkMemory(): CheckResult {
-    const state = this.memory.isFull() ? '; nearly full: no record may grow' : '';
+    const state = this.memory.isFull() ? '; nearly full: cannot add or enlarge records' : '';
     return { ok: true, detail: `${this.memory.use}${state}` };
   }
 
@@ -78,7 +81,7 @@ export class NodeHealth implements OnModuleInit {
     const names = stopped.map((status) => `${status?.partition} (${status?.reason ?? 'stopped'})`);
     return {
       ok: names.length === 0,
-      detail: names.length === 0 ? 'all replicas run' : `stopped: ${names.join(', ')}`,
+      detail: names.length === 0 ? 'all replicas are running' : `stopped: ${names.join(', ')}`,
     };
   }
 
@@ -88,11 +91,14 @@ export class NodeHealth implements OnModuleInit {
     const listed = `${leaderless.slice(0, 10).join(', ')}${leaderless.length > 10 ? ', …' : ''}`;
     return {
       ok: leaderless.length === 0,
-      detail: leaderless.length === 0 ? 'all partitions are led' : `no leader known: ${listed}`,
+      detail: leaderless.length === 0 ? 'all partitions have a leader' : `no leader known: ${listed}`,
     };
   }
 
-  /** Always passes: commands and lookups by key do not need the tables. */
+  /**
+   * Reports the state of the projections. The check always passes, because commands and lookups by
+   * key do not need the tables.
+   */
   private checkProjections(projections: ProjectionService): CheckResult {
     const notLive = projections.list().filter((status) => status.state !== 'live');
     const names = notLive.map(({ name, state, reason }) => `${name} ${state}: ${reason ?? ''}`);

@@ -6,7 +6,7 @@ import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { PartitionMachines } from '../../consensus/partition-machines.js';
 import { toCommandReply, toRecordBody } from '@metad/state-machine';
 
-/** Look-ups by key in this node's own state machines. */
+/** Looks up records by key in this node's own state machines. */
 @Injectable()
 export class MachineLookup {
   constructor(
@@ -14,12 +14,14 @@ export class MachineLookup {
     private readonly directory: PartitionDirectory,
   ) {}
 
-  /** The partition of a routing key; `prefix` says that the whole key is hashed. */
+  /**
+   * Returns the partition that owns a routing key. If `prefix` is true, the whole key is hashed.
+   */
   partitionOf(key: string, prefix: boolean): PartitionId {
     return this.directory.partitionOf(key, prefix);
   }
 
-  /** Of the partition map: it grows whenever a key may have moved. */
+  /** Returns the generation of the partition map, which increases whenever a key may have moved. */
   mapGeneration(): number {
     return this.directory.map().generation;
   }
@@ -28,14 +30,14 @@ export class MachineLookup {
     return this.machines.user(partition).lookup(kind, namespace, key);
   }
 
-  /** The record as clients see it. */
+  /** Converts a stored record to the form that clients receive. */
   bodyOf(record: StoredRecord): RecordBody {
     return toRecordBody(record);
   }
 
   /**
-   * The first outcome of a command as its reply or error body; null when it is not remembered, or
-   * was sent to another namespace.
+   * Returns the original reply or error body of a command. Returns null if the command is not in
+   * the deduplication table or was sent to another namespace.
    */
   outcomeOf(
     partition: PartitionId,

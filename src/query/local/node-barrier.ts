@@ -7,17 +7,26 @@ import { PartitionDirectory } from '../../consensus/partition-directory.js';
 
 interface Sample {
   readonly takenAt: number;
-  /** Monotonic time at which this node was last seen to have applied what it knows. */
+  /**
+   * Monotonic time at which this node was last seen to have applied all entries that it knew to be
+   * committed.
+   */
   readonly caughtUpAt: number;
   readonly isCaughtUp: boolean;
 }
 
 const sampleMs = 25;
 
-/** How fresh this node's state machines are, and the waits that make an answer fresher. */
+/**
+ * Measures how fresh this node's state machines are, and waits until they are fresh enough for a
+ * read.
+ */
 @Injectable()
 export class NodeBarrier {
-  /** Monotonic time at which a read index, since reached, was asked for. */
+  /**
+   * By partition, the monotonic time at which the last successful linearizable read barrier
+   * started.
+   */
   private readonly confirmedAt = new Map<PartitionId, number>();
   private readonly samples = new Map<PartitionId, Sample>();
 
@@ -31,7 +40,7 @@ export class NodeBarrier {
     return this.directory.cluster().incarnation;
   }
 
-  /** User partitions, ascending. */
+  /** Returns the user partitions in ascending order. */
   partitions(): readonly PartitionId[] {
     return this.directory.map().partitions();
   }
@@ -41,8 +50,8 @@ export class NodeBarrier {
   }
 
   /**
-   * Index that a linearizable read must wait for. Waits for a new leader if need be, no longer than
-   * a command does. Throws NO_LEADER.
+   * Returns the log index that a linearizable read must wait for. Waits for a new leader if needed,
+   * but no longer than a command would. Throws NO_LEADER.
    */
   readIndex(partition: PartitionId, timeoutMs: number): Promise<LogIndex> {
     return this.consensus.readIndex(partition, Math.min(timeoutMs, searchMsMax));
@@ -54,9 +63,9 @@ export class NodeBarrier {
   }
 
   /**
-   * An upper bound, exact in that nothing acknowledged longer before the question is missing: the
-   * time since a ReadIndex that has been reached here. Asks the leader when the last answer is
-   * older than `enoughMs`, and is then 0; infinite when there is none to ask.
+   * Returns a guaranteed upper bound on this node's staleness: the time since its last successful
+   * ReadIndex. If that exceeds `enoughMs`, asks the leader again and returns 0. If no leader
+   * replies, returns the old bound, or Infinity if there is none.
    */
   async boundMs(partition: PartitionId, enoughMs: number, timeoutMs: number): Promise<number> {
     const now = this.clock.monotonic();
@@ -72,9 +81,9 @@ export class NodeBarrier {
   }
 
   /**
-   * An estimate for replies: 0 while this node hears a leader and has applied what it knows. A
-   * partition is looked at again after `sampleMs`: a full status for every query costs more than
-   * the query.
+   * Estimates this node's lag for query replies. It is 0 while the node has a leader and has
+   * applied all entries that it knows to be committed. The result is cached for `sampleMs`, because
+   * reading the Raft status costs more than a query.
    */
   lagMs(partition: PartitionId): number {
     const now = this.clock.monotonic();

@@ -13,22 +13,26 @@ interface PageRequest {
 
 export interface Page {
   readonly items: readonly Item[];
-  /** Absent on the last page. */
+  /** The cursor for the next page. It is absent on the last page. */
   readonly cursor?: string;
 }
 
 interface PageReading {
   readonly page: Page;
-  /** What all rows of the page hold at least. */
+  /** The checkpoints that all rows of the page are guaranteed to include. */
   readonly at: Checkpoints;
 }
 
-/** Rows asked for at once: a page may end earlier by its size in bytes. */
+/**
+ * Number of rows fetched per SQL statement. A page is read in chunks because it may reach its byte
+ * limit early.
+ */
 const chunkRows = 250;
 
 /**
- * Reads one page by keyset: rows after the cursor's key in the order's index, never an offset. A
- * page ends at `limit` items or at 512 KiB, whichever comes first, and holds at least one item.
+ * Reads one page with keyset pagination: it selects the rows after the cursor's key and never uses
+ * an offset. A page ends at `limit` items or at 512 KiB, whichever comes first, but always includes
+ * the first matching item.
  */
 export async function readPage(
   model: ReadModel,
@@ -61,11 +65,17 @@ export async function readPage(
   }
 }
 
-/** Statements that follow one another may see different moments. */
+/**
+ * Returns the lower checkpoint for each partition, because consecutive statements may see different
+ * database states.
+ */
 const lower = (one: Checkpoints, other: Checkpoints): Checkpoints =>
   new Map([...one].map(([p, index]) => [p, Math.min(index, other.get(p) ?? 0) as LogIndex]));
 
-/** The statement of one chunk. Names come from the definition, values are all bound. */
+/**
+ * Builds the SQL statement for one chunk of a page. Identifiers come from the query definition, and
+ * all values are bound parameters.
+ */
 export function pageStatement(
   query: Omit<ListQuery, 'mode'>,
   { namespace, params }: Pick<PageRequest, 'namespace' | 'params'>,
@@ -81,7 +91,7 @@ export function pageStatement(
     const condition = value === undefined ? '' : filters[name]?.(value as never, bind);
     if (condition) conditions.push(condition);
   }
-  // A name may be a word of SQL; behind it may stand a direction.
+  // Quote the column name, which may be an SQL keyword. A sort direction may follow it.
   const order = query.order.map((column) => column.replace(/^\w+/, '"$&"'));
   const [isBehind, direction] = query.isReversed === true ? ['<', ' DESC'] : ['>', ''];
   if (after) {

@@ -1,14 +1,17 @@
-/** What became of one command that is traced. */
+/** The recorded timestamps and result of one traced command. */
 export type CommandMoments = Readonly<
   Omit<CommandTrace, 'proposed' | 'committed' | 'applied' | 'end'>
 >;
 
 /**
- * Follows one command through this node. Only notes moments, so that the way of a command costs
- * some assignments; spans are made of them when it is over.
+ * Traces one command on this node. It only records timestamps, which keeps the command path cheap.
+ * The spans are built from them when the command ends.
  */
 export class CommandTrace {
-  /** On the `performance.now()` clock, like all moments here; 0 before they come. */
+  /**
+   * The time of arrival. All times here are `performance.now()` values, and are 0 until their step
+   * happens.
+   */
   readonly receivedAt = performance.now();
   proposedAt = 0;
   committedAt = 0;
@@ -18,7 +21,7 @@ export class CommandTrace {
   command = '';
   partition = 0;
   index = 0;
-  /** Text of an error reply, or null. */
+  /** The text of the error reply, or null if the command succeeded. */
   error: string | null = null;
 
   constructor(
@@ -26,7 +29,7 @@ export class CommandTrace {
     private readonly onEnd: (moments: CommandMoments) => void,
   ) {}
 
-  /** It is valid and this node leads its partition: it goes to the log. */
+  /** Records that the command passed validation and that this node, as leader, is proposing it. */
   proposed(command: string, commandId: string, partition: number): void {
     this.proposedAt = performance.now();
     this.command = command;
@@ -34,7 +37,7 @@ export class CommandTrace {
     this.partition = partition;
   }
 
-  /** A majority has it; it is about to be applied here. */
+  /** Records that the command was committed and is about to be applied on this node. */
   committed(index: number): void {
     this.committedAt = performance.now();
     this.index = index;

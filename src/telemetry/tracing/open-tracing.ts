@@ -2,9 +2,12 @@ import type { SpanExporter } from '@opentelemetry/sdk-trace-base';
 import { Tracing } from './tracing.js';
 
 export interface TracingSettings {
-  /** Of the OTLP receiver, `http://collector:4318`. */
+  /** Base URL of the OTLP receiver, such as `http://collector:4318`. */
   readonly endpoint: string;
-  /** Part of the commands that are kept, 0 to 1, unless the caller's trace decides. */
+  /**
+   * Fraction of commands that are sampled, from 0 to 1. A caller's own sampling decision takes
+   * precedence.
+   */
   readonly ratio: number;
 }
 
@@ -14,7 +17,10 @@ interface TracedNode {
   readonly version: string;
 }
 
-/** Loads OpenTelemetry, which a node without tracing never does. `exporter` is for tests. */
+/**
+ * Loads OpenTelemetry and starts tracing. The imports are dynamic, so that a node without tracing
+ * never loads it. `exporter` is for tests.
+ */
 export async function openTracing(
   { endpoint, ratio }: TracingSettings,
   { node, cluster, version }: TracedNode,
@@ -32,7 +38,8 @@ export async function openTracing(
       'service.instance.id': node,
       'service.version': version,
     }),
-    // Its queue is bounded: spans are dropped before a receiver that is away costs memory.
+    // The span queue is bounded, so an unreachable receiver causes dropped spans and not memory
+    // growth.
     spanProcessors: [new BatchSpanProcessor(exporter ?? new OTLPTraceExporter({ url }))],
   });
   const tracer = provider.getTracer('metad', version);

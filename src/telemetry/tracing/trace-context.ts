@@ -4,7 +4,10 @@ const TRACEPARENT = /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/;
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const sampled = 1;
 
-/** The caller's span from the W3C header; null for anything else, which is then ignored. */
+/**
+ * Parses the caller's span context from a W3C `traceparent` header. Returns null if the header is
+ * invalid.
+ */
 export function parentContext(traceparent: string): SpanContext | null {
   const [, traceId = '', spanId = '', flags = ''] = TRACEPARENT.exec(traceparent) ?? [];
   if (isZero(traceId) || isZero(spanId)) return null;
@@ -12,15 +15,16 @@ export function parentContext(traceparent: string): SpanContext | null {
 }
 
 /**
- * The trace that a command has on every node without anybody telling them: its id is the
- * commandId. Null when it is not among the `ratio` of commands that are kept, which is decided by
- * the id too, so that all nodes keep the same ones.
+ * Derives a command's trace context from its commandId, so that all nodes use the same trace
+ * without communicating. Returns null if the command is not sampled. Sampling also depends only on
+ * the id, so all nodes sample the same commands.
  */
 export function commandContext(commandId: string, ratio: number): SpanContext | null {
   if (!UUID.test(commandId)) return null;
   const traceId = commandId.replaceAll('-', '').toLowerCase();
   const spanId = traceId.slice(16);
-  // The end of a UUID is random in all versions that clients make; its beginning may be the time.
+  // Sample by the end of the UUID, which is random in all versions that clients use. Its start may
+  // be a timestamp.
   if (parseInt(traceId.slice(-8), 16) >= ratio * 2 ** 32) return null;
   if (isZero(traceId) || isZero(spanId)) return null;
   return { traceId, spanId, traceFlags: sampled, isRemote: true };

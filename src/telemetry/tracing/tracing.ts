@@ -4,8 +4,8 @@ import { commandContext, parentContext } from './trace-context.js';
 import { CommandTrace, type CommandMoments } from './command-trace.js';
 
 /**
- * A span that is over when it is told of; `parent` null begins a trace. Times are on the
- * `performance.now()` clock. Returns its context.
+ * Writes a finished span and returns its context. A null `parent` starts a new trace. Times are
+ * `performance.now()` values.
  */
 type WriteSpan = (
   name: string,
@@ -14,16 +14,20 @@ type WriteSpan = (
   options: SpanOptions & { readonly startTime: number; readonly failure?: string | null },
 ) => SpanContext;
 
-/** Entries applied here whose rows are not written yet; the oldest are forgotten beyond it. */
+/**
+ * Maximum number of applied commands that are tracked until they are projected. Beyond it, the
+ * oldest are forgotten.
+ */
 const unprojectedMax = 20_000;
 
 /**
- * Spans of commands: receive → propose → commit → apply on the leader, in the caller's trace, and
- * project on every node, in the command's own trace, whose id is the commandId
- * (docs/adr/0027-traces.md). Exists only where tracing is configured.
+ * Writes the trace spans of commands. The leader writes receive, propose, commit and apply in the
+ * caller's trace. Each node writes project in the command's own trace, whose id is the commandId,
+ * because log entries do not carry the caller's trace context. An instance exists only if tracing
+ * is configured.
  */
 export class Tracing {
-  /** When each command was applied here. */
+  /** By commandId, the time at which this node applied each command that is not yet projected. */
   private readonly unprojected = new Map<string, number>();
 
   constructor(
@@ -32,12 +36,15 @@ export class Tracing {
     private readonly close: () => Promise<void>,
   ) {}
 
-  /** A command has arrived, over NATS or HTTP; `traceparent` is empty without the header. */
+  /**
+   * Starts the trace of a command that has arrived over NATS or HTTP. `traceparent` is empty if the
+   * header is absent.
+   */
   receive(traceparent: string): CommandTrace {
     return new CommandTrace(traceparent, (moments) => this.writeCommand(moments));
   }
 
-  /** An entry was applied on this node. */
+  /** Records the time at which this node applied an entry, which starts its project span. */
   applied({ commandId }: AppliedEntry): void {
     if (commandId === null || commandContext(commandId, this.ratio) === null) return;
     if (this.unprojected.size >= unprojectedMax) {
@@ -47,7 +54,7 @@ export class Tracing {
     this.unprojected.set(commandId, performance.now());
   }
 
-  /** Their rows are in the tables of this node. */
+  /** Writes the project spans of entries whose rows are now in the tables. */
   projected(entries: readonly AppliedEntry[]): void {
     const endTime = performance.now();
     for (const entry of entries) {
@@ -63,7 +70,7 @@ export class Tracing {
     }
   }
 
-  /** What has ended by then is sent. */
+  /** Exports the finished spans and stops tracing. */
   shutdown(): Promise<void> {
     return this.close();
   }
@@ -73,7 +80,8 @@ export class Tracing {
     const { error: failure } = moments;
     const own = commandId === null ? null : commandContext(commandId, this.ratio);
     const caller = parentContext(moments.traceparent);
-    // Not one of those that are kept; or forwarded, and then the leader tells.
+    // Skip a command that is not sampled, or that was forwarded, in which case the leader writes
+    // the spans.
     if (caller === null && own === null && (commandId !== null || failure === null)) return;
     const links: Link[] = caller !== null && own !== null ? [{ context: own }] : [];
     const attributes = attributesOf(moments);
@@ -88,7 +96,10 @@ export class Tracing {
   }
 }
 
-/** SpanKind.SERVER; the enumeration itself would load the library where tracing is off. */
+/**
+ * The value of `SpanKind.SERVER`. Importing the enum would load OpenTelemetry even when tracing is
+ * off.
+ */
 const SERVER = 1;
 
 function attributesOf(

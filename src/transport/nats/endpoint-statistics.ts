@@ -1,20 +1,20 @@
-/** What one sort of request has cost since the node began. Counted for every request. */
+/** Request counts and total processing time for one type of request since the node started. */
 export class EndpointStatistics {
   requests = 0;
   errors = 0;
-  /** Taken and not yet answered. */
+  /** Number of requests that have been received but not yet answered. */
   inFlight = 0;
   lastError = '';
-  /** Milliseconds, waiting for consensus included. */
+  /** Total processing time in milliseconds, including the wait for consensus. */
   totalMs = 0;
 
-  /** Of a request that was in flight since `startedAt`, on the `performance.now()` clock. */
+  /** Records the end of an in-flight request. `startedAt` is a `performance.now()` value. */
   ended(startedAt: number, error: string | null): void {
     this.inFlight -= 1;
     this.record(performance.now() - startedAt, error);
   }
 
-  /** `error` is the text of an error reply, null for an answer. */
+  /** Counts one request. `error` is the text of its error reply, or null if it succeeded. */
   record(ms: number, error: string | null): void {
     this.requests += 1;
     this.totalMs += ms;

@@ -1,14 +1,22 @@
 import { randomBytes } from 'node:crypto';
 import { inboxPrefixOf, isByNamespace } from '@metad/contract';
 
-/** Where nodes are answered. No namespace can have this name. */
+/**
+ * Prefix of the NATS inboxes on which nodes receive replies. `$node` is not a valid namespace name,
+ * so it cannot collide with one.
+ */
 export const NODE_INBOXES = '_INBOX.$node';
 
-/** An inbox of a node's own, known only to those that the node asks. */
+/**
+ * Returns a random inbox prefix for a node. Only the recipients of the node's requests learn it.
+ */
 export const newNodeInbox = (): string => `${NODE_INBOXES}.${randomBytes(16).toString('hex')}`;
 
 const INBOX = /^_INBOX[A-Za-z0-9_-]{0,64}\.[^\s*>]{1,200}$/;
-/** The broker puts it in an inbox's place when a request comes from an account that imports us. */
+/**
+ * Matches the reply subject that the broker substitutes when a request comes from another NATS
+ * account through a service import.
+ */
 const IMPORTED = /^_R_\.[^\s*>]{1,200}$/;
 const BELOW = /^\.[^\s*>]{1,200}$/;
 
@@ -16,23 +24,28 @@ const isBelow = (subject: string, prefix: string): boolean =>
   subject.startsWith(prefix) && BELOW.test(subject.slice(prefix.length));
 
 /**
- * Where a node sends answers and events. NATS checks who may publish a request, not where its reply
- * goes: an answer to any other subject would let a client speak with this node's permissions, and
- * one to an inbox of a node, with its voice.
+ * Decides to which subjects a node may send replies and events. NATS checks who may publish a
+ * request, but not its reply subject. Without this check, a client could make the node publish to
+ * any subject with the node's permissions, or forge a reply to another node's inbox.
  */
 export class Inboxes {
-  /** Clients are answered below a prefix of the namespace that they ask about, and only there. */
+  /**
+   * True if a client's inbox must be under the prefix of the namespace that its request addresses.
+   */
   readonly areByNamespace: boolean;
-  /** Where inboxes lie besides `_INBOX…`; null for nowhere. */
+  /** The inbox prefix that is allowed in addition to `_INBOX…`, or null if there is none. */
   private readonly common: string | null;
 
-  /** `prefix`: what METAD_INBOX_PREFIX says. */
+  /** `prefix` is the value of METAD_INBOX_PREFIX, or null if it is not set. */
   constructor(prefix: string | null) {
     this.areByNamespace = prefix !== null && isByNamespace(prefix);
     this.common = prefix && inboxPrefixOf(prefix, null);
   }
 
-  /** Whether a client may have events sent there. `namespace` is null for what is about none. */
+  /**
+   * Returns true if a client may receive events on `subject`. `namespace` is null for a request
+   * without a namespace.
+   */
   isOfClient(subject: string, namespace: string | null): boolean {
     const { common, areByNamespace } = this;
     if (subject.startsWith(`${NODE_INBOXES}.`)) return false;
@@ -40,17 +53,17 @@ export class Inboxes {
     return INBOX.test(subject) || (common !== null && isBelow(subject, common));
   }
 
-  /** Whether a client may be answered there. */
+  /** Returns true if a reply to a client may be sent to the subject `reply`. */
   isAnswerable(reply: string, namespace: string | null): boolean {
     return this.isOfClient(reply, namespace) || IMPORTED.test(reply);
   }
 
-  /** The same on subjects on which nodes ask, too. */
+  /** Returns true if `reply` is a valid reply subject for either a client or another node. */
   isAnswerableToNodes(reply: string): boolean {
     return INBOX.test(reply) || this.isAnswerable(reply, null);
   }
 
-  /** In words, for who named another place. */
+  /** Describes the allowed inbox subjects, for use in error and log messages. */
   placesOf(namespace: string): string {
     if (this.areByNamespace) return `${this.common}.${namespace}.…`;
     return this.common === null ? '_INBOX.…' : `_INBOX.… or ${this.common}.…`;

@@ -1,21 +1,26 @@
 import { invariant } from '@metad/foundation';
 import type { MsgHdrs, NatsConnection, Payload, PublishOptions } from '@nats-io/transport-node';
 
-/*
- * The client library makes an array of bytes for each part of a message, then a zeroed one for all
- * messages of a turn, and copies them into it. Here a message is written once, into the buffer that
- * goes to the socket. Login, TLS, reconnecting and reading stay the library's (ADR 66).
- *
- *     PUB <subject> [reply] <bytes>␍␊<payload>␍␊
- *     HPUB <subject> [reply] <bytes of headers> <bytes of both>␍␊<headers><payload>␍␊
- */
+/* A faster publish path for the NATS client. The library allocates a byte array for each part of
+   a message, then copies all messages of an event loop turn into another, zero-filled array.
+   This module writes each message once, directly into the buffer that goes to the socket. The
+   library still handles login, TLS, reconnecting and reading. The wire format is:
+   
+       PUB <subject> [reply] <bytes>␍␊<payload>␍␊
+       HPUB <subject> [reply] <bytes of headers> <bytes of both>␍␊<headers><payload>␍␊ */
 
 const SLAB_BYTES = 64 * 1024;
-/** At this size the buffer goes to the socket before the turn has ended. */
+/**
+ * Buffer size at which pending messages are flushed without waiting for the end of the event loop
+ * turn.
+ */
 const pendingBytesMax = 256 * 1024;
 const CRLF = Buffer.from('\r\n');
 
-/** The parts of the library that it does not export; its version is pinned. */
+/**
+ * The internals of the NATS client that this module uses. They are not exported, so the client's
+ * version is pinned.
+ */
 interface Protocol {
   readonly info?: { readonly max_payload: number };
   outbound: Pick<Outbound, 'fill' | 'size' | 'length' | 'drain' | 'reset'>;
@@ -25,7 +30,10 @@ interface Protocol {
   flushPending(): void;
 }
 
-/** Makes `publish` of this connection cheaper. It sends the same bytes in the same order. */
+/**
+ * Replaces the connection's `publish` with a faster one that sends the same bytes in the same
+ * order.
+ */
 export function makeLean(connection: NatsConnection): NatsConnection {
   const { protocol } = connection as unknown as { protocol?: Protocol };
   invariant(protocol?.outbound !== undefined, 'the NATS client is of the pinned version');
@@ -38,7 +46,7 @@ export function makeLean(connection: NatsConnection): NatsConnection {
     const headers = (options?.headers as HeaderText | undefined)?.toString() ?? null;
     const headerBytes = headers === null ? 0 : Buffer.byteLength(headers);
     const bytes = headerBytes + Buffer.byteLength(payload);
-    // The library throws its own error.
+    // Pass an oversized message to the NATS client, so that it throws its usual error.
     if (bytes > (protocol.info?.max_payload ?? Infinity)) {
       return publishByLibrary(subject, payload, options);
     }
@@ -53,11 +61,14 @@ export function makeLean(connection: NatsConnection): NatsConnection {
   return connection;
 }
 
-/** One header to publish with, without the library's checks: name and value must be our own. */
+/**
+ * Creates NATS headers with a single entry. The name and value are not validated, so they must not
+ * come from user input.
+ */
 export const oneHeader = (name: string, value: string): MsgHdrs =>
   new HeaderText(`NATS/1.0\r\n${name}: ${value}\r\n\r\n`) as unknown as MsgHdrs;
 
-/** The methods of `MsgHdrs` that publishing calls. */
+/** Pre-encoded NATS headers. Implements only the methods of `MsgHdrs` that publishing calls. */
 class HeaderText {
   constructor(private readonly text: string) {}
 
@@ -70,15 +81,21 @@ class HeaderText {
   }
 }
 
-/** Replaces the library's buffer, so that its own commands keep their order among messages. */
+/**
+ * Replaces the NATS client's output buffer, so that the client's own protocol commands stay in
+ * order with published messages.
+ */
 class Outbound {
   private slab = Buffer.alloc(0);
-  /** Bytes before `start` may still be queued in the socket: they are never written again. */
+  /**
+   * Offset of the first unsent byte. Earlier bytes may still be queued in the socket, so they are
+   * never overwritten.
+   */
   private start = 0;
   private end = 0;
 
   message(head: string, payload: Payload, payloadBytesMax: number): void {
-    // UTF-8 has at most three bytes for a unit of UTF-16.
+    // One UTF-16 code unit takes at most three bytes in UTF-8.
     this.reserve(head.length * 3 + payloadBytesMax + CRLF.length);
     this.put(head);
     this.put(payload);
@@ -96,7 +113,7 @@ class Outbound {
     return this.end - this.start;
   }
 
-  /** The library only compares it with 0. */
+  /** Returns the number of pending bytes. The NATS client only checks whether the value is zero. */
   length(): number {
     return this.size();
   }

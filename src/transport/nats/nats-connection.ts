@@ -17,12 +17,18 @@ import { makeLean } from './lean-wire.js';
 
 const reconnectWaitMs = 250;
 const pingIntervalMs = 5_000;
-/** A server that goes away while it greets would be waited for for ever. */
+/**
+ * Time limit for the NATS handshake. Without it, a broker that fails during the handshake would
+ * block the connection forever.
+ */
 const greetingMsMax = 5_000;
 const firstWarningMs = 1_000;
 const warningIntervalMs = 5_000;
 
-/** Connects to the broker and stays connected: waits for the first, retries for ever after. */
+/**
+ * Connects to the NATS broker. Waits until the first connection succeeds, and reconnects
+ * indefinitely afterwards.
+ */
 export async function connectNats(
   settings: NatsSettings,
   name: string,
@@ -64,7 +70,7 @@ function warnWhileUnreachable(
     const reason = await whyUnreachable(options);
     if (!isWaiting) return;
     const { servers } = options;
-    if (reason !== null) logger.warn({ servers, reason }, 'broker not reached, trying on');
+    if (reason !== null) logger.warn({ servers, reason }, 'cannot reach the NATS broker; retrying');
     timer = setTimeout(() => void warn(), warningIntervalMs);
   };
   return () => {
@@ -74,9 +80,9 @@ function warnWhileUnreachable(
 }
 
 /**
- * A connection that waits for its first success does not tell what it waits for, and one that does
- * not wait forgets the servers that were away: another one asks, beside it. Null: it can be reached
- * by now.
+ * Returns the reason why the broker is unreachable, or null if it is reachable now. Uses a separate
+ * connection, because with `waitOnFirstConnect` the NATS client does not report errors, and without
+ * it the client forgets servers that were unreachable.
  */
 async function whyUnreachable(options: NodeConnectionOptions): Promise<string | null> {
   const asked = { waitOnFirstConnect: false, reconnect: false, timeout: warningIntervalMs };
@@ -136,7 +142,7 @@ function connectionOptions(
     noAsyncTraces: true,
     inboxPrefix: newNodeInbox(),
   };
-  // Read at every connection, so that what was renewed is used after a break.
+  // Credentials are read at every connection attempt, so that a reconnect uses renewed ones.
   if (credsFile) options.authenticator = credsAuthenticator(() => readFileSync(credsFile));
   else if (nkeyFile) options.authenticator = nkeyAuthenticator(() => readSeed(nkeyFile));
   else if (token !== undefined) {
@@ -155,10 +161,13 @@ function connectionOptions(
   return options;
 }
 
-/** The seed alone: editors end a file with a newline. */
+/** Reads an NKey seed from a file, without the trailing newline that editors add. */
 const readSeed = (file: string): Uint8Array => Buffer.from(readFileSync(file, 'utf8').trim());
 
-/** Follows the connection's state: for logs, readiness, and to refuse sending into the void. */
+/**
+ * Tracks whether the node is connected to NATS, for logging, for readiness, and to avoid sending
+ * while disconnected.
+ */
 export class NatsHealth {
   private isConnected = true;
 
@@ -171,7 +180,7 @@ export class NatsHealth {
     return this.isConnected && !this.connection.isClosed();
   }
 
-  /** Runs until the connection is closed. */
+  /** Tracks and logs changes of the connection status until the connection is closed. */
   async follow(): Promise<void> {
     for await (const status of this.connection.status()) {
       if (status.type === 'disconnect') {

@@ -11,7 +11,7 @@ export interface Failure {
   readonly status: number;
 }
 
-/** What the messages of one subscription have in common. */
+/** The settings and state that all messages of one NATS subscription share. */
 export interface Endpoint {
   readonly settings: RequestSettings;
   /** Passes a request to its controller and answers it. Never throws. */
@@ -19,7 +19,10 @@ export interface Endpoint {
   readonly addressOf: (subject: string) => Address;
   /** When the subscription was opened, on the `performance.now()` clock. */
   readonly since: number;
-  /** True if only clients send here. The first name in the subject is then a namespace. */
+  /**
+   * True if only clients publish to this subscription. The first name in the subject is then a
+   * namespace.
+   */
   readonly isForClients: boolean;
   /** True if a message may hold a list of requests. */
   readonly takesLists: boolean;
@@ -76,7 +79,9 @@ export class NatsRequest extends IncomingRequest {
   }
 }
 
-/** Returns the request in a message that holds exactly one. */
+/**
+ * Creates the request for a NATS message that holds a single request, and counts it as in flight.
+ */
 export function singleRequest(endpoint: Endpoint, message: Msg): NatsRequest {
   const arrival = { at: performance.now() };
   endpoint.statistics.inFlight += 1;
@@ -133,5 +138,5 @@ function listError(isMalformed: boolean): MetadError {
   const max = LIMITS.listRequestsMax;
   return isMalformed
     ? invalidField('', `must be a JSON list of at most ${max} requests (${limit})`)
-    : new MetadError('TOO_LARGE', `the list is longer than ${limit}, ${max}`, { limit, max });
+    : new MetadError('TOO_LARGE', `the list has more than ${max} requests (${limit})`, { limit, max });
 }

@@ -241,7 +241,7 @@ export class NatsServerStrategy extends HandlerRegistry {
     if (inboxes.isAnswerable(reply, namespace)) return true;
     if (this.warnings.fail(namespace) === null) {
       const places = inboxes.placesOf(namespace);
-      this.log.warn({ subject, reply, places }, 'request ignored: its answer may not go there');
+      this.log.warn({ subject, reply, places }, 'ignored a request because its reply subject is not an allowed inbox');
     }
     return false;
   }
@@ -256,7 +256,7 @@ export class NatsServerStrategy extends HandlerRegistry {
       this.connection.publish(reply, payload, { headers: header });
     } catch (error) {
       // The reply exceeds the broker's limit, or the connection has just closed.
-      this.log.error({ err: error, reply }, 'an answer could not be sent');
+      this.log.error({ err: error, reply }, 'failed to send a reply');
     }
   };
 }

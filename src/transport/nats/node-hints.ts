@@ -2,8 +2,9 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import type { z } from 'zod';
 
 /**
- * Notes from a node to all nodes of its cluster, itself included, that nobody answers. They are not
- * sealed and may be lost: whoever hears one does only what it would do sooner or later anyway.
+ * Broadcasts hints from one node to all nodes of the cluster, including itself. Hints are not
+ * authenticated or acknowledged and may be lost, so a receiver may use one only to do sooner what
+ * it would do anyway.
  */
 export class NodeHints<Hint> {
   constructor(
@@ -16,7 +17,10 @@ export class NodeHints<Hint> {
     if (!this.connection.isClosed()) this.connection.publish(this.subject, JSON.stringify(hint));
   }
 
-  /** Returns what ends it. What is no hint is passed over: no node has sent it. */
+  /**
+   * Subscribes to hints and returns a function that unsubscribes. Malformed messages are ignored,
+   * because no node sends them.
+   */
   hear(listener: (hint: Hint) => void): () => void {
     const subscription = this.connection.subscribe(this.subject, {
       callback: (error, message) => {

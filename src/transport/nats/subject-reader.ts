@@ -2,8 +2,9 @@ import { isProvedName, provedName, subjectText, type Subjects } from '@metad/con
 import type { Address } from '../incoming-request.js';
 
 /**
- * Reads the subjects of one subscription. Without a wildcard they are all alike: none is read. Who
- * may publish where is the broker's to say: so a subject can prove who did.
+ * Returns a function that parses the names and the caller from the subjects of one subscription. A
+ * subscription without wildcards is parsed only once. The broker controls who may publish to a
+ * subject, so a user name in the subject counts as authenticated.
  */
 export function subjectReader(
   subjects: Subjects,
@@ -16,7 +17,8 @@ export function subjectReader(
   if (subscribed === subjects.commandsBy) {
     return (subject) => {
       const [user = '', ...names] = namesIn(subject);
-      // The door refuses a user that is no name.
+      // The user is appended to the names so that `CommandSubmission.read` can reject an invalid
+      // one.
       return { names: [...names, user], provedBy: provedName('nats', user) };
     };
   }
@@ -30,5 +32,5 @@ export function subjectReader(
   return (subject) => ({ names: namesIn(subject), provedBy: null });
 }
 
-/** The end of `Subjects.provedCommands`. */
+/** The suffix of the subject that `Subjects.provedCommands` returns. */
 const PROVED_COMMANDS = '.cmd.by.*';
