@@ -58,7 +58,7 @@ describe('AdminOperationExplorer', () => {
     expect(await router.execute('counter', 'show', {})).toEqual({ count: 1 });
   });
 
-  it('opens only public read operations to readers', async () => {
+  it('lets readers call only read operations that are not private', async () => {
     const router = await discover();
     const verbs = ['show', 'dump', 'add', 'reset'];
     expect(verbs.filter((verb) => router.onlyReads('counter', verb))).toEqual(['show']);

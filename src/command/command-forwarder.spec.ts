@@ -19,7 +19,10 @@ const answered = (body: object, code = ''): RequestOutcome => ({
 const refused = (code: ErrorCode): RequestOutcome =>
   answered(new MetadError(code, 'no').toBody(), code);
 
-/** What a caller learns when leaders answer so, one after the other; the last goes on. */
+/**
+ * Forwards a request to leaders that give these answers in turn, repeating the last, and returns
+ * the caller's result.
+ */
 async function told(kind: 'command' | 'query', ...outcomes: RequestOutcome[]): Promise<string> {
   const clock = new ManualClock();
   const askLeader = async (): Promise<RequestOutcome> =>
@@ -37,32 +40,32 @@ async function told(kind: 'command' | 'query', ...outcomes: RequestOutcome[]): P
   return answer;
 }
 
-describe('a command that was handed to a leader', () => {
-  it('was surely not received where nobody listens', async () => {
+describe('a forwarded command', () => {
+  it('certainly had no effect if no leader is subscribed', async () => {
     expect(await told('command', NOBODY)).toBe('NO_LEADER');
     expect(await told('command', refused('NOT_LEADER'))).toBe('NOT_LEADER');
   });
 
-  it('is asked for at the next leader when the first has gone with it', async () => {
+  it('is sent again to the next leader if the first one does not reply', async () => {
     const done = answered({ outcome: 'applied' });
     expect(await told('command', GONE, NOBODY, refused('NOT_LEADER'), done)).toMatch(/applied/);
     expect(await told('command', GONE, refused('VERSION_CONFLICT'))).toBe('VERSION_CONFLICT');
   });
 
   it.each(['NOT_LEADER', 'QUOTA_EXCEEDED', 'TOO_LARGE', 'STORAGE_FULL', 'RATE_LIMITED'] as const)(
-    'may have taken effect, though the next leader says %s',
+    'has an unknown outcome even if the next leader replies %s',
     async (code) => {
       expect(await told('command', refused(code))).toBe(code);
       expect(await told('command', GONE, refused(code))).toBe('OUTCOME_UNKNOWN');
     },
   );
 
-  it('is not waited for once this node has closed its connection', async () => {
+  it('stops waiting once this node has closed its connection', async () => {
     const closed: RequestOutcome = { kind: 'noResponders', reason: 'closed' };
     expect(await told('command', GONE, closed, answered({ late: true }))).toBe('OUTCOME_UNKNOWN');
   });
 });
 
-it('a query takes whatever refusal comes', async () => {
+it('returns any rejection as it is if the request is a query', async () => {
   expect(await told('query', GONE, refused('OVERLOADED'))).toBe('OVERLOADED');
 });

@@ -49,7 +49,7 @@ interface Request {
 const resource = { tenantId: 'acme', resourceId: 'db-1' };
 
 describe('on a nearly full disk', () => {
-  it('commands that add are refused with STORAGE_FULL, surely without effect', () => {
+  it('commands that add data are rejected with STORAGE_FULL and have no effect', () => {
     const { propose, submitted } = onFullDisk();
     let error: unknown;
     try {
@@ -69,7 +69,7 @@ describe('on a nearly full disk', () => {
     expect(submitted).toEqual([]);
   });
 
-  it('removals are taken: they make room', () => {
+  it('removals are accepted because they free space', () => {
     const { propose, submitted } = onFullDisk();
     propose('ReleaseResource', resource);
     expect(submitted).toEqual(['ReleaseResource']);

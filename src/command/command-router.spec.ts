@@ -16,14 +16,14 @@ const setting = {
 };
 
 describe('SetRecord', () => {
-  it('waits for its feature level, and says how to raise it', () => {
+  it('requires its feature level, and the error says how to raise it', () => {
     expect(() => routerAt(1).routeSetting(setting)).toThrow(
-      /from feature level 2 on, and the cluster is at 1: metactl cluster level --raise/,
+      /level 2, but the cluster is at level 1; raise it with: metactl cluster level --raise/,
     );
     expect(routerAt(2).routeSetting(setting)).toMatchObject({ command: 'SetRecord', partition: 3 });
   });
 
-  it('is no command of any other way', () => {
+  it('is not accepted as an ordinary command', () => {
     expect(() => routerAt(2).route('prod', 'SetRecord', setting)).toThrow(/no command SetRecord/);
   });
 });

@@ -6,7 +6,7 @@ import { LeaderSearches, searchMsMax } from './leader-search.js';
 let clock: ManualClock;
 let searches: LeaderSearches;
 let attempts: number;
-/** What every attempt is refused with; null once there is a leader. */
+/** The error that every attempt throws, or null once there is a leader. */
 let refusal: MetadError | null;
 
 const refusalOf = (code: ErrorCode) => new MetadError(code, 'not here', { partition: 3 });
@@ -24,7 +24,7 @@ const attempt = async (): Promise<string> => {
   return 'done';
 };
 
-/** What became of a request so far. */
+/** Tracks the current outcome of a request. */
 function follow(request: Promise<string>): { answer: string } {
   const seen = { answer: 'waiting' };
   request.then(
@@ -36,7 +36,7 @@ function follow(request: Promise<string>): { answer: string } {
 
 describe('a request without a leader', () => {
   it.each(['NO_LEADER', 'NOT_LEADER', 'PARTITION_MOVED'] as const)(
-    'waits through %s until a leader takes it',
+    'is retried after %s until a leader accepts it',
     async (code) => {
       refusal = refusalOf(code);
       const request = follow(searches.through(attempt));
@@ -49,7 +49,7 @@ describe('a request without a leader', () => {
     },
   );
 
-  it('is refused when its time is up, and never told to ask another node', async () => {
+  it('fails when its time is up, and never with NOT_LEADER', async () => {
     refusal = refusalOf('NOT_LEADER');
     const request = follow(searches.through(attempt));
     await clock.advance(searchMsMax - 1);
@@ -58,7 +58,7 @@ describe('a request without a leader', () => {
     expect(request.answer).toMatch(/^NO_LEADER 20[0-4]\d$/);
   });
 
-  it('learns at once of any other refusal', async () => {
+  it('fails at once on any other error', async () => {
     refusal = new MetadError('VERSION_CONFLICT', 'is 7');
     const request = follow(searches.through(attempt));
     await clock.advance(0);
@@ -81,7 +81,7 @@ describe('a request without a leader', () => {
 });
 
 describe('many requests without a leader', () => {
-  it('ask one at a time, and all follow the first that is taken', async () => {
+  it('are retried one at a time, and all together once one succeeds', async () => {
     const requests = Array.from({ length: 1_000 }, () => follow(searches.through(attempt)));
     await clock.advance(0);
     expect(attempts).toBe(1_000);
@@ -92,14 +92,14 @@ describe('many requests without a leader', () => {
     expect(requests.filter(({ answer }) => answer === 'done')).toHaveLength(1_000);
   });
 
-  it('are refused at once beyond what a node keeps', async () => {
+  it('are rejected at once when the wait queue is full', async () => {
     const requests = Array.from({ length: 16_388 }, () => follow(searches.through(attempt)));
     await clock.advance(0);
     const refused = requests.filter(({ answer }) => answer === 'NO_LEADER 0');
     expect([refused.length, searches.size]).toEqual([4, 16_384]);
   });
 
-  it('are all refused when the node can hand nothing on', async () => {
+  it('are all rejected when the node stops forwarding', async () => {
     const requests = [1, 2].map(() => follow(searches.through(attempt)));
     await clock.advance(10);
     searches.stop();

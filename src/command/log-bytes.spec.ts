@@ -10,8 +10,8 @@ import fc from 'fast-check';
 import { logTime } from '@metad/foundation';
 import { decodeEntry, encodeCommand } from '@metad/state-machine';
 
-// The leader decides on what the door has parsed, every other replica on the bytes of the log. So
-// both must be the same, whatever a client sends.
+// The leader applies the parsed request, while every other replica parses the bytes in the log.
+// Both must give the same value, whatever a client sends.
 
 const digits = fc.bigInt({ min: 1n, max: 10n ** 20n }).map(String);
 const numbers = fc.oneof(
@@ -38,7 +38,7 @@ const names = fc.oneof(
 );
 const space = fc.constantFrom('', ' ', '\n\t');
 
-/** Texts of JSON values, with what `JSON.stringify` would never write. */
+/** Generates JSON texts, including forms that `JSON.stringify` would never write. */
 const { value: texts } = fc.letrec<{ value: string }>((tie) => ({
   value: fc.oneof(
     { maxDepth: 4, depthSize: 'small' },
@@ -70,8 +70,8 @@ function accepted(text: string): RequestBody | null {
   }
 }
 
-describe('what the door accepts', () => {
-  it('is what every replica reads in the log', () => {
+describe('an accepted request body', () => {
+  it('equals what every replica parses from the log', () => {
     let count = 0;
     fc.assert(
       fc.property(bodies, (text) => {
@@ -83,7 +83,7 @@ describe('what the door accepts', () => {
         const entry = encodeCommand({ ...named, ...stamp, body: request.body });
         const read = JSON.parse(decodeEntry(entry, true).body) as unknown;
         deepStrictEqual(request.value, read);
-        // Rules walk over properties: their order counts as well.
+        // Rules iterate over properties, so their order must match too.
         expect(JSON.stringify(request.value)).toBe(JSON.stringify(read));
         expect(JSON.parse(JSON.stringify(read))).toEqual(zeroed(read));
       }),
@@ -97,7 +97,7 @@ describe('what the door accepts', () => {
     ['{"pattern":"p","id":"7","data":{"data":{},"expect":{"owner":1e400}}}', 'expect.owner'],
     ['{"data":{"labels":[1,-1e999]}}', 'data.labels.1'],
     [`{"data":{"n": ${'9'.repeat(309)}}}`, 'data.n'],
-  ])('holds no number that is not finite: %.60s', (text, field) => {
+  ])('contains no non-finite number: %.60s', (text, field) => {
     let error: unknown;
     try {
       readRequestBody(Buffer.from(text), 1_000);
@@ -109,7 +109,7 @@ describe('what the door accepts', () => {
   });
 });
 
-/** With 0 for -0, which JSON has no way to keep when it is written anew. */
+/** Replaces -0 with 0, because `JSON.stringify` does not preserve the sign. */
 function zeroed(value: unknown): unknown {
   if (value === 0) return 0;
   if (Array.isArray(value)) return value.map(zeroed);

@@ -20,7 +20,7 @@ describe('renewals', () => {
     expect(entries).toHaveLength(1);
   });
 
-  it('that arrive while an entry is under way go with the next one', async () => {
+  it('that arrive while an entry is in flight go into the next one', async () => {
     const sizes: number[] = [];
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => (release = resolve));
@@ -37,7 +37,7 @@ describe('renewals', () => {
     expect(sizes).toEqual([1, 256, 44]);
   });
 
-  it('fill entries that can be sent: a large one goes by itself', async () => {
+  it('stay within the size limit of an entry, and a large one gets its own', async () => {
     const sizes: number[] = [];
     const batcher = new RenewalBatcher(async (_partition, requests) => {
       sizes.push(requests.length);
@@ -49,7 +49,7 @@ describe('renewals', () => {
     expect(sizes).toEqual([2, 1, 1, 2]);
   });
 
-  it('share an entry as long as it makes no more work than one command may', async () => {
+  it('share an entry only up to the work limit of one command', async () => {
     const sizes: number[] = [];
     const batcher = new RenewalBatcher(async (_partition, requests) => {
       sizes.push(requests.length);
@@ -60,7 +60,7 @@ describe('renewals', () => {
     expect(sizes).toEqual([2, 1, 1, 1, 1]);
   });
 
-  it('are refused, and surely not done, where too many of their namespace wait', async () => {
+  it('are rejected without effect if too many of their namespace are queued', async () => {
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => (release = resolve));
     const batcher = new RenewalBatcher(async (_partition, requests) => {

@@ -25,12 +25,12 @@ interface NodeOptions {
   readonly learn?: (known: KnownKinds) => void;
   /** The result of a proposal. */
   readonly propose?: () => unknown;
-  /** The leader's answer. A node that has this is a follower. */
+  /** The leader's reply. If it is set, the node under test is a follower. */
   readonly forward?: () => Uint8Array | MetadError;
   readonly slots?: number;
 }
 
-/** Returns a handler with stand-ins for consensus, and what it did. */
+/** Returns a handler with test doubles for consensus, and a record of its calls. */
 function node({ learn, propose = () => applied, forward, slots: max = 100 }: NodeOptions = {}) {
   const clock = new ManualClock();
   const proposed: string[] = [];
@@ -98,7 +98,7 @@ describe('a command for all namespaces', () => {
     ['RenewInstances', {}],
     ['PlaceTenant', { dryRun: true }],
     ['Batch', {}],
-  ])('is refused, by whichever way it comes: %s %p', async (command, more) => {
+  ])('is rejected on every route: %s %p', async (command, more) => {
     expect(await refusalOf('_all', command, { ...placement, ...more })).toMatchObject({
       code: 'INVALID_ARGUMENT',
       message: expect.stringContaining('_all'),
@@ -113,7 +113,7 @@ describe('a command for all namespaces', () => {
   });
 });
 
-describe('a faulty command', () => {
+describe('an invalid command', () => {
   it.each([
     [{ data: {} }, 'commandId is required'],
     [{ ...placement, commandId: 7 }, 'commandId must be a text'],
@@ -129,14 +129,14 @@ describe('a faulty command', () => {
       { ...placement, data: { tenantId: 'a', cell: 'b', teir: 'c' } },
       'data.teir is not a known field; did you mean tier?',
     ],
-  ])('is told in words what is wrong: %j', async (envelope, message) => {
+  ])('gets an error that names the problem: %j', async (envelope, message) => {
     expect(await refusalOf('prod', 'PlaceTenant', envelope)).toMatchObject({
       code: 'INVALID_ARGUMENT',
       message,
     });
   });
 
-  it('that nobody knows is told the nearest that there is', async () => {
+  it('with an unknown name gets the most similar name as a hint', async () => {
     expect(await refusalOf('prod', 'PlaceTennant', placement)).toMatchObject({
       code: 'UNKNOWN_COMMAND',
       details: { nearest: 'PlaceTenant' },

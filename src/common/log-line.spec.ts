@@ -6,7 +6,7 @@ const configuration = { logLevel: 'info', node: 'n1', cluster: 'metad' } as Para
   typeof createLogger
 >[0];
 
-/** A logger on a terminal, and what stands on it. */
+/** Creates a logger that writes to a fake terminal, and returns it with the captured output. */
 function onTerminal(secrets: readonly string[] = []) {
   const written: string[] = [];
   const terminal = { write: (text: string) => written.push(text) > 0 };
@@ -14,18 +14,18 @@ function onTerminal(secrets: readonly string[] = []) {
 }
 
 describe('a log line', () => {
-  it('is read with its level by name or number', () => {
+  it('is parsed with its level given as a name or a number', () => {
     const read = { level: 40, message: 'slow', fields: { ms: 7 } };
     expect(parseLogLine('{"level":"warn","msg":"slow","ms":7}')).toEqual(read);
     expect(parseLogLine('{"level":40,"msg":"slow","ms":7}')).toEqual(read);
   });
 
-  it('is text where it is no JSON object', () => {
+  it('is treated as plain text if it is not a JSON object', () => {
     expect(parseLogLine('42')).toEqual({ level: 50, message: '42', fields: {} });
     expect(sentenceOf(parseLogLine('Trace: oh'))).toBe('Trace: oh');
   });
 
-  it('becomes one that a person reads, without what is the same in every line', () => {
+  it('is formatted for reading, without the fields that every line has', () => {
     const json =
       '{"level":"warn","time":"2026-11-22T12:00:05.123Z","node":"n1","cluster":"metad",' +
       '"partition":3,"peer":"n2","msg":"a peer is slow"}';
@@ -35,14 +35,14 @@ describe('a log line', () => {
     expect(readableLine(json, true)).toMatch(/^12:00:05\.123 \u001b\[33m WARN\u001b\[0m a peer/);
   });
 
-  it('cannot command the terminal', () => {
+  it('cannot send control sequences to the terminal', () => {
     const line = { level: 30, message: 'a\u001b[2Jb', fields: { id: 'c\r\nd\u009b' } };
     expect(sentenceOf(line)).toBe('a [2Jb  id=c  d ');
   });
 });
 
 describe('the logger of a node', () => {
-  it('writes readable lines on a terminal, an error with its stack', () => {
+  it('writes readable lines on a terminal, including the stack of an error', () => {
     const { logger, written } = onTerminal();
     logger.info({ http: 'http://127.0.0.1:8080' }, 'ready');
     logger.error({ err: new Error('disk is full') }, 'write failed');
@@ -52,7 +52,7 @@ describe('the logger of a node', () => {
     expect(written[1]).toMatch(/ERROR.* write failed {2}err=disk is full\n {4}at .*log-line\.spec/);
   });
 
-  it('shows no secret there either', () => {
+  it('masks secrets on a terminal too', () => {
     const { logger, written } = onTerminal(['sesame']);
     logger.warn({ url: 'nats://ops:sesame@broker:4222' }, 'said sesame');
     expect(written.join('')).not.toMatch(/sesame/);

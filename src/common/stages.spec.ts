@@ -3,8 +3,8 @@ import { Stages } from './stages.js';
 
 const stop = async () => undefined;
 
-describe('Stages', () => {
-  it('lists the stages in start order, whatever the order in which they were added', () => {
+describe('LifecycleHooks', () => {
+  it('lists the hooks in start order, whatever the order in which they were added', () => {
     const stages = new Stages();
     for (const name of ['http', 'watch', 'projection', 'events', 'memory', 'audit'] as const) {
       stages.add({ name, stop });
@@ -13,10 +13,10 @@ describe('Stages', () => {
     expect(names).toEqual(['events', 'audit', 'watch', 'memory', 'projection', 'http']);
   });
 
-  it('omits a stage that was not added, and rejects one that is added twice', () => {
+  it('omits a hook that was not added, and rejects one that is added twice', () => {
     const stages = new Stages();
     stages.add({ name: 'watch', stop });
-    expect(() => stages.add({ name: 'watch', stop })).toThrow('a stage is added only once');
+    expect(() => stages.add({ name: 'watch', stop })).toThrow('a lifecycle hook is added only once');
     expect(stages.all).toEqual([{ name: 'watch', stop }]);
   });
 });

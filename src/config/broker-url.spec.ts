@@ -14,7 +14,7 @@ describe('the URLs of brokers', () => {
       { servers: ['a', 'b:1', 'c'], user: 'ops', pass: 's@e:same' },
     ],
     [['nats://sesame@a:1'], { servers: ['a:1'], token: 'sesame' }],
-  ])('say who we are, apart from where the broker is: %p', (urls, login) => {
+  ])('are split into credentials and server addresses: %p', (urls, login) => {
     expect(brokerLogin(urls)).toEqual(login);
   });
 });

@@ -38,29 +38,29 @@ describe('the configuration', () => {
     });
   });
 
-  it('names every fault at once', () => {
+  it('reports all errors at once', () => {
     expect(
       faultsOf({ METAD_NODE: 'a.b', METAD_PARTITIONS: 'many', METAD_ARCHIVE: 'soon' }).sort(),
     ).toEqual(['METAD_ARCHIVE', 'METAD_NODE', 'METAD_PARTITIONS', 'NATS_URL']);
   });
 
-  it('refuses members that name a node twice; one that comes later is not among them', () => {
+  it('rejects a member list that names a node twice, but allows a joining node to be absent', () => {
     expect(faultsOf({ ...least, METAD_MEMBERS: 'n2,n2' })).toEqual(['METAD_MEMBERS']);
     expect(faultsOf({ ...least, METAD_MEMBERS: 'n2,n3' })).toEqual([]);
   });
 
-  it('refuses an election time-out that a single late heartbeat would reach', () => {
+  it('rejects an election timeout that a single late heartbeat would reach', () => {
     expect(faultsOf({ ...least, METAD_ELECTION_MS: '200' })).toEqual(['METAD_ELECTION_MS']);
   });
 
   it.each(['metad', 'metad.v1', 'metad.v1.p', '$SYS', 'a..b', '*'])(
-    'lets no inbox lie under its own subjects, or where nobody may answer: %s',
+    'rejects an inbox prefix that overlaps the subject prefix or is malformed: %s',
     (prefix) => {
       expect(faultsOf({ ...least, METAD_INBOX_PREFIX: prefix })).toEqual(['METAD_INBOX_PREFIX']);
     },
   );
 
-  it('takes limits of its own', () => {
+  it('accepts custom limits', () => {
     const { limits, nats } = readConfiguration({
       ...least,
       METAD_REQUEST_BYTES_MAX: '2048',
@@ -80,7 +80,7 @@ describe('the configuration', () => {
     expect(readConfiguration({ ...least, DATABASE_URL: '' }).database).toBeNull();
   });
 
-  it('takes an empty variable for one that is not set, whichever it is', () => {
+  it('treats every empty variable as unset', () => {
     const empty = Object.fromEntries(
       Object.keys(environmentSchema.shape).map((name) => [name, '']),
     );
@@ -90,10 +90,10 @@ describe('the configuration', () => {
   });
 
   it.each(['::::', 'nats://', 'http://127.0.0.1:4222', 'nats://a b', 'nats://a:99999', 'a,,b'])(
-    'refuses %p, which is no broker, by name',
+    'rejects the invalid broker URL %p and names the variable',
     (url) => {
       expect(reasonsOf({ ...least, NATS_URL: url })).toEqual([
-        'NATS_URL must be URLs of brokers, such as nats://127.0.0.1:4222, with commas',
+        'NATS_URL must be a comma-separated list of NATS URLs, such as nats://127.0.0.1:4222',
       ]);
     },
   );
@@ -103,27 +103,27 @@ describe('the configuration', () => {
     ['127.0.0.1:4222', ['127.0.0.1:4222']],
     ['tls://ops:se:same@localhost:4222', ['tls://ops:se:same@localhost:4222']],
     ['nats://[::1]:4222,::1', ['nats://[::1]:4222', '::1']],
-  ])('takes %p for brokers', (url, servers) => {
+  ])('accepts %p as broker URLs', (url, servers) => {
     expect(readConfiguration({ ...least, NATS_URL: url }).nats.servers).toEqual(servers);
   });
 
-  it('says what an archive may be', () => {
+  it('lists the allowed archive settings in its error', () => {
     expect(reasonsOf({ ...least, METAD_ARCHIVE: '12x' })).toEqual([
       'METAD_ARCHIVE must be keep, off or a duration such as 30d',
     ]);
   });
 
-  it('takes what its contract sets no bounds to', () => {
+  it('accepts values for which the reference sets no bounds', () => {
     const given = { METAD_SNAPSHOT_ENTRIES: '1', METAD_NODE_SECRET: 's3cret' };
     const { snapshotEntries, nodeSecrets } = readConfiguration({ ...least, ...given });
     expect([snapshotEntries, nodeSecrets]).toEqual([1, ['s3cret']]);
   });
 
-  it.each(['trace', 'info', 'fatal', 'silent'])('takes the log level %s', (level) => {
+  it.each(['trace', 'info', 'fatal', 'silent'])('accepts the log level %s', (level) => {
     expect(readConfiguration({ ...least, METAD_LOG_LEVEL: level }).logLevel).toBe(level);
   });
 
-  it('derives a schema that SQL takes unquoted', () => {
+  it('derives a schema name that needs no quoting in SQL', () => {
     const url = 'postgres://localhost/metad';
     const given = { ...least, METAD_NODE: 'Rack-7', DATABASE_URL: url };
     expect(readConfiguration(given).database).toEqual({ url, schema: 'metad' });

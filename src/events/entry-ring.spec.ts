@@ -22,7 +22,7 @@ function ringWith(marks: ReaderMarks) {
 }
 
 describe('entries in memory', () => {
-  it('stay while a reader stands before them, and go when nobody does', () => {
+  it('are kept while a reader still needs them, and evicted otherwise', () => {
     let now = 0;
     const marks = new ReaderMarks(() => now);
     const { ring, push } = ringWith(marks);
@@ -40,7 +40,7 @@ describe('entries in memory', () => {
     expect(ring.holds(one, logIndex(300))).toBe(false);
   });
 
-  it('go once they have been read, also when none follows', () => {
+  it('are evicted once they have been read, even if no entry follows', () => {
     const marks = new ReaderMarks(() => 0);
     const { ring, push } = ringWith(marks);
     push(1, 10);
@@ -63,7 +63,7 @@ describe('entries in memory', () => {
     expect(ring.holds(one, logIndex(10))).toBe(true);
   });
 
-  it('are let go ahead of time when there are more readers than are followed', () => {
+  it('are evicted early if there are more readers than can be tracked', () => {
     const marks = new ReaderMarks(() => 0);
     for (let at = 1; at <= 40; at += 1) marks.moved(one, logIndex(0), logIndex(at));
     expect(marks.lowest(one)).toBe(1);

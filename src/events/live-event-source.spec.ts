@@ -37,8 +37,8 @@ async function readAll(source: LiveEventSource, after: number, each: number): Pr
 const upTo = (from: number, to: number): number[] =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);
 
-describe('the events of a node', () => {
-  it('gives recent entries from memory, without a replay', async () => {
+describe('LiveEventSource', () => {
+  it('returns recent entries from memory, without a replay', async () => {
     const { log, replayed, source } = sourceOver(100, 50);
     const entries = await source.read(one, logIndex(90), 5);
     expect(entries).toEqual([91, 92, 93, 94, 95].map((at) => log.entryAt(one, logIndex(at))));
@@ -46,25 +46,26 @@ describe('the events of a node', () => {
     expect(replayed.machines).toBe(0);
   });
 
-  it('gives every index once to a reader that begins at the beginning, by one replay', async () => {
+  it('returns every entry once to a reader that starts at index 0, using one replay', async () => {
     const { replayed, source } = sourceOver(1_000, 50);
     expect(await readAll(source, 0, 64)).toEqual(upTo(1, 1_000));
     expect(replayed.machines).toBe(1);
   });
 
-  it('goes on with a replay of which a reader took only a part', async () => {
+  it('continues a replay whose reader consumed only part of a batch', async () => {
     const { replayed, source } = sourceOver(1_000, 50);
     const seen: number[] = [];
     for (let cursor = 0; cursor < 1_000; cursor = seen.at(-1) ?? 0) {
       const entries = await source.read(one, logIndex(cursor), 128);
-      // Its window is full before all are delivered: it reads again from where it stopped.
+      // The reader's window fills before all entries are delivered, so it reads again from where it
+      // stopped.
       seen.push(...entries.slice(0, 48).map((entry) => entry.index));
     }
     expect(seen).toEqual(upTo(1, 1_000));
     expect(replayed.machines).toBe(1);
   });
 
-  it('serves as many readers in turn as it keeps replays, each by one', async () => {
+  it('serves as many alternating readers as it caches replays, with one replay each', async () => {
     const { replayed, source } = sourceOver(1_000, 50);
     const cursors = Array.from({ length: replaysKeptMax }, (_, at) => at * 150);
     for (let round = 0; round < 4; round += 1) {
@@ -84,13 +85,13 @@ describe('the events of a node', () => {
     expect(await readAll(source, 500, 64)).toEqual(upTo(501, 1_000));
   });
 
-  it('says so when what follows a cursor is gone', async () => {
+  it('throws if the entries after a cursor have been compacted', async () => {
     const { replayed, source } = sourceOver(1_000, 50);
     replayed.first = 350;
     await expect(source.read(one, logIndex(10), 10)).rejects.toThrow(PositionCompacted);
   });
 
-  it('tells after which index nothing is missing', async () => {
+  it('reports the lowest index after which all entries are available', async () => {
     const { replayed, source } = sourceOver(1_000, 50);
     expect(await source.lowestCursor(one)).toBe(0);
     replayed.first = 350;
@@ -101,7 +102,7 @@ describe('the events of a node', () => {
     await expect(source.read(one, logIndex(399), 10)).rejects.toThrow(PositionCompacted);
   });
 
-  it('drops the oldest entries of the node when the bytes are used up', async () => {
+  it('evicts the oldest entries of the node at the byte limit', async () => {
     const { replayed, source } = sourceOver(100, 1_000, 1_000);
     await source.read(one, logIndex(90), 5);
     expect(replayed.machines).toBe(0);
@@ -109,7 +110,7 @@ describe('the events of a node', () => {
     expect(replayed.machines).toBe(1);
   });
 
-  it('keeps what a reader has before it, until the reader leaves', async () => {
+  it('keeps the entries that a reader still needs until the reader leaves', async () => {
     const log = new AppliedLog(partitionsUpTo(1));
     appendWorkload(log, 5, 400);
     const limits = { entriesMax: 1_000, bytesMax: 1e9, entriesMin: 10 };
@@ -127,7 +128,7 @@ describe('the events of a node', () => {
     expect(source.isReplayed(one, logIndex(390))).toBe(false);
   });
 
-  it('starts anew where a snapshot took the place of the state', async () => {
+  it('restarts its buffer after a snapshot has replaced the state', async () => {
     const { log, replayed, source } = sourceOver(100, 50);
     source.restored(one, logIndex(500));
     expect(source.head(one)).toBe(500);
@@ -150,7 +151,7 @@ describe('the events of a node', () => {
     leave();
   });
 
-  it('shows every entry as it is applied to whoever asked for that', () => {
+  it('passes every applied entry to the onApplied listeners', () => {
     const { log, source } = sourceOver(10, 50);
     const seen: number[] = [];
     const leave = source.onApplied(({ index }) => seen.push(index));

@@ -14,7 +14,10 @@ import type { ReplayPorts } from './replay-ports.js';
 
 const one = partitionId(1);
 
-/** Ports whose machines hand over an object of its own for each entry, weakly remembered here. */
+/**
+ * Creates replay ports whose state machines emit a new object for each entry, tracked here by weak
+ * references.
+ */
 function portsOver(log: AppliedLog, beforeRead: (from: number) => Promise<void>) {
   const ports = new ReplayedLog(log).ports();
   const applied: WeakRef<AppliedEntry>[] = [];
@@ -37,7 +40,7 @@ function portsOver(log: AppliedLog, beforeRead: (from: number) => Promise<void>)
 }
 
 describe('a replay', () => {
-  it('keeps nothing of the entries before the index that it is to stand at', async () => {
+  it('does not retain the entries before its target index', async () => {
     setFlagsFromString('--expose-gc');
     const collectGarbage = runInNewContext('gc') as () => void;
     const log = new AppliedLog(partitionsUpTo(1));
@@ -45,7 +48,9 @@ describe('a replay', () => {
     const alive: number[] = [];
     const made = portsOver(log, async (from) => {
       if (from % 500 !== 1) return;
-      await new Promise(setImmediate); // A weak reference holds until the turn that made it ends.
+      // A weak reference keeps its target alive until the end of the event loop turn that created
+      // it.
+      await new Promise(setImmediate);
       collectGarbage();
       alive.push(made.alive());
     });
@@ -57,7 +62,7 @@ describe('a replay', () => {
     expect(next.map(({ index }) => index)).toEqual([1_901, 1_902, 1_903]);
   });
 
-  it('stands at an index in the middle of what was read, and goes on from there', async () => {
+  it('stops at an index in the middle of a batch, and continues from there', async () => {
     const log = new AppliedLog(partitionsUpTo(1));
     appendWorkload(log, 5, 300);
     const replay = await Replay.at(new ReplayedLog(log).ports(), one, logIndex(150));

@@ -5,8 +5,8 @@ import { afterAll, describe, expect, it } from '@jest/globals';
 import type { Clock } from '@metad/foundation';
 import { coresAllowed, CoreUse } from './core-use.js';
 
-describe('use of a processor core', () => {
-  /** Reads once a second for so long, while so much of a second is used. */
+describe('CPU use', () => {
+  /** Takes one sample per second for the given duration, at the given CPU use. */
   function useAfter(seconds: number, each: number, coresMax = Infinity): number {
     let now = 0;
     let used = 0;
@@ -21,13 +21,13 @@ describe('use of a processor core', () => {
     return last;
   }
 
-  it('follows what lasts, not what was there for a second', () => {
+  it('follows sustained load and smooths out a short spike', () => {
     expect(useAfter(1, 1)).toBeLessThan(0.2);
     expect(useAfter(60, 1)).toBeGreaterThan(0.98);
     expect(useAfter(60, 1.3)).toBeGreaterThan(1.2);
   });
 
-  it('counts what the container allows', () => {
+  it('is relative to the CPU limit of the container', () => {
     expect(useAfter(60, 0.5, 0.5)).toBeGreaterThan(0.98);
     expect(useAfter(60, 0.5, 4)).toBeLessThan(0.51);
   });
@@ -46,7 +46,7 @@ describe('use of a processor core', () => {
     expect(coresAllowed(file)).toBe(cores);
   });
 
-  it('knows no limit where there is no such file', () => {
+  it('has no limit if the cgroup file does not exist', () => {
     expect(coresAllowed(join(folder, 'none'))).toBe(Infinity);
   });
 });

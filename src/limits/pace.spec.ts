@@ -5,7 +5,7 @@ import { Pace } from './pace.js';
 let clock: ManualClock;
 let perSecond: number;
 let pace: Pace;
-/** What has begun, and what was refused, by namespace. */
+/** Creates a rate limiter and records the started and rejected operations by namespace. */
 let begun: string[];
 let refused: string[];
 
@@ -28,7 +28,7 @@ function come(namespace: string, times = 1): void {
   }
 }
 
-it('lets a burst begin, then so many a second', async () => {
+it('allows a burst, and then the configured number per second', async () => {
   come('a', 150);
   expect(begun).toHaveLength(11);
   await clock.advance(1_000);
@@ -37,23 +37,23 @@ it('lets a burst begin, then so many a second', async () => {
   expect(begun).toHaveLength(150);
 });
 
-it('holds up that namespace alone', () => {
+it('delays only the namespace that exceeds its rate', () => {
   come('a', 150);
   come('b');
   expect(begun.at(-1)).toBe('b');
 });
 
-it('refuses what would wait too long, and lets it wait before', async () => {
+it('rejects an operation that would wait too long, after the maximum wait', async () => {
   come('a', 300);
   await clock.advance(1_900);
   expect(refused).toEqual([]);
   await clock.advance(200);
   expect(refused).toHaveLength(300 - begun.length);
-  expect(refused[0]).toBe('a may send a node 100 commands a second (quota commandsPerSecond)');
+  expect(refused[0]).toBe('namespace a exceeds its limit of 100 commands per second on a node (quota commandsPerSecond)');
   expect(begun).toHaveLength(211);
 });
 
-it('goes by the quota of now, from none at all on', async () => {
+it('uses the current quota, including a quota of zero', async () => {
   perSecond = 0;
   come('a');
   await clock.advance(2_000);
@@ -63,7 +63,7 @@ it('goes by the quota of now, from none at all on', async () => {
   expect(begun).toEqual(['a']);
 });
 
-it('forgets namespaces that have rested, and none that has to wait', async () => {
+it('forgets idle namespaces, but none that has to wait', async () => {
   perSecond = 1;
   come('a', 2);
   for (let count = 0; count < 1_500; count += 1) come(`n${count}`);

@@ -9,7 +9,10 @@ beforeEach(() => {
 const sharesOf = (share: number, max = 100): Shares =>
   new Shares({ name: 'lists', quota: 'lists', of: () => share, max }, clock);
 
-/** Requests of namespaces that each need a place until they are ended, in the order they came. */
+/**
+ * Starts requests that each hold a slot until the test ends them, and records the order in which
+ * they get one.
+ */
 class Crowd {
   readonly working: string[] = [];
   readonly refused: string[] = [];
@@ -31,8 +34,8 @@ class Crowd {
   }
 }
 
-describe('a share that is taken at once', () => {
-  it('is refused when it is used up, to that namespace alone, naming the limit', () => {
+describe('a slot that is taken without waiting', () => {
+  it('is denied only to the namespace that has reached its limit, and the error names the limit', () => {
     const shares = sharesOf(2);
     shares.take('a');
     shares.take('a');
@@ -49,15 +52,15 @@ describe('a share that is taken at once', () => {
     ]);
   });
 
-  it('may be overrun by one that needs many places, and by no other until it is back', () => {
+  it('may exceed the limit for one large request, which blocks others until it is released', () => {
     const shares = sharesOf(4);
     shares.take('a', 16);
-    expect(() => shares.take('a')).toThrow('4 lists at once on a node (quota lists)');
+    expect(() => shares.take('a')).toThrow('4 concurrent lists on a node (quota lists)');
     shares.release('a', 16);
     shares.take('a');
   });
 
-  it('ends where all together have the most that there is', () => {
+  it('is denied when all namespaces together have reached the maximum', () => {
     const shares = sharesOf(2, 3);
     for (const namespace of ['a', 'a', 'b']) shares.take(namespace);
     const details = expect.objectContaining({ limit: 'listsMax', max: 3 });
@@ -65,8 +68,8 @@ describe('a share that is taken at once', () => {
   });
 });
 
-describe('a share that is waited for', () => {
-  it("goes round by namespace: a thousand that wait do not delay another's first", async () => {
+describe('a slot that is waited for', () => {
+  it('is granted round-robin, so a long queue does not delay another namespace', async () => {
     const shares = sharesOf(1, 1);
     const crowd = new Crowd(shares);
     for (let at = 0; at < 1_000; at += 1) crowd.come(`a${at}`);
@@ -76,7 +79,7 @@ describe('a share that is waited for', () => {
     expect(crowd.working).toEqual(['a0', 'a1', 'b0', 'c0', 'a2', 'b1', 'a3']);
   });
 
-  it('leaves places to others that its own namespace may not have', async () => {
+  it('goes to another namespace if the waiting one is at its limit', async () => {
     const crowd = new Crowd(sharesOf(2, 3));
     for (const name of ['a0', 'a1', 'a2', 'b0', 'b1']) crowd.come(name);
     await clock.advance(0);
@@ -87,7 +90,7 @@ describe('a share that is waited for', () => {
     expect(crowd.working.at(-1)).toBe('a2');
   });
 
-  it('is refused after a while, and to those who come when too many wait', async () => {
+  it('is denied after a timeout, or at once if too many are waiting', async () => {
     const shares = sharesOf(1);
     const crowd = new Crowd(shares);
     for (let at = 0; at < 1_026; at += 1) crowd.come(`a${at}`);
@@ -100,14 +103,14 @@ describe('a share that is waited for', () => {
     expect(shares.inUse()).toEqual([]);
   });
 
-  it('comes back from work that failed', async () => {
+  it('is released when the work fails', async () => {
     const shares = sharesOf(1);
     const failing = shares.during('a', () => Promise.reject(new Error('no')));
     await expect(failing).rejects.toThrow('no');
     expect(shares.inUse()).toEqual([]);
   });
 
-  it('is given to nobody who has left', async () => {
+  it('is not granted to a request that has stopped waiting', async () => {
     const shares = sharesOf(1);
     const granted: string[] = [];
     shares.take('a');
@@ -121,8 +124,8 @@ describe('a share that is waited for', () => {
   });
 });
 
-describe('the numbers of shares', () => {
-  it('name the 50 namespaces that have most, and the sum of the others', () => {
+describe('the metrics of a concurrency limiter', () => {
+  it('list the 50 busiest namespaces and the sum of the others', () => {
     const shares = sharesOf(100, 10_000);
     for (let at = 1; at <= 60; at += 1) shares.take(`n${at}`, at);
     const rows = shares.inUse();
@@ -131,7 +134,7 @@ describe('the numbers of shares', () => {
     expect(rows.at(-1)).toEqual(['_other', 55]);
   });
 
-  it('of refusals never fall, and stay as few', () => {
+  it('count rejections monotonically, with a bounded number of labels', () => {
     const shares = sharesOf(0);
     for (let at = 0; at < 60; at += 1) expect(() => shares.take(`n${at}`)).toThrow();
     expect(shares.refused().size).toBe(51);

@@ -7,7 +7,10 @@ type Parts = ConstructorParameters<typeof Lifecycle>;
 
 const done = async (): Promise<void> => undefined;
 
-/** The lines of a node that starts, serves and is stopped at once; `level` as it was configured. */
+/**
+ * Returns the log lines of a node that starts, serves and stops at once, with the log level
+ * `level`.
+ */
 async function linesOfOneLife(level: string): Promise<string[]> {
   const lines: string[] = [];
   const write = (line: string): void => void lines.push(line);
@@ -36,7 +39,7 @@ async function linesOfOneLife(level: string): Promise<string[]> {
   return lines;
 }
 
-describe('the line that says a node is ready', () => {
+describe('the ready log line', () => {
   it('names each of its fields once', async () => {
     const [ready = ''] = (await linesOfOneLife('info')).filter((line) => line.includes('"ready"'));
     const fields = JSON.parse(ready) as object;
@@ -51,7 +54,7 @@ describe('the line that says a node is ready', () => {
   });
 
   it.each(['warn', 'fatal', 'silent'])(
-    'is written at the level %s too: who starts a node waits for it',
+    'is written at level %s too, because launchers wait for it',
     async (level) => {
       const messages = (await linesOfOneLife(level)).map(
         (line) => (JSON.parse(line) as { msg: string }).msg,

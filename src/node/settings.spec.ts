@@ -32,7 +32,7 @@ const least = { METAD_NODE: 'n1', NATS_URL: 'nats://127.0.0.1:4222' };
 const sealed = { ...least, METAD_NODE_SECRET: 'sixteen characters' };
 
 describe('settings', () => {
-  it('are all checked at once: single ones, pairs, files, and names that are none', () => {
+  it('are all validated at once: single values, conflicts, files and unknown names', () => {
     const faults = faultsOf({
       METAD_PARTITIONS: 'many',
       METAD_ELECTION_MS: '100',
@@ -93,7 +93,7 @@ describe('settings', () => {
     expect(faultsOf({ ...least, ...environment })).toEqual(expected);
   });
 
-  it('do not mind what others put beside them', () => {
+  it('ignore the variables of other programs', () => {
     const others = {
       METAD_NODE_PROGRAM: 'x',
       METAD_SERVICE_HOST: '10.0.0.1',
@@ -105,7 +105,7 @@ describe('settings', () => {
     expect(faultsOf({ ...least, ...others })).toEqual([]);
   });
 
-  it('are refused only where a name is close to one of them, and told of elsewhere', () => {
+  it('reject an unknown name only if it resembles a setting, and warn otherwise', () => {
     const foreign = { METAD_RUN_ID: '7', METAD_HOST: 'a', METAD_PORT: '1', METAD_BINARY: 'metad' };
     expect(faultsOf({ ...least, ...foreign })).toEqual([]);
     expect(warningsOf({ ...sealed, ...foreign })).toEqual(
@@ -124,7 +124,7 @@ describe('settings', () => {
     }
   });
 
-  it('warn of a secret that is missing or can be guessed, without telling it', () => {
+  it('warn of a missing or weak secret without revealing it', () => {
     expect(warningsOf(least)).toEqual([
       { variable: 'METAD_NODE_SECRET', reason: expect.stringContaining('is not set') },
     ]);
@@ -136,7 +136,7 @@ describe('settings', () => {
     expect(warningsOf(sealed)).toEqual([]);
   });
 
-  it('may listen elsewhere with tokens, or with an authority for client certificates', () => {
+  it('allow a non-loopback address with tokens or with a CA for client certificates', () => {
     const tokens = fileOf('ok.yaml', 'tokens: []');
     const open = { ...least, METAD_HTTP_HOST: '0.0.0.0' };
     expect(faultsOf({ ...open, METAD_HTTP_TOKENS_FILE: tokens })).toEqual([]);
@@ -146,10 +146,10 @@ describe('settings', () => {
   });
 });
 
-describe('where a setting is from', () => {
+describe('the source of a setting', () => {
   const file = fileOf('metad.yaml', 'METAD_NODE: n7\nMETAD_PARTITIONS: 3\nNATS_URL: nats://f\n');
 
-  it('is a flag before the environment before the file before the default', () => {
+  it('is a flag, the environment, the file or the default, in that order of precedence', () => {
     const process = { METAD_CONFIG_FILE: file, NATS_URL: 'nats://e', METAD_CLUSTER: 'east' };
     const { environment, sources } = gather(['--cluster', 'west'], process);
     expect(environment).toMatchObject({ METAD_CLUSTER: 'west', NATS_URL: 'nats://e' });
@@ -157,7 +157,7 @@ describe('where a setting is from', () => {
     expect(of.map((name) => sources.get(name))).toEqual(['flag', 'environment', 'file', 'default']);
   });
 
-  it('is told, with secrets masked, as a table and as JSON', () => {
+  it('is printed with secrets masked, as a table and as JSON', () => {
     const environment = {
       METAD_CONFIG_FILE: file,
       DATABASE_URL: 'postgres://metad:hunter22@db/metad?password=alsosecret',
@@ -195,7 +195,7 @@ describe('where a setting is from', () => {
     expect(out).not.toMatch(/hunter22|sixteen|another/);
   });
 
-  it('is one place for a secret: a variable or its file, and one that can be read', () => {
+  it('is either a variable or a readable file for a secret, but not both', () => {
     const environment = {
       METAD_NODE_SECRET: 'sixteen characters',
       METAD_NODE_SECRET_FILE: '/nowhere',
@@ -211,7 +211,7 @@ describe('where a setting is from', () => {
     expect(() => gather([], environment)).toThrow(all);
   });
 
-  it('is its default where a variable is empty', () => {
+  it('is the default if a variable is empty', () => {
     const environment = { METAD_NODE: 'n1', NATS_URL: 'nats://e', METAD_HTTP_PORT: '' };
     const { out, faults } = configPrint(['--output', 'json'], environment);
     expect(JSON.parse(out)).toContainEqual({
@@ -222,7 +222,7 @@ describe('where a setting is from', () => {
     expect(faults).toEqual([]);
   });
 
-  it('is told of a faulty configuration too, with the faults', () => {
+  it('is printed for an invalid configuration too, with the errors', () => {
     const { out, faults } = configPrint([], { METAD_NODE: 'n1' });
     expect(out).toMatch(/^NATS_URL +\(missing\) +default$/m);
     expect(faults).toEqual([{ variable: 'NATS_URL', reason: 'is required' }]);
@@ -230,16 +230,16 @@ describe('where a setting is from', () => {
 
   it.each([
     ['METAD_NODES: n1', 'is not a setting of metad; did you mean METAD_NODE?'],
-    ['METAD_NODE: [n1]', 'must be text or a number'],
+    ['METAD_NODE: [n1]', 'must be a string or a number'],
     ['- a', 'must be a mapping'],
     ['a: &x 1\nb: *x', 'alias'],
-  ])('refuses a file with %p', (text, reason) => {
+  ])('rejects a file with %p', (text, reason) => {
     const environment = { METAD_CONFIG_FILE: fileOf('bad.yaml', text) };
     expect(() => gather([], environment)).toThrow(reason);
   });
 });
 
-describe('what is secret', () => {
+describe('a secret', () => {
   it('is found in URLs of every form', () => {
     const environment = {
       NATS_URL: 'nats://user:pass%40word@a,nats://lonetoken@b',

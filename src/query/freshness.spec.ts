@@ -9,7 +9,10 @@ import type { ReadModel } from './query-ports.js';
 
 const one = partitionId(1);
 
-/** A node that asks its leader in 0.4 ms, or never, and what its tables hold of ten entries. */
+/**
+ * Creates a node whose leader replies in 0.4 ms or never, and whose tables hold some of its ten
+ * entries.
+ */
 function freshness(given: { leader?: boolean; absorbed?: number; behindMs?: number } = {}) {
   const { leader = true, absorbed = 10, behindMs = 0 } = given;
   let now = 1_000;
@@ -33,7 +36,7 @@ function freshness(given: { leader?: boolean; absorbed?: number; behindMs?: numb
   const model = { lagMs: () => behindMs } as Partial<ReadModel> as ReadModel;
   return {
     fresh,
-    /** As a query of the tables does it: what the reading statement says decides. */
+    /** Reads as a table query does: the checkpoint that comes with the rows decides the result. */
     read: async (request: CheckedRequest): Promise<void> => {
       const demand = await fresh.tables(model, 'tenant', request, [one]);
       fresh.judge(model, demand, new Map([[one, logIndex(absorbed)]]));
@@ -49,8 +52,8 @@ const messageOf = (asked: Promise<void>) =>
     (error: MetadError) => `${error.code}: ${error.message}`,
   );
 
-describe('a bounded query that may not be behind at all', () => {
-  it('is answered once the leader has confirmed what this node holds', async () => {
+describe('a bounded query that allows no lag', () => {
+  it('is answered once the leader has confirmed the state of this node', async () => {
     const { fresh, read } = freshness();
     expect(await messageOf(fresh.memory(one, within(0)))).toBe('answered');
     expect(await messageOf(read(within(0)))).toBe('answered');
@@ -68,16 +71,16 @@ describe('a bounded query that may not be behind at all', () => {
     ['tables lack an entry', { absorbed: 9, behindMs: 0.3 }, 'this node may be 1 ms behind'],
     ['tables have just lost touch', { absorbed: 9, behindMs: 0 }, 'this node may be 1 ms behind'],
     ['no leader answers', { leader: false }, 'this node may be cut off from a leader'],
-  ])('is refused where %s, in words that do not contradict it', async (_why, given, words) => {
+  ])('is rejected with a consistent message if %s', async (_why, given, words) => {
     const { read } = freshness(given);
     expect(await messageOf(read(within(0)))).toBe(
-      `POSITION_NOT_REACHED: ${words}: more than maxLagMs 0`,
+      `POSITION_NOT_REACHED: ${words}, which exceeds maxLagMs (0)`,
     );
   });
 });
 
 describe('a bounded query', () => {
-  it('is answered from what was confirmed no longer ago than it allows', async () => {
+  it('reuses a confirmation that is younger than its bound', async () => {
     const { fresh, read, pass } = freshness();
     await fresh.memory(one, within(0));
     pass(40);
@@ -85,7 +88,7 @@ describe('a bounded query', () => {
     expect(await messageOf(read(within(50)))).toBe('answered');
   });
 
-  it('counts what the tables are behind of the node', async () => {
+  it('includes the lag of the tables behind the node', async () => {
     const { read } = freshness({ absorbed: 9, behindMs: 70 });
     expect(await messageOf(read(within(100)))).toBe('answered');
     expect(await messageOf(read(within(50)))).toContain('70 ms behind');

@@ -173,7 +173,7 @@ export class Freshness {
       return await this.barrier.readIndex(partition, this.waitMs);
     } catch (error) {
       if (!(error instanceof MetadError)) throw error;
-      const message = `cannot confirm the latest state of partition ${partition}: ${error.message}`;
+      const message = `partition ${partition} cannot confirm its latest state: ${error.message}`;
       throw new MetadError(error.code, `${message}${orOlder}`, error.details);
     }
   }

@@ -11,7 +11,9 @@ const refused = async (): Promise<QueryReply> => {
   throw new MetadError('NO_LEADER', 'no leader confirmed the read', { partition: 3 });
 };
 
-/** A node whose replica has stopped, or not, and what the leader was asked. */
+/**
+ * Creates a node whose replica may have stopped, and records the requests forwarded to the leader.
+ */
 function lookUps(isCutOff: boolean) {
   const clock = new ManualClock();
   const asked: unknown[] = [];

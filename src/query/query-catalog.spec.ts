@@ -13,8 +13,8 @@ const known = new KnownKinds();
 const before = catalogOf(known.now);
 apply(known, GPU_POOL);
 
-describe('the queries that there are', () => {
-  it('are made once for all kinds of a generation', () => {
+describe('the available queries', () => {
+  it('are built once per generation of the kinds', () => {
     expect(catalogOf(known.now)).toBe(catalogOf(known.now));
     expect(before.find('GetGpuPool')).toBeNull();
     const names = catalogOf(known.now).names();
@@ -30,7 +30,7 @@ describe('the queries that there are', () => {
     ['CountBy', { kind: 'gpu-pool', field: 'size' }],
     ['GetGpuPool', { region: 'eu', pool: 'a' }],
     ['ListGpuPools', { region: 'eu', size: '8', state: 'ready', label: 'a=b', owner: 'me' }],
-  ])('know the applied kind: %s %j', (name, params) => {
+  ])('include those of a dynamic kind: %s %j', (name, params) => {
     const isGood = (catalog = before) => catalog.find(name)?.params.safeParse(params).success;
     expect([isGood(), isGood(catalogOf(known.now))]).toEqual([
       name.includes('Gpu') ? undefined : false,
@@ -40,13 +40,13 @@ describe('the queries that there are', () => {
 });
 
 describe('the outcome of a command', () => {
-  it('can be asked for also when its kind has been removed since', () => {
+  it('can be queried even after its kind has been removed', () => {
     const params = { commandId: randomUUID(), key: 'kinds/gpu-pool/prod/eu' };
     expect(before.find('GetCommandOutcome')?.params.safeParse(params).success).toBe(true);
   });
 });
 
-describe('a query about an applied kind', () => {
+describe('a query about a dynamic kind', () => {
   const asked: string[] = [];
   const lookup = {
     partitionOf: (key) => {
@@ -80,12 +80,12 @@ describe('a query about an applied kind', () => {
       .execute('prod', name, { params: { ...params }, consistency: 'any' })
       .catch((error: MetadError) => error.message);
 
-  it('looks where its records lie', async () => {
+  it('reads the partition that holds its records', async () => {
     expect(await ask('GetGpuPool', { region: 'eu', pool: 'a' })).toBe('no such gpu-pool in prod');
     expect(asked).toEqual(['kinds/gpu-pool/prod/eu', 'gpu-pool prod eu/a']);
   });
 
-  it('has names in SQL that may be words of it', async () => {
+  it('quotes names that may be SQL keywords', async () => {
     await ask('ListGpuPools', { region: 'eu', node: 'n1' });
     expect(statements[0]).toContain(
       'FROM "gpu_pool" WHERE namespace = $1 AND "region" = $2 AND "node" = $3 ' +

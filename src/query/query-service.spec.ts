@@ -23,7 +23,7 @@ const model: ReadModel = {
   awaitAbsorbed: async () => undefined,
   lagMs: () => 0,
 };
-/** Everything of acme lies in partition 2, all else in partition 1. */
+/** All records of acme are in partition 2, and all others in partition 1. */
 const lookup = {
   partitionOf: (key) => partitionId(key.includes('acme') ? 2 : 1),
 } as Partial<RecordLookup> as RecordLookup;
@@ -35,8 +35,8 @@ const answerTo = (name: string, request: QueryRequest) =>
     ({ code, message, details }: MetadError) => ({ code, message, details }),
   );
 
-describe('a list, of which nothing is said but what it is to hold,', () => {
-  it('needs the partitions alone that can hold it', async () => {
+describe('a list query with default consistency', () => {
+  it('needs only the partitions that can hold matching records', async () => {
     for (const [name, params] of [
       ['ListResources', { tenantId: 'acme', node: 'n1' }],
       ['ListInstances', { service: 'acme' }],
@@ -47,7 +47,7 @@ describe('a list, of which nothing is said but what it is to hold,', () => {
     }
   });
 
-  it('is refused with the partition that cannot confirm it, and what may be asked', async () => {
+  it('fails with the partition that cannot confirm it, and suggests a weaker consistency', async () => {
     const refused = await answerTo('ListResources', { params: { node: 'n1' } });
     expect(refused).toMatchObject({
       code: 'NO_LEADER',
@@ -62,7 +62,7 @@ describe('a list, of which nothing is said but what it is to hold,', () => {
   });
 });
 
-describe('a moment', () => {
+describe('a point in time in a query', () => {
   const ask = (name: string, params: object) =>
     answerTo(name, { params: { kind: 'resource', id: 'acme/db-1', ...params } });
   const MOMENTS = [
@@ -71,15 +71,15 @@ describe('a moment', () => {
     ['GetAsOf', 'at'],
   ] as const;
 
-  it.each(MOMENTS)('of another history is refused: %s %s', async (name, moment) => {
+  it.each(MOMENTS)('of another incarnation is rejected: %s %s', async (name, moment) => {
     expect(await ask(name, { [moment]: 'm1.xyz.2.4' })).toMatchObject({
       code: 'INCARNATION_CHANGED',
       details: { incarnation: 'abc', available: 'm1.abc.2.0' },
     });
   });
 
-  it.each(MOMENTS)('is one of the record, or is faulty: %s %s', async (name, moment) => {
-    // A time without a zone would be another one on each node.
+  it.each(MOMENTS)('is invalid unless it can apply to the record: %s %s', async (name, moment) => {
+    // A time without a zone could mean a different instant on each node.
     const places = ['m1.abc.1.4', 'm1.abc.3.4', 'm1.abc.9999999999.1', 'm1.abc.2.4,1.4'];
     for (const given of [...places, '2026-01-01T00:00:00', '2026-13-01']) {
       expect(await ask(name, { [moment]: given })).toMatchObject({
@@ -89,7 +89,7 @@ describe('a moment', () => {
     }
   });
 
-  it('of this history, like a time, asks the tables', async () => {
+  it('is passed to the tables if it is a time or a position of this incarnation', async () => {
     const period = { from: 'm1.abc.2.4', to: '2026-01-01T00:00:00Z' };
     expect(await ask('GetHistory', period)).toMatchObject({ items: [] });
     expect(await ask('GetAsOf', { at: 'm1.abc.2.4' })).toMatchObject({ code: 'NOT_FOUND' });
@@ -98,7 +98,7 @@ describe('a moment', () => {
   it.each([
     ['m1.abc.2.4', 'm1.abc.2.3'],
     ['2026-01-02', '2026-01-01'],
-  ])('from which nothing is left is refused: from %s to %s', async (from, to) => {
+  ])('is rejected if the range is empty: from %s to %s', async (from, to) => {
     expect(await ask('GetHistory', { from, to })).toMatchObject({
       details: { faults: [{ field: 'params.to', reason: 'must not be before from' }] },
     });

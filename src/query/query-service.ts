@@ -223,4 +223,4 @@ export class QueryService {
 }
 
 const noLookUp = (query: string): MetadError =>
-  invalidField('query', `must be a look-up by key on a leader's subject; send ${query} to any node instead`);
+  invalidField('query', `must be a look-up that one partition can answer; send ${query} to any node instead`);

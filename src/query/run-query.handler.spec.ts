@@ -14,7 +14,10 @@ import { freeConnections } from './testing/free-connections.js';
 
 const [one, two, three] = [partitionId(1), partitionId(2), partitionId(3)];
 
-/** Keys with `far` lie in partition 2, those with `other` in 3, all the rest in 1. */
+/**
+ * Keys that contain `far` are in partition 2, those with `other` in partition 3, and the rest in
+ * partition 1.
+ */
 const lookup: RecordLookup = {
   partitionOf: (key) => (key.includes('far') ? two : key.includes('other') ? three : one),
   mapGeneration: () => 7,
@@ -72,7 +75,7 @@ describe("the leader's own subject", () => {
     ['GetResource', { tenantId: 'far', resourceId: 'db-1' }, 2],
     ['GetTenant', { tenantId: 'other' }, 3],
     ['GetCommandOutcome', { commandId, key: 'tenants/far/resources' }, 2],
-  ])('tells who asks by a stale map with %s where it belongs', async (query, params, owner) => {
+  ])('redirects %s to the right partition if the caller has a stale map', async (query, params, owner) => {
     const { error } = await atLeaderOf1(query, params);
     expect(error).toMatchObject({
       code: 'PARTITION_MOVED',
@@ -83,7 +86,7 @@ describe("the leader's own subject", () => {
   });
 
   it.each(['acme/db-1', 'tenants/acme', 'tenants/acme/resources/db-1/x'])(
-    'does not say that a command is forgotten when %s is no place of one',
+    'does not report a command as unknown if %s cannot hold it',
     async (key) => {
       const { error } = await atLeaderOf1('GetCommandOutcome', { commandId, key });
       expect(error).toMatchObject({ code: 'INVALID_ARGUMENT' });
@@ -94,14 +97,14 @@ describe("the leader's own subject", () => {
     ['ListResources', {}],
     ['GetAsOf', { kind: 'resource', id: 'db-1', at: '2026-11-22T12:00:00Z' }],
     ['Catchup', { after: 'm1.abc.1.1' }],
-  ])('refuses %s, which no single partition can answer', async (query, params) => {
+  ])('rejects %s, which no single partition can answer', async (query, params) => {
     expect((await atLeaderOf1(query, params)).error).toMatchObject({
       code: 'INVALID_ARGUMENT',
       details: { faults: [{ field: 'query', reason: expect.stringContaining('one partition') }] },
     });
   });
 
-  it('names what is faulty, or not known, as any node does', async () => {
+  it('reports invalid and unknown queries as any node does', async () => {
     const { error } = await atLeaderOf1('GetTenant', { tenantId: 7 });
     expect(error?.details['faults']).toMatchObject([{ field: 'params.tenantId' }]);
     expect((await atLeaderOf1('GuessTenant', {})).error?.code).toBe('UNKNOWN_QUERY');
@@ -109,20 +112,20 @@ describe("the leader's own subject", () => {
 });
 
 describe('Catchup', () => {
-  it('is among the queries that there are, wherever they are listed', async () => {
+  it('appears in every list of the available queries', async () => {
     const { error } = await atAnyNode('Catchupp', {});
     expect(error?.details['nearest']).toBe('Catchup');
     const { paths } = openApiDocument(new KnownKinds().now, '0') as { paths: object };
     expect(Object.keys(paths)).toContain('/api/v1/queries/{namespace}/Catchup');
   });
 
-  it('is answered by the stage that keeps events', async () => {
+  it('is answered by the watch module', async () => {
     const reply = await atAnyNode('Catchup', { params: { after: 'm1.abc.1.1' } });
     expect(reply).toMatchObject({ items: [] });
   });
 });
 
-describe('a faulty query', () => {
+describe('an invalid query', () => {
   it.each([
     ['GetTenant', {}, 'params.tenantId is required'],
     ['GetTenant', { params: { tenantId: 7 } }, 'params.tenantId must be a text'],
@@ -135,7 +138,7 @@ describe('a faulty query', () => {
     ],
     ['ListTenants', { consistency: 'bounded' }, 'maxLagMs is required with consistency bounded'],
     ['ListTenants', { limits: 1 }, 'limits is not a known field; did you mean limit?'],
-  ])('%s %j is told in words what is wrong', async (query, request, message) => {
+  ])('%s %j gets an error that names the problem', async (query, request, message) => {
     const { error } = await atAnyNode(query, request);
     expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', message });
   });

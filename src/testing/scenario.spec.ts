@@ -24,7 +24,7 @@ const counters = scenarioOf(counter, rules);
 const [name, by] = ['a', 3];
 
 describe('the scenarios of a kind', () => {
-  it('run its own commands', () => {
+  it('run its custom commands', () => {
     const counted = { name, value: 5 };
     counters
       .given({ name, value: 2 })
@@ -34,7 +34,7 @@ describe('the scenarios of a kind', () => {
     counters.given().when('Count', { name, by }).thenRefused('NOT_FOUND', 'counter-exists');
   });
 
-  it('run those of the declaration, and the check of both', () => {
+  it('run the declared commands, and apply the check to both types', () => {
     counters.given().when('PutCounter', { name, value: 1 }).thenRecord({ name, value: 1 });
     counters.given({ name, value: 1 }).when('DeleteCounter', { name }).thenRecord(null);
     const full = counters.given({ name, value: 9 });
@@ -42,7 +42,7 @@ describe('the scenarios of a kind', () => {
     full.when('PatchCounter', { name, value: 10 }).thenRefused('RULE_VIOLATED', 'one-digit');
   });
 
-  it('throw what rules throw, and find rules that change what they are given', () => {
+  it('rethrow errors of the rules, and detect rules that modify their inputs', () => {
     const careless = defineRules(counter, {
       version: 1,
       decide({ value }) {

@@ -97,7 +97,7 @@ export function asMetadError(exception: unknown): MetadError {
     const code = exception.getStatus() === 401 ? 'UNAUTHENTICATED' : 'FORBIDDEN';
     return new MetadError(code, exception.message);
   }
-  const error = new MetadError('internal error; retry with the same commandId', 'internal fault; retry with the same commandId');
+  const error = new MetadError('OUTCOME_UNKNOWN', 'internal fault; retry with the same commandId');
   error.cause = exception;
   return error;
 }

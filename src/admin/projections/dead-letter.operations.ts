@@ -39,7 +39,7 @@ export class DeadLetterOperations {
     const { letters } = requireProjections(this.projections);
     if (await letters.skip(await waiting(letters, body.id), body.actor)) return { skipped: 1 };
     await waiting(letters, body.id); // Another node may have retried or skipped it meanwhile.
-    const message = 'earlier dead letters of the same record are still waiting; retry or skip them first';
+    const message = 'earlier changes of the same record are still waiting; retry or skip them first';
     throw new MetadError('RULE_VIOLATED', message, { rule: 'dead-letters-in-order' });
   }
 }
@@ -53,6 +53,6 @@ async function found(letters: DeadLetters, letter: number): Promise<StoredLetter
 async function waiting(letters: DeadLetters, letter: number): Promise<StoredLetter> {
   const stored = await found(letters, letter);
   if (stored.state === 'waiting') return stored;
-  const message = `dead letter ${letter} was already ${stored.state}`;
+  const message = `dead letter ${letter} was ${stored.state} already`;
   throw new MetadError('RULE_VIOLATED', message, { rule: 'dead-letter-waiting' });
 }

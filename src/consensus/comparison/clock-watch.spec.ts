@@ -16,12 +16,12 @@ describe('the offset of a clock', () => {
     [[0, YEAR_MS, YEAR_MS], 0],
     [[90_000, 90_001, 90_002], -90_000],
     [[-90_000, -90_001, 3, 2], 0],
-  ])('where the others are ahead by %j is %j', (others, offset) => {
+  ])('with the other clocks ahead by %j is %j', (others, offset) => {
     expect(offsetFromMedian(others)).toBe(offset);
   });
 });
 
-/** A node among three, whose clock is ahead of the others by `ahead`. */
+/** Creates one node of three, whose clock is ahead of the others by `ahead`. */
 function nodeOfThree() {
   const said: string[] = [];
   const node = { ahead: 0, leaders: 4, successor: true, silent: false, serving: true };
@@ -44,8 +44,8 @@ function nodeOfThree() {
   return { node, said, watch: new ClockWatch(raft, directory, peers, facts, clock, logger) };
 }
 
-describe('a node whose clock is off', () => {
-  it('says so, gives its leadership away, and leads again once the clock is right', async () => {
+describe('a node whose clock is skewed', () => {
+  it('logs it, transfers its leaderships, and leads again once the clock is correct', async () => {
     const { node, said, watch } = nodeOfThree();
     await watch.round();
     expect([watch.isOff, node.leaders, said]).toEqual([false, 4, []]);
@@ -57,17 +57,17 @@ describe('a node whose clock is off', () => {
     node.ahead = 4_000;
     await watch.round();
     expect(watch.isOff).toBe(false);
-    expect(said.slice(1)).toEqual([expect.stringContaining('right again'), 'leads again']);
+    expect(said.slice(1)).toEqual([expect.stringContaining('agrees with the cluster again'), 'leads again']);
   });
 
-  it('leads on what nobody else can take', async () => {
+  it('keeps the leaderships that no other node can take', async () => {
     const { node, said, watch } = nodeOfThree();
     Object.assign(node, { ahead: YEAR_MS, successor: false });
     await watch.round();
     expect([node.leaders, said.at(-1)]).toEqual([4, 'leads again']);
   });
 
-  it('does not meddle with a node that an operator has drained', async () => {
+  it('does not interfere with a drain by an operator', async () => {
     const { node, said, watch } = nodeOfThree();
     node.ahead = YEAR_MS;
     await watch.round();
@@ -76,7 +76,7 @@ describe('a node whose clock is off', () => {
     expect(said).not.toContain('leads again');
   });
 
-  it('cannot know it while fewer than three clocks are known', async () => {
+  it('cannot detect the skew with fewer than three clocks', async () => {
     const { node, watch } = nodeOfThree();
     Object.assign(node, { ahead: YEAR_MS, silent: true });
     await watch.round();

@@ -5,7 +5,7 @@ import { apply, GPU_POOL } from './testing/applied.js';
 import { KindsBarrier } from './kinds-barrier.js';
 import { KnownKinds } from '../known-kinds.js';
 
-/** A node whose reads of partition 0 end when the test says so. */
+/** Creates a node whose reads of partition 0 finish only when the test completes them. */
 function node() {
   const known = new KnownKinds();
   const reads: ((fails?: boolean) => void)[] = [];
@@ -21,8 +21,8 @@ function node() {
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const unknown = new MetadError('UNKNOWN_QUERY', 'no such query');
 
-describe('what a node learns of kinds', () => {
-  it('is new to all who asked before it was told, and to nobody after', async () => {
+describe('refreshing the kinds', () => {
+  it('reports a change to callers that were waiting for it, and not to later ones', async () => {
     const { barrier, known, reads } = node();
     const early = [barrier.learned(), barrier.learned()];
     await turn();
@@ -35,7 +35,7 @@ describe('what a node learns of kinds', () => {
     expect([await late, reads.length]).toEqual([false, 2]);
   });
 
-  it('takes one read at a time, and one that begins after the question', async () => {
+  it('runs one read at a time, and always one that starts after the call', async () => {
     const { barrier, reads } = node();
     const first = barrier.learned();
     await turn();
@@ -50,7 +50,7 @@ describe('what a node learns of kinds', () => {
     expect(await Promise.all(later)).toEqual([false, false, false]);
   });
 
-  it('is nothing without a leader, who may be back for the next', async () => {
+  it('reports no change without a leader, and tries again on the next call', async () => {
     const { barrier, known, reads } = node();
     const without = barrier.learned();
     await turn();
@@ -64,7 +64,7 @@ describe('what a node learns of kinds', () => {
   });
 });
 
-describe('a request that is refused for what this node does not know', () => {
+describe('a request that is rejected because of outdated kinds', () => {
   async function ask(refusal: Error, news: boolean) {
     const { barrier, known, reads } = node();
     let asked = 0;
@@ -81,12 +81,12 @@ describe('a request that is refused for what this node does not know', () => {
     return { answer: await answer, asked, reads: reads.length };
   }
 
-  it('is asked again when there is news, and once', async () => {
+  it('is retried once if the kinds have changed', async () => {
     expect(await ask(unknown, true)).toEqual({ answer: 'found', asked: 2, reads: 1 });
     expect(await ask(unknown, false)).toEqual({ answer: unknown, asked: 1, reads: 1 });
   });
 
-  it('is refused at once for any other reason', async () => {
+  it('is not retried after any other error', async () => {
     const late = new MetadError('POSITION_NOT_REACHED', 'not yet');
     expect(await ask(late, false)).toEqual({ answer: late, asked: 1, reads: 0 });
   });

@@ -12,8 +12,8 @@ const entry = (index: number): Entry => ({
   change: null,
 });
 
-describe('the reader of the archive', () => {
-  it('goes on where it was left, also in the middle of a run', async () => {
+describe('ArchiveReader', () => {
+  it('continues where it stopped, even in the middle of a batch', async () => {
     let opened = 0;
     const archive = {
       async *read(_partition: unknown, from: number) {

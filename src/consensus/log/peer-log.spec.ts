@@ -12,7 +12,10 @@ const entryAt = (index: number): Entry => ({
   change: null,
 });
 
-/** Peers by name, each with the first index it holds; the last is 20. Null: it does not answer. */
+/**
+ * Creates peers, each with the first log index that it holds, or null if it does not reply. All
+ * logs end at index 20.
+ */
 function peerLog(held: Readonly<Record<string, number | null>>) {
   const asked: string[] = [];
   const peers = {
@@ -32,8 +35,8 @@ function peerLog(held: Readonly<Record<string, number | null>>) {
   return { asked, pass, log: new PeerLog(peers, others, clock) };
 }
 
-describe('what a node never had', () => {
-  it('is told by the first peer that holds it, byte for byte', async () => {
+describe('log entries that a node lacks', () => {
+  it('are fetched unchanged from the first peer that has them', async () => {
     const { log, asked } = peerLog({ n1: null, n2: 1, n3: 1 });
     const entries = await log.read(partitionId(1), logIndex(7));
     expect(entries?.map((entry) => ({ ...entry, data: [...entry.data] }))).toEqual(
@@ -42,18 +45,18 @@ describe('what a node never had', () => {
     expect(asked).toEqual(['n1', 'n2']);
   });
 
-  it('is not made up: an answer that begins later is no answer', async () => {
+  it('are not taken from a reply that starts at a later index', async () => {
     const { log, asked } = peerLog({ n2: 12, n3: 15 });
     expect(await log.read(partitionId(1), logIndex(7))).toBeNull();
     expect(asked).toEqual(['n2', 'n3']);
   });
 
-  it('is waited for while somebody who may have it is away, but not for ever', async () => {
+  it('are awaited for a limited time while a peer that may have them is unreachable', async () => {
     const { log, pass } = peerLog({ n2: 12, n3: null });
     const read = () => log.read(partitionId(1), logIndex(7));
-    await expect(read()).rejects.toThrow('may be with n3');
+    await expect(read()).rejects.toThrow('may be on n3');
     pass(299_000);
-    await expect(read()).rejects.toThrow('may be with n3');
+    await expect(read()).rejects.toThrow('may be on n3');
     pass(1_000);
     expect(await read()).toBeNull();
   });

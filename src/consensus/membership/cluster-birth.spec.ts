@@ -7,7 +7,9 @@ import type { PartitionMachines } from '../partition-machines.js';
 import { ClusterBirth } from './cluster-birth.js';
 import type { DiskIdentity } from '@metad/raft';
 
-/** A node that leads partition 0, or does not; `isBorn` once partition 0 knows of the cluster. */
+/**
+ * Creates a node that may lead partition 0. `isBorn` is true once partition 0 has been initialized.
+ */
 function newBirth(isLeader: boolean) {
   const proposed: SystemCommand[] = [];
   const waiting = new Set<() => void>();
@@ -38,7 +40,7 @@ function newBirth(isLeader: boolean) {
     clock,
     { debug: () => undefined, info: () => undefined } as unknown as Logger,
   );
-  /** Lets the next round run to its end; returns whether there was one. */
+  /** Runs the next round to completion. Returns false if no round was scheduled. */
   const round = async (): Promise<boolean> => {
     const [next] = waiting;
     if (next === undefined) return false;
@@ -50,8 +52,8 @@ function newBirth(isLeader: boolean) {
   return { birth, proposed, state, round };
 }
 
-describe('the beginning of a cluster', () => {
-  it('is proposed by the leader of partition 0 until that knows of it', async () => {
+describe('the bootstrap of a cluster', () => {
+  it('is proposed by the leader of partition 0 until the partition is initialized', async () => {
     const { birth, proposed, state, round } = newBirth(true);
     birth.rounds.start(0);
     expect([await round(), await round()]).toEqual([true, true]);
@@ -69,7 +71,7 @@ describe('the beginning of a cluster', () => {
     expect(proposed).toHaveLength(2);
   });
 
-  it('is left to the leader', async () => {
+  it('is not proposed by a follower', async () => {
     const { birth, proposed, round } = newBirth(false);
     birth.rounds.start(0);
     expect([await round(), await round()]).toEqual([true, true]);

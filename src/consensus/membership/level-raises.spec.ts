@@ -11,7 +11,7 @@ const hour = 3_600_000;
 
 /** Three nodes, of which n1 leads partition 0. */
 let raises: LevelRaises;
-/** By node: the highest level that its program knows; null while it does not answer. */
+/** By node, the highest feature level that its binary supports, or null while it does not reply. */
 let known: Record<string, number | null>;
 let featureLevel: number;
 let isLeader: boolean;
@@ -56,7 +56,7 @@ beforeEach(() => {
 });
 
 describe('the feature level', () => {
-  it('is raised when asked for, once all members know the new one', async () => {
+  it('is raised on request once all members support the new one', async () => {
     const raised = { outcome: 'raised', before: 1, featureLevel: 2, brings: ['colours'] };
     expect(await raises.raise(true)).toEqual(raised);
     expect(proposed).toEqual([]);
@@ -66,17 +66,17 @@ describe('the feature level', () => {
     expect(proposed).toHaveLength(1);
   });
 
-  it('waits for members that do not know it, or do not answer, and names them', async () => {
+  it('is not raised while members lack support or do not reply, and the error names them', async () => {
     known = { n1: 2, n2: 1, n3: null };
     await expect(raises.raise(true)).rejects.toMatchObject({
       code: 'RULE_VIOLATED',
-      message: expect.stringContaining('n2 (metad 0.1.0) does not, n3 does not answer'),
+      message: expect.stringContaining('n2 (metad 0.1.0) does not support it, n3 does not answer'),
       details: { rule: 'members-know-level', featureLevel: 2, unaware: ['n2'], silent: ['n3'] },
     });
   });
 });
 
-describe('a cluster that raises its level by itself', () => {
+describe('a cluster that raises its feature level automatically', () => {
   let isBackedUp: boolean;
   const pass = async (hours: number): Promise<number> => {
     time += hours * hour;
@@ -100,7 +100,7 @@ describe('a cluster that raises its level by itself', () => {
     expect(await pass(0)).toBe(2);
   });
 
-  it('does so when all members have known the new one for a day', async () => {
+  it('raises it when all members have supported the new level for a day', async () => {
     known['n3'] = 1;
     expect(await pass(30)).toBe(1);
     known['n3'] = 2;
@@ -108,7 +108,7 @@ describe('a cluster that raises its level by itself', () => {
     expect(await pass(1)).toBe(2);
   });
 
-  it('waits for one that does not answer, and begins anew where one went back', async () => {
+  it('waits for a member that does not reply, and restarts the wait after a downgrade', async () => {
     await pass(0);
     known['n2'] = null;
     expect(await pass(25)).toBe(1);
@@ -119,7 +119,7 @@ describe('a cluster that raises its level by itself', () => {
     expect(await pass(1)).toBe(2);
   });
 
-  it('begins anew with a new leader of partition 0', async () => {
+  it('restarts the wait when partition 0 gets a new leader', async () => {
     await pass(0);
     isLeader = false;
     await pass(23);

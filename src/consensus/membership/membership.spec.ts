@@ -18,8 +18,9 @@ const stateAfter = (...commands: readonly SystemCommand[]): SystemState => {
   return state as unknown as SystemState;
 };
 
-// The node n1, which leads both partitions; the others are what it hears of them.
-describe('the members, as a leader sees to them', () => {
+// The node under test is n1, which leads both partitions. The other nodes exist only as replies to
+// its greetings.
+describe('the members, as managed by a leader', () => {
   let state: SystemState;
   let peers: Hello[];
   let proposed: SystemCommand[];
@@ -106,7 +107,7 @@ describe('the members, as a leader sees to them', () => {
     };
   });
 
-  it('are looked at once in each term, after partition 0 was read', async () => {
+  it('are checked once in each term, after a read of partition 0', async () => {
     await round();
     await round();
     expect([moved.length, linearized]).toEqual([2, [0]]);
@@ -130,16 +131,16 @@ describe('the members, as a leader sees to them', () => {
     expect(proposed).toEqual([{ type: 'AdmitDisk', node: 'n3', disk: 'new' }]);
   });
 
-  it('are forgotten when no partition counts on them', async () => {
+  it('are forgotten when no partition includes them', async () => {
     state = stateAfter({ type: 'DismissMember', node: 'n2', returns: false });
     await round();
-    expect(proposed).toEqual([]); // Both partitions still have it.
+    expect(proposed).toEqual([]); // Both partitions still include the leaving node.
     state = stateAfter({ type: 'DismissMember', node: 'n3', returns: false });
     await round();
     expect(proposed).toEqual([{ type: 'ForgetDisk', node: 'n3', disk: 'c' }]);
   });
 
-  it('are not joined by who has a log, or was not expected', async () => {
+  it('do not admit a node that has a log or is not expected', async () => {
     membership.heard({ node: 'n4', identity: 'd', hasLog: true });
     expect(membership.asking()).toEqual([]);
     membership.heard({ node: 'n4', identity: 'd', hasLog: false });
@@ -147,7 +148,7 @@ describe('the members, as a leader sees to them', () => {
     expect([membership.asking().length, proposed]).toEqual([1, []]);
   });
 
-  it('end this node when a new history goes on without it', async () => {
+  it('cause this node to stop when a new incarnation excludes it', async () => {
     const since = { incarnation: 'ii', former: ['i'] };
     await round();
     expect(fatal).toEqual([]);
@@ -157,7 +158,7 @@ describe('the members, as a leader sees to them', () => {
     expect(fatal).toEqual([expect.objectContaining({ name: 'NotAdmitted' })]);
   });
 
-  it('call those of the history that ended, now and then', async () => {
+  it('are greeted periodically if they belong to a former incarnation', async () => {
     for (let count = 0; count < 11; count += 1) await round();
     expect(asked).toBe(0);
     state = { ...stateAfter(), former: ['h'] };

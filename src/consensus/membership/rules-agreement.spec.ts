@@ -21,7 +21,7 @@ interface Started {
   readonly waiting: (() => void)[];
 }
 
-/** Partition 0 of three nodes, which all hear of each of its entries at once. */
+/** Creates three nodes that all apply each entry of partition 0 immediately. */
 class Cluster {
   private readonly machine = new SystemMachine((state) => {
     for (const { agreement } of this.nodes.values()) agreement.learn(state);
@@ -72,7 +72,7 @@ class Cluster {
     if (state !== null) agreement.learn(state);
   }
 
-  /** Every node does what it does again and again. */
+  /** Runs the periodic task of every node. */
   async round(): Promise<void> {
     for (const { waiting } of this.nodes.values()) waiting.shift()?.();
     await new Promise((resolve) => setImmediate(resolve));
@@ -93,12 +93,12 @@ class Cluster {
 }
 
 describe('nodes agree on their rules', () => {
-  it('at once where nobody has rules of their own', () => {
+  it('at once if no node has custom rules', () => {
     const cluster = new Cluster({});
     expect(names.map((name) => cluster.of(name).mayDecide)).toEqual([true, true, true]);
   });
 
-  it('as soon as partition 0 is known as it is now', async () => {
+  it('as soon as they have caught up with partition 0', async () => {
     const cluster = new Cluster(first);
     expect(cluster.of('n2').mayDecide).toBe(false);
     await cluster.round();
@@ -107,19 +107,19 @@ describe('nodes agree on their rules', () => {
     }
   });
 
-  it('before they decide: one with others waits, and all are told its name', async () => {
+  it('before they serve: a node with different rules waits, and all nodes log its name', async () => {
     const cluster = new Cluster(first);
     await cluster.round();
     cluster.start('n3', second);
     await cluster.round();
     const told = expect.stringMatching(
-      /^n3 has other rules than n1, n2 for kind pool \(rules 2 instead of rules 1\)/,
+      /^n3 has different rules from n1, n2 for kind pool \(rules 2 instead of rules 1\)/,
     );
     expect(cluster.of('n3')).toEqual({ mayDecide: false, opened: 0, errors: [told], fatal: null });
     expect(cluster.of('n1')).toEqual({ mayDecide: true, opened: 1, errors: [told], fatal: null });
   });
 
-  it('on the ones that most have: then those serve who waited, and the others stop', async () => {
+  it('by majority: the waiting nodes then serve, and the others stop', async () => {
     const cluster = new Cluster(first);
     await cluster.round();
     cluster.start('n3', second);
@@ -130,11 +130,11 @@ describe('nodes agree on their rules', () => {
     expect(cluster.of('n3')).toMatchObject({ mayDecide: true, opened: 1, fatal: null });
     expect(cluster.of('n2')).toMatchObject({ mayDecide: true, opened: 1, fatal: null });
     expect(cluster.of('n1').fatal).toMatch(
-      /^n1 has other rules than n2, n3 for kind pool \(rules 1 instead of rules 2\)/,
+      /^n1 has different rules from n2, n3 for kind pool \(rules 1 instead of rules 2\)/,
     );
   });
 
-  it('also where one has the built-in kinds alone', async () => {
+  it('even if one has only the built-in kinds', async () => {
     const cluster = new Cluster({ tenant: 'left out', ...first });
     await cluster.round();
     cluster.start('n2', {});

@@ -4,7 +4,7 @@ import { MemoryGauge, type MeasuredMemory, type MemoryReading } from './memory-g
 
 const MIB = 1_024 ** 2;
 
-/** A process that may have 1,000 MiB, half of them in V8's heap. */
+/** Creates a process with a memory limit of 1,000 MiB, half of it for the V8 heap. */
 class Process implements MeasuredMemory {
   now = 0;
   max = 1_000;
@@ -43,7 +43,7 @@ beforeEach(() => {
 });
 
 describe('the memory of a process', () => {
-  it('is full at four fifths, until use has clearly fallen', () => {
+  it('is full at 80%, until use has clearly fallen', () => {
     node.records = 790;
     expect(node.after(250)).toBe(false);
     node.records = 800;
@@ -55,46 +55,46 @@ describe('the memory of a process', () => {
     expect(node.changes).toEqual([true, false]);
   });
 
-  it('is full when 128 MiB are left, however little there is', () => {
+  it('is full when only 128 MiB are left, however small the limit is', () => {
     [node.max, node.records] = [400, 271];
     expect(node.after(250)).toBe(false);
     node.records = 272;
     expect(node.after(250)).toBe(true);
   });
 
-  it('is full also when only the heap is', () => {
+  it('is full if only the heap is full', () => {
     node.heap = 400;
     expect(node.after(250)).toBe(true);
   });
 
-  it('is not full of garbage', () => {
+  it('is not full if garbage collection frees enough', () => {
     [node.records, node.garbage] = [300, 600];
     expect(node.after(250)).toBe(false);
     expect(node.collections).toBe(1);
   });
 
-  it('is measured a few times a second at most', () => {
+  it('is measured at most a few times per second', () => {
     expect(node.after(250)).toBe(false);
     node.records = 900;
     expect(node.after(249)).toBe(false);
     expect(node.after(1)).toBe(true);
   });
 
-  it('is measured at once where much is admitted', () => {
+  it('is measured at once after many bytes were admitted', () => {
     expect(node.after(250)).toBe(false);
     node.records = 900;
     expect(node.gauge.isFull(MIB)).toBe(false);
     expect(node.gauge.isFull(MIB)).toBe(true);
   });
 
-  it('is collected for a fiftieth of the time at most', () => {
+  it('is garbage-collected for at most 2% of the time', () => {
     node.records = 900;
     node.collectMs = 1_000;
     while (node.now < 500_000) node.after(250);
     expect(node.collections).toBe(10);
   });
 
-  it('refuses in words that name the limit', () => {
+  it('rejects commands with an error that names the limit', () => {
     node.records = 900;
     node.after(250);
     const { code, message, details } = node.gauge.refusal();

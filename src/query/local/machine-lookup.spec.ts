@@ -9,7 +9,10 @@ import { MachineLookup } from './machine-lookup.js';
 const one = partitionId(1);
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
 
-/** A log of `prod`'s commands, and what a node over it tells of one of them. */
+/**
+ * Creates a log of commands in the namespace `prod`, and a function that looks up a command's
+ * outcome.
+ */
 function nodeOver(log = new MachineLog(KINDS)) {
   const lookup = new MachineLookup(
     { user: () => log.machine } as unknown as PartitionMachines,
@@ -26,8 +29,8 @@ function nodeOver(log = new MachineLog(KINDS)) {
   };
 }
 
-describe('what became of a command', () => {
-  it('is told in the namespace that it was sent to, in whichever way it ended', () => {
+describe('the outcome of a command', () => {
+  it('is returned in the namespace of the command, whether it was accepted or rejected', () => {
     const { sent, told } = nodeOver();
     const placed = sent('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
     const assigned = sent('AssignResource', { ...db1, node: 'n1' });
@@ -47,7 +50,7 @@ describe('what became of a command', () => {
     }
   });
 
-  it('is told of renewals that went into one entry, each in its own namespace', () => {
+  it('is returned for batched renewals, each in its own namespace', () => {
     const { log, told } = nodeOver();
     const data = { service: 'api', instanceIds: ['i-1'] };
     const [first, second] = [log.freshId(), log.freshId()];
@@ -59,12 +62,12 @@ describe('what became of a command', () => {
     expect(told('test', second)).toBeNull();
   });
 
-  it('is not known of a command that never came', () => {
+  it('is unknown for a command that was never received', () => {
     const { log, told } = nodeOver();
     expect(told('prod', log.freshId())).toBeNull();
   });
 
-  it('is told in full, and later in brief, which says of itself that it is', () => {
+  it('is returned in full at first, and later in a form that is marked as brief', () => {
     const log = new MachineLog(KINDS);
     log.settings({ outcomesInFullMax: 2 });
     const { told } = nodeOver(log);

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { commandContext, parentContext } from './trace-context.js';
 
 describe('the context of a trace', () => {
-  it('is taken from a valid header alone', () => {
+  it('is taken only from a valid header', () => {
     const trace = '0af7651916cd43dd8448eb211c80319c';
     expect(parentContext(`00-${trace}-b7ad6b7169203331-01`)).toEqual({
       traceId: trace,
@@ -33,7 +33,7 @@ describe('the context of a trace', () => {
     expect(commandContext('00000000-0000-0000-0000-000000000000', 1)).toBeNull();
   });
 
-  it('exists for the part of the commands that is asked for', () => {
+  it('exists for the configured fraction of commands', () => {
     const ids = Array.from({ length: 2_000 }, (_, at) => {
       const end = Math.floor(((at + 0.5) / 2_000) * 2 ** 32);
       return `0199d3a0-0000-7000-8000-0000${end.toString(16).padStart(8, '0')}`;

@@ -5,9 +5,9 @@ const anywhere = new Inboxes(null);
 const elsewhere = new Inboxes('acme.inbox');
 const apart = new Inboxes('_INBOX.{namespace}');
 
-describe('where an answer may go', () => {
+describe('an allowed reply subject', () => {
   it.each(['_INBOX.a.1', '_INBOX_ops.x', '_R_.Gm3dUa.TzqT2b', '_R_.Gm3dUa', 'acme.inbox.7'])(
-    'is an inbox, what stands for one of another account, or what is configured: %s',
+    'is an inbox, an imported reply subject or under the configured prefix: %s',
     (subject) => expect(elsewhere.isAnswerable(subject, 'prod')).toBe(true),
   );
 
@@ -33,11 +33,11 @@ describe('where an answer may go', () => {
     }
   });
 
-  it('is an inbox alone where events are sent for as long as a watch lasts', () => {
+  it('must be a real inbox for the events of a watch', () => {
     expect(anywhere.isOfClient('_R_.Gm3dUa.TzqT2b', 'prod')).toBe(false);
   });
 
-  it('is an inbox of a node only where nodes ask', () => {
+  it('may be the inbox of a node only on subjects that nodes use', () => {
     const inbox = `${newNodeInbox()}.1`;
     for (const inboxes of [anywhere, elsewhere, apart]) {
       for (const namespace of ['prod', '$node', null]) {
@@ -48,8 +48,8 @@ describe('where an answer may go', () => {
   });
 });
 
-describe('a prefix for each namespace', () => {
-  it('is the only one where that namespace is answered', () => {
+describe('a per-namespace inbox prefix', () => {
+  it('is the only allowed prefix for requests to that namespace', () => {
     expect(apart.isOfClient('_INBOX.prod.7', 'prod')).toBe(true);
     for (const other of ['_INBOX.test.7', '_INBOX.production.7', '_INBOX.7', '_INBOX_prod.7']) {
       expect(apart.isOfClient(other, 'prod')).toBe(false);
@@ -57,7 +57,7 @@ describe('a prefix for each namespace', () => {
     expect(apart.isAnswerable('_R_.Gm3dUa', 'prod')).toBe(true);
   });
 
-  it('leaves open where what is about no namespace is answered', () => {
+  it('does not restrict requests without a namespace', () => {
     const own = new Inboxes('acme.{namespace}');
     for (const subject of ['_INBOX.ops.7', 'acme.ops.7']) {
       expect(own.isAnswerable(subject, null)).toBe(true);
@@ -65,7 +65,7 @@ describe('a prefix for each namespace', () => {
     }
   });
 
-  it('is named to who asked for another place', () => {
+  it('is named in the description of the allowed inboxes', () => {
     expect([anywhere, elsewhere, apart].map((inboxes) => inboxes.placesOf('prod'))).toEqual([
       '_INBOX.…',
       '_INBOX.… or acme.inbox.…',

@@ -11,7 +11,9 @@ const info = { version: '2.9.10', proto: 1, headers: true, max_payload: payloadB
 const closers: (() => Promise<void>)[] = [];
 afterEach(() => Promise.all(closers.splice(0).map((close) => close())));
 
-/** A connection to a broker that only greets, answers pings, and records what arrives. */
+/**
+ * Connects to a fake broker that only greets, answers pings and records the bytes that it receives.
+ */
 async function recorded(change = (connection: NatsConnection) => connection) {
   const sockets: Socket[] = [];
   let [received, last] = ['', ''];
@@ -28,7 +30,7 @@ async function recorded(change = (connection: NatsConnection) => connection) {
   const { port } = server.address() as AddressInfo;
   const connection = change(await connect({ port, reconnectTimeWait: 1 }));
   closers.push(() => connection.close().finally(() => server.close()));
-  /** What has arrived since the last call. */
+  /** Returns the bytes that have arrived since the last call. */
   const take = async (): Promise<string> => {
     await connection.flush();
     const taken = received;
@@ -58,8 +60,8 @@ const headerByLibrary: typeof oneHeader = (name, value) => {
   return made;
 };
 
-describe('a lean connection', () => {
-  it.each([headerByLibrary, oneHeader])("sends the library's bytes, with %p", async (own) => {
+describe('a connection with the fast publish path', () => {
+  it.each([headerByLibrary, oneHeader])('sends the same bytes as the library, with %p', async (own) => {
     const sides = [
       { ...(await recorded()), headerOf: headerByLibrary },
       { ...(await recorded(makeLean)), headerOf: own },
@@ -85,7 +87,7 @@ describe('a lean connection', () => {
     expect(await once(socket, 'data')).toEqual(['PUB a 1\r\nb\r\n']);
   });
 
-  it('leaves bytes alone that a full socket has not taken yet', async () => {
+  it('does not overwrite bytes that are still queued in a full socket', async () => {
     const { connection, take } = await recorded(makeLean);
     const payloads = Array.from({ length: 1_000 }, (_, at) => `${at}`.padEnd(20_000, '.'));
     for (const payload of payloads) connection.publish('a', payload);
@@ -93,14 +95,14 @@ describe('a lean connection', () => {
     expect((await take()) === `${expected}PING\r\n`).toBe(true);
   });
 
-  it('refuses more bytes than the broker takes, and sends none of them', async () => {
+  it('rejects a message above the limit of the broker, and sends no part of it', async () => {
     const { connection, take } = await recorded(makeLean);
     const large = 'é'.repeat(payloadBytesMax / 2 + 1);
     expect(() => connection.publish('a', large)).toThrow(/max_payload/);
     expect(await take()).toBe('PING\r\n');
   });
 
-  it('goes on after the broker has cut it off', async () => {
+  it('keeps working after the broker has closed the connection', async () => {
     const { connection, take, socket } = await recorded(makeLean);
     const statuses = connection.status();
     socket.destroy();

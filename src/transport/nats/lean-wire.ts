@@ -5,7 +5,7 @@ import type { MsgHdrs, NatsConnection, Payload, PublishOptions } from '@nats-io/
    a message, then copies all messages of an event loop turn into another, zero-filled array.
    This module writes each message once, directly into the buffer that goes to the socket. The
    library still handles login, TLS, reconnecting and reading. The wire format is:
-   
+
        PUB <subject> [reply] <bytes>␍␊<payload>␍␊
        HPUB <subject> [reply] <bytes of headers> <bytes of both>␍␊<headers><payload>␍␊ */
 

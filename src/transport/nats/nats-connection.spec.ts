@@ -8,7 +8,10 @@ const info = { server_id: 'x', version: '2.9.10', proto: 1, headers: true, max_p
 let server: Server;
 afterEach(() => void server.close());
 
-/** A broker that knows no more than how to greet; the first to come is left without an answer. */
+/**
+ * Starts a fake broker that implements only the handshake, and leaves its first client without a
+ * reply.
+ */
 function listen(): Promise<string> {
   let greeted = 0;
   server = createServer((socket: Socket) => {
@@ -26,7 +29,7 @@ function listen(): Promise<string> {
 }
 
 describe('the first connection to a broker', () => {
-  it('is tried again when the broker goes away while it greets', async () => {
+  it('is retried if the broker fails during the handshake', async () => {
     const { nats } = readConfiguration({ METAD_NODE: 'n1', NATS_URL: await listen() });
     const connection = await connectNats(nats, 'n1', { warn: () => undefined } as never);
     expect(connection.isClosed()).toBe(false);

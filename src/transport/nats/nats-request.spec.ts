@@ -36,7 +36,7 @@ function send(text: string, handle: Handler) {
   return { sent, statistics, ask };
 }
 
-/** Answers `{"say": …}` with what it says, and the rest with an error. */
+/** Replies to `{"say": …}` with the given value, and to any other request with an error. */
 const echo: Handler = (request) => {
   try {
     const { value, body } = request.read();
@@ -51,7 +51,7 @@ const codes = (body: unknown): unknown[] =>
   (body as { error?: { code: string } }[]).map((each) => each.error?.code ?? each);
 
 describe('a message with a list of requests', () => {
-  it('has one answer: the answers in the same order, whenever they come', () => {
+  it('gets one reply that lists the answers in request order', () => {
     const taken: NatsRequest[] = [];
     const { sent, statistics } = send('[{"say":1},{"say":2},{"say":3}]', (request) =>
       taken.push(request),
@@ -64,7 +64,7 @@ describe('a message with a list of requests', () => {
     expect(statistics).toMatchObject({ inFlight: 0, requests: 3, errors: 0 });
   });
 
-  it('has an error for each request that fails, and the others do not notice', () => {
+  it('gets an error for each failed request without affecting the others', () => {
     const long = JSON.stringify({ say: 'x'.repeat(64) });
     const { sent, statistics } = send(`[{"say":1},{bad},7,${long},{"say":2}]`, echo);
     const [{ body } = { body: [] }] = sent;
@@ -73,7 +73,7 @@ describe('a message with a list of requests', () => {
     expect(statistics.lastError).toMatch(/^TOO_LARGE/);
   });
 
-  it('may be empty: the answer says since when somebody listens', () => {
+  it('may be empty, and the reply then gives the age of the subscription', () => {
     const { sent, statistics } = send('[]', () => {
       throw new Error('was taken');
     });
@@ -81,7 +81,7 @@ describe('a message with a list of requests', () => {
     expect(statistics).toMatchObject({ inFlight: 0, requests: 0, errors: 0 });
   });
 
-  it('has an age, which the empty list is told until it is answered', async () => {
+  it('has its age reported to an empty list until it is answered', async () => {
     const taken: NatsRequest[] = [];
     const { sent, ask } = send('[{"say":1}]', (request) => taken.push(request));
     await new Promise((resolve) => setTimeout(resolve, 5));
@@ -97,7 +97,7 @@ describe('a message with a list of requests', () => {
     ['[{"say":1}', 'INVALID_ARGUMENT', 400],
     ['[{"say":1},]', 'INVALID_ARGUMENT', 400],
     [`[${'{},'.repeat(LIMITS.listRequestsMax)}{}]`, 'TOO_LARGE', 413],
-  ])('is refused as one, naming the limit, where it is %.12s', (text, code, status) => {
+  ])('is rejected as a whole, naming the limit, if it is %.12s', (text, code, status) => {
     const { sent, statistics } = send(text, () => {
       throw new Error('was taken');
     });
@@ -121,14 +121,14 @@ describe('answers that are too large for one message', () => {
     return sent[0]?.body;
   };
 
-  it('are told in brief from the last one on', () => {
+  it('are shortened, starting with the last', () => {
     const brief = { ...applied, brief: true, events: [], record: null };
     const small = { outcome: 'noop', version: 1, events: [], record: null };
     expect(answered(applied, small, applied)).toEqual([applied, small, brief]);
     expect(answered(small, small)).toEqual([small, small]);
   });
 
-  it('leave out the record of a refusal, and have a look-up made again', () => {
+  it('omit the record of a rejection, and ask for a look-up to be repeated', () => {
     const error = { ...refused.error, details: { version: 3, brief: true } };
     const [first, second, third] = answered(applied, refused, found) as Record<string, unknown>[];
     expect([first, second]).toEqual([applied, { error }]);
@@ -139,14 +139,14 @@ describe('answers that are too large for one message', () => {
 });
 
 describe('an error reply', () => {
-  it('has a text that a header can carry', () => {
+  it('has a text that is valid in a header', () => {
     const error = new MetadError('NOT_FOUND', `no tenant é\r\nX: y ${'z'.repeat(300)}`);
     const { statistics } = send('[{}]', (request) => request.reject(error));
     expect(statistics.lastError).toMatch(/^NOT_FOUND: no tenant X: y z+$/);
     expect(statistics.lastError).toHaveLength(200);
   });
 
-  it('takes the place of a reply that cannot be encoded', () => {
+  it('replaces a reply that cannot be encoded', () => {
     const { sent } = send('[{}]', (request) => request.reply({ count: 1n }));
     expect(codes(sent[0]?.body)).toEqual(['OUTCOME_UNKNOWN']);
   });
