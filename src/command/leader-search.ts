@@ -22,7 +22,7 @@ export const isLeaderless = (error: unknown): error is MetadError =>
 
 /**
  * Hides leader changes from clients by retrying requests that found no leader, for at most
- * `searchMsMax`. Only one waiting request per partition is retried at a time. When it gets a reply,
+ * `leaderSearchMsMax`. Only one waiting request per partition is retried at a time. When it gets a reply,
  * the others are retried too.
  *
  * Only the node that received a request from the client retries it. A request to a leader's subject

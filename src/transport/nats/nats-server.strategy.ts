@@ -46,7 +46,7 @@ class HandlerRegistry extends Server implements CustomTransportStrategy {
  * Nest's built-in NATS transport subscribes once to each pattern and wraps every body in a packet.
  * This one accepts plain JSON and lists of requests, and its subjects change at run time: a node
  * subscribes to a partition's subjects only while it leads that partition. Each subject maps to one
- * of `PATTERNS`. The connection is shared with the rest of the node and is not closed here.
+ * of `MESSAGE_PATTERNS`. The connection is shared with the rest of the node and is not closed here.
  */
 @Injectable()
 export class NatsServerStrategy extends HandlerRegistry {
