@@ -5,7 +5,7 @@ import { packetIdIn, readRequestBody, type RequestBody } from '@metad/contract/r
 import type { Logger } from '../common/logger.js';
 import { encodeJson, JsonText } from './json-text.js';
 
-/** What the subject or the path of a request says. */
+/** The names and the caller that are parsed from a request's NATS subject or HTTP path. */
 export interface Address {
   /** The tokens that follow the type of request, such as `['prod', 'AssignResource']`. */
   readonly names: readonly string[];
@@ -13,7 +13,7 @@ export interface Address {
   readonly provedBy: string | null;
 }
 
-/** What all requests of a node have in common. */
+/** Settings that are shared by all requests to a node. */
 export interface RequestSettings {
   readonly requestBytesMax: number;
   readonly logger: Pick<Logger, 'error'>;

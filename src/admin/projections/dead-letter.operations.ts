@@ -39,7 +39,7 @@ export class DeadLetterOperations {
     const { letters } = requireProjections(this.projections);
     if (await letters.skip(await waiting(letters, body.id), body.actor)) return { skipped: 1 };
     await waiting(letters, body.id); // Another node may have retried or skipped it meanwhile.
-    const message = 'earlier changes of the same record wait before this one: decide on them first';
+    const message = 'earlier changes of the same record are still waiting; retry or skip them first';
     throw new MetadError('RULE_VIOLATED', message, { rule: 'dead-letters-in-order' });
   }
 }

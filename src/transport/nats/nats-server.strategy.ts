@@ -46,7 +46,7 @@ class HandlerRegistry extends Server implements CustomTransportStrategy {
  * Nest's built-in NATS transport subscribes once to each pattern and wraps every body in a packet.
  * This one accepts plain JSON and lists of requests, and its subjects change at run time: a node
  * subscribes to a partition's subjects only while it leads that partition. Each subject maps to one
- * of `PATTERNS`. The connection is shared with the rest of the node and is not closed here.
+ * of `MESSAGE_PATTERNS`. The connection is shared with the rest of the node and is not closed here.
  */
 @Injectable()
 export class NatsServerStrategy extends HandlerRegistry {
@@ -241,7 +241,7 @@ export class NatsServerStrategy extends HandlerRegistry {
     if (inboxes.isAnswerable(reply, namespace)) return true;
     if (this.warnings.fail(namespace) === null) {
       const places = inboxes.placesOf(namespace);
-      this.log.warn({ subject, reply, places }, 'request ignored: its answer may not go there');
+      this.log.warn({ subject, reply, places }, 'ignored a request because its reply subject is not an allowed inbox');
     }
     return false;
   }
@@ -256,7 +256,7 @@ export class NatsServerStrategy extends HandlerRegistry {
       this.connection.publish(reply, payload, { headers: header });
     } catch (error) {
       // The reply exceeds the broker's limit, or the connection has just closed.
-      this.log.error({ err: error, reply }, 'an answer could not be sent');
+      this.log.error({ err: error, reply }, 'failed to send a reply');
     }
   };
 }
