@@ -1,3 +1,13 @@
+/**
+ * The projection engine. It turns committed log entries into rows in PostgreSQL, and rebuilds and
+ * verifies those rows. `OrderedProcessor` is the main loop.
+ *
+ * Invariants:
+ * - Rows and their checkpoint are committed in one transaction, so no entry is applied twice.
+ * - Checkpoints move by compare-and-set, so only one of several concurrent writers succeeds.
+ * - Handlers are deterministic, so a rebuild produces the same rows and the same digest.
+ * - A change whose handler throws is never skipped silently.
+ */
 export { keyOf } from './table/table-shape.js';
 export { READ_ONLY } from './table/table-view.js';
 export type { TableShape, Column, ColumnType, Cell, Row } from './table/table-shape.js';

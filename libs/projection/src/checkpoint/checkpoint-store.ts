@@ -4,7 +4,7 @@ import type { Fault, ProjectionVersion } from '../processor/projection-version.j
 import { RowDigest } from '../table/row-digest.js';
 import type { SqlSession } from '../postgres/sql-database.js';
 
-/** `rows`: what else must hold of a checkpoint `c`. */
+/** Builds the UPDATE that moves checkpoints. `rows` is an extra condition on checkpoint `c`. */
 const moveWhere = (rows: string): string => `UPDATE projection_checkpoint c
   SET index = n.index, term = n.term, log_time = n.log_time, digest = n.digest,
       row_count = n.row_count, updated_at = clock_timestamp()
@@ -18,22 +18,23 @@ const moveWhere = (rows: string): string => `UPDATE projection_checkpoint c
   RETURNING n.place::integer AS place`;
 
 const MOVE = { name: 'move checkpoints beside', text: moveWhere('') };
-/** Of tables in use: another node may have put the next version in their place. */
+/** Moves checkpoints only if their version is still live: another node may have replaced it. */
 const MOVE_IN_USE = {
   name: 'move checkpoints',
   text: moveWhere(`AND EXISTS (SELECT FROM projection_version v
     WHERE v.projection = c.projection AND v.version = c.version AND v.state = 'live')`),
 };
 
-/** In one order, whoever writes: else two writers could wait for each other. */
+/** Locks checkpoints in the same order for every writer, so that writers cannot deadlock. */
 const LOCK = `SELECT FROM projection_checkpoint c
   JOIN unnest($1::text[], $2::integer[], $3::integer[]) AS n(projection, version, partition)
   USING (projection, version, partition)
   ORDER BY projection, version, partition FOR UPDATE OF c`;
 
 /**
- * Keeps the tables in use of a projection as they are until the transaction ends: their writers
- * wait, and find out afterwards whether they are still in use. Resolves with their version.
+ * Blocks the writers of a projection's live tables until the transaction ends. Afterwards each
+ * writer finds out whether its tables are still live. Returns the live version number, or null if
+ * there is none.
  */
 export async function holdTables(session: SqlSession, projection: string): Promise<number | null> {
   const { rows } = await session.run<{ readonly version: number }>({
@@ -45,7 +46,7 @@ export async function holdTables(session: SqlSession, projection: string): Promi
   return rows[0]?.version ?? null;
 }
 
-/** Of shared tables: waits for those who write the same checkpoints. */
+/** Locks the checkpoints of a batch, and waits for other nodes that are writing the same ones. */
 export async function lockCheckpoints(
   session: SqlSession,
   moves: readonly CheckpointMove[],
@@ -61,11 +62,12 @@ export async function lockCheckpoints(
 const NONE: ReadonlySet<Cursor> = new Set();
 
 /**
- * Moves the checkpoints of a batch by compare-and-set on (index, term, incarnation), and on the
- * digest, which a decided letter changes at the same index. Comes first in the transaction: of two
- * writers one waits here for the other, and finds the rows moved before it has written anything.
- * Resolves with the cursors whose checkpoints were not where they were left: they stay as they are,
- * and what came through these cursors must not be written.
+ * Moves the checkpoints of a batch by compare-and-set on index, term, incarnation and digest. The
+ * digest is compared because retrying a dead letter changes it without changing the index.
+ *
+ * This step must come first in the transaction, so that the slower of two writers waits here and
+ * detects the conflict before it writes any rows. Returns the cursors whose comparison failed.
+ * Their checkpoints stay unchanged, and their rows must not be written.
  */
 export async function moveCheckpoints(
   session: SqlSession,
@@ -94,18 +96,18 @@ export async function moveCheckpoints(
   return new Set(moves.filter((_, at) => !moved.has(at + 1)).map(({ cursor }) => cursor));
 }
 
-/** What a writer remembers of the tables in use of one projection. */
+/** The version and progress of a projection's live tables, as a writer last saw them. */
 export interface RememberedTables {
   readonly projection: string;
   readonly version: number;
-  /** The sum of the checkpoints' indexes: whatever the tables held before, it was less. */
+  /** The sum of the checkpoint indexes. Every earlier state of the tables has a smaller sum. */
   readonly indexes: number;
 }
 
 /**
- * Compares the database with what was last written, in one statement. Throws `DatabaseWentBack`
- * when it holds less, or no tables of a projection. It may hold more, and others may be in use:
- * other nodes write, too.
+ * Checks in one statement that the database still holds everything that this node wrote. Throws
+ * `DatabaseWentBack` if a projection's checkpoints are lower or it has no live version. Higher
+ * checkpoints or a different live version are normal, because other nodes also write.
  */
 export async function confirmCheckpoints(
   session: SqlSession,
@@ -119,11 +121,11 @@ export async function confirmCheckpoints(
   for (const { projection, version, indexes } of remembered) {
     const found = rows.find((row) => row.projection === projection);
     if (!found) {
-      throw new DatabaseWentBack(`no version of ${projection} is in use, where ${version} was`);
+      throw new DatabaseWentBack(`projection ${projection} has no live version, but version ${version} was live before`);
     }
     if (found.version !== version || found.indexes >= indexes) continue;
     const held = `the tables of ${projection} hold ${found.indexes} entries`;
-    throw new DatabaseWentBack(`${held}, where ${indexes} were written`);
+    throw new DatabaseWentBack(`${held}, but ${indexes} were written`);
   }
 }
 
@@ -141,8 +143,8 @@ interface CheckpointRow {
 const COLUMNS = 'projection, partition, index, term, log_time, digest, row_count, incarnation';
 
 /**
- * Sets the cursors of a version to what the database holds, one for every given partition; those
- * that have no row yet begin at 0. Returns the incarnations found, to be compared with the log's.
+ * Loads a version's cursors from the stored checkpoints. A partition without a checkpoint gets one
+ * at index 0. Returns the stored incarnations, which the caller compares with the log's.
  */
 export async function loadCursors(
   session: SqlSession,
@@ -173,8 +175,8 @@ export async function loadCursors(
 }
 
 /**
- * Sets the cursors of some partitions to what the database holds, of all versions at once: of those
- * that `isWanted` when it has answered.
+ * Reloads the cursors of the given partitions for all versions in one statement. Skips partitions
+ * for which `isWanted` is false when the result arrives.
  */
 export async function readCursors(
   session: SqlSession,
@@ -196,16 +198,19 @@ export async function readCursors(
   for (const version of versions) {
     if (rows.some((row) => row.projection === version.name)) continue;
     if (version.cursors.size === 0) continue;
-    // What is remembered of them is worth nothing.
+    // The checkpoints were deleted, so the cursors in memory are invalid.
     version.cursors.clear();
-    throw new FencedError(`the checkpoints of ${version.name} are gone`);
+    throw new FencedError(`the checkpoints of projection ${version.name} have been deleted`);
   }
 }
 
-/** Until this node opens the tables that are in use, which its lists show already. */
+/**
+ * Stops a version that another node has replaced, until this node opens the new live tables. List
+ * queries already read the new tables.
+ */
 const REPLACED: Fault = {
   kind: 'ahead',
-  reason: 'another node has put other tables in use, and these are gone',
+  reason: 'another node has activated a new version of the tables and dropped this version',
 };
 
 function setCursor(version: ProjectionVersion, row: CheckpointRow): void {
@@ -217,10 +222,13 @@ function setCursor(version: ProjectionVersion, row: CheckpointRow): void {
 
 const OUTDATED: Fault = {
   kind: 'outdated',
-  reason: 'its digests were kept by another version of this program: it is to be built anew',
+  reason: 'the row digests were computed by a different release of metad; the tables need a rebuild',
 };
 
-/** Null for a digest by another rule; a checkpoint at the beginning has none yet. */
+/**
+ * Parses a checkpoint's digest. Returns null if it was computed by another version of the digest
+ * algorithm. A checkpoint at index 0 without rows has the empty digest.
+ */
 function digestOf({ digest, index, row_count: rows }: CheckpointRow): RowDigest | null {
   if (Number(index) === 0 && Number(rows) === 0) return new RowDigest();
   return RowDigest.parse(digest, Number(rows));

@@ -2,8 +2,8 @@ import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
 import type { RowDigest } from '../table/row-digest.js';
 
 /**
- * How far one version of one projection has absorbed one partition, and the digest of its rows at
- * that index. Moves with the rows, in the same transaction.
+ * The last log entry of a partition that a projection version has applied, and the digest of its
+ * rows at that entry. A checkpoint is committed in the same transaction as the rows.
  */
 export interface Checkpoint {
   readonly index: LogIndex;
@@ -13,14 +13,14 @@ export interface Checkpoint {
   readonly digest: RowDigest;
 }
 
-/** Which row of the checkpoints. */
+/** The primary key of a row in the checkpoint table. */
 interface CursorName {
   readonly projection: string;
   readonly version: number;
   readonly partition: PartitionId;
 }
 
-/** Where the fold of one projection version over one partition stands in memory. */
+/** The in-memory position of one projection version in the log of one partition. */
 export class Cursor {
   readonly projection: string;
   readonly version: number;
@@ -46,32 +46,30 @@ export class Cursor {
   }
 }
 
-/**
- * A cursor's step in one batch: the row moves from `from` to where the cursor stands at the end.
- */
+/** The positions of a cursor before and after a batch, for the update of its stored checkpoint. */
 export interface CheckpointMove {
   readonly cursor: Cursor;
   readonly from: Checkpoint;
   readonly to: Checkpoint;
 }
 
-/** Another writer was there: this one must forget what it holds and read again. */
+/** Thrown when another writer has written first. The caller must reload its checkpoints. */
 export class FencedError extends Error {
   override readonly name = 'FencedError';
 
   constructor(detail: string) {
-    super(`another writer was here: ${detail}`);
+    super(`conflict with another writer: ${detail}`);
   }
 }
 
 /**
- * The database no longer holds what was written: it lost its last commits, or an older copy took
- * its place, or other tables are in use. Nothing that is remembered of it counts any more.
+ * Thrown when the database no longer holds what this node wrote, because it lost its last commits,
+ * was replaced by an older copy, or has other live tables. All cached state must be discarded.
  */
 export class DatabaseWentBack extends Error {
   override readonly name = 'DatabaseWentBack';
 
   constructor(detail: string) {
-    super(`the database went back: ${detail}`);
+    super(`the database has lost committed data: ${detail}`);
   }
 }

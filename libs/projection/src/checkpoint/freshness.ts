@@ -7,7 +7,7 @@ interface FreshnessPorts {
   readonly processor: OrderedProcessor;
   readonly clock: Clock;
   partitions(): readonly PartitionId[];
-  /** Null while this node is cut off from a partition's leader, or there is none. */
+  /** Returns the partition's leader, or null if there is none or this node cannot reach it. */
   leaderOf(partition: PartitionId): string | null;
   onTrouble(reason: string, error: unknown): void;
 }
@@ -15,23 +15,24 @@ interface FreshnessPorts {
 const everyMs = 1_000;
 
 /**
- * Writes into the schema how fresh its tables are, also while nothing else is written: readers in
- * SQL know of no node that they could ask.
+ * Starts a task that records in the schema, once per second, how current the tables are. The task
+ * runs even when no rows are written, because SQL clients cannot ask a node.
  */
 export function noteFreshness(ports: FreshnessPorts): Rounds {
   const rounds = new Rounds(
     ports.clock,
     everyMs,
     () => note(ports),
-    (error) => ports.onTrouble('it was not noted how fresh the tables are', error),
+    (error) => ports.onTrouble('failed to record the freshness of the projection tables', error),
   );
   rounds.start();
   return rounds;
 }
 
 /**
- * Without a leader this node may lack what others know: then it says nothing. Nor does it of tables
- * that hold less than it has written: the database may have gone back.
+ * Records the time up to which each projection is current. Records nothing while a partition has no
+ * leader, because this node may then be missing entries. Skips tables that hold less than this node
+ * wrote, because the database may have lost commits.
  */
 async function note(ports: FreshnessPorts): Promise<void> {
   const { database, processor, clock } = ports;

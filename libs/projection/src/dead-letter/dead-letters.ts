@@ -25,14 +25,15 @@ interface DeadLetterPorts {
   onTrouble(reason: string, error: unknown): void;
 }
 
-/** How often the changes that follow a skipped one are retried. */
+/** Interval between retries of the changes that follow a skipped dead letter. */
 const resumeIntervalMs = 1_000;
-/** How often a retry is attempted when another node writes the same partition concurrently. */
+/** Maximum attempts to retry a dead letter while another node writes the same partition. */
 const attemptsMax = 20;
 
 /**
- * The changes that wait for an operator. A record with a waiting letter is parked: to keep their
- * order, its later changes also become letters until all of them have been retried or skipped.
+ * Lists, retries and skips dead letters: changes that a handler rejected and that wait for an
+ * operator. A record with a waiting letter is parked: to keep their order, its later changes also
+ * become letters until all of them have been retried or skipped.
  */
 export class DeadLetters {
   private readonly rounds: Rounds;
@@ -127,8 +128,8 @@ export class DeadLetters {
   }
 
   /**
-   * Must run between two batches. If another node writes the same rows or decides the same letters
-   * in the meantime, the checkpoints and then the letters are read again.
+   * Applies a record's waiting dead letters. Must run between two batches. If another node writes
+   * the same rows or resolves the same letters meanwhile, reloads the checkpoints and tries again.
    */
   private async replay(letter: StoredLetter, actor: string): Promise<number> {
     const version = this.versionOf(letter);
@@ -146,7 +147,10 @@ export class DeadLetters {
     }
   }
 
-  /** `before` is the state of the record that its rows reflect. May reject with `FencedError`. */
+  /**
+   * Commits the rows of retried dead letters. `before` is the state of the record that its current
+   * rows reflect. May reject with `FencedError`.
+   */
   private async write(
     version: ProjectionVersion,
     letters: readonly StoredLetter[],
@@ -191,7 +195,7 @@ export class DeadLetters {
     if (found) return found;
     const { projection, version } = letter;
     throw new Error(
-      `version ${version} of ${projection} is not live, so its letters cannot be decided`,
+      `version ${version} of ${projection} is not live, so its dead letters cannot be retried or skipped`,
     );
   }
 }
@@ -207,7 +211,7 @@ async function decide(
     { id: Any(ids), state: 'waiting' },
     { state, decidedBy: actor, decidedAt: databaseTime },
   );
-  if (affected !== ids.length) throw new FencedError('another node has decided the letters');
+  if (affected !== ids.length) throw new FencedError('another node has already retried or skipped the dead letters');
 }
 
 async function setReason(

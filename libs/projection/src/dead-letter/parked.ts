@@ -9,13 +9,16 @@ interface ParkedRow {
   readonly reason: string;
 }
 
-/** Why a change waits that follows a skipped one: `DeadLetters` hands it to its projection soon. */
+/**
+ * The stored reason of a dead letter that waits only because the previous change was skipped.
+ * `DeadLetters` retries such letters automatically.
+ */
 export const AFTER_SKIPPED = 'the change before it was skipped';
 
 /**
- * Parks the records whose newest letter was not retried, and no others but those whose handler has
- * just failed. Behind a waiting letter the next changes must queue; behind a skipped one the rows
- * are not what the next change takes them for.
+ * Reloads the set of parked records: those whose newest dead letter was not retried, and those
+ * whose handler has just failed. After a waiting letter, later changes must queue to keep their
+ * order. After a skipped letter, the rows do not match the state that the next change expects.
  */
 export async function loadParked(session: SqlSession, version: ProjectionVersion): Promise<void> {
   const { rows } = await session.run<ParkedRow>({

@@ -1,15 +1,16 @@
 import type { CommittedEvent, StoredRecord } from '@metad/eventsourcing';
 import type { Row, TableShape } from '../table/table-shape.js';
 
-/** Where a handler puts the rows of one change. Nothing reaches the database before the batch. */
+/** Collects the rows that a handler produces for a change. They are written with the batch. */
 export interface RowSink {
   /**
-   * The rows that a record had and those that it has now. Rows of the same key are replaced, rows
-   * that are only in `before` are deleted. Both must be what the same function made of the record
-   * before and after the change: the digest moves by their difference.
+   * Replaces a record's old rows with its new ones. Rows with the same key are overwritten, and
+   * rows that are only in `before` are deleted. Both lists must come from the same function,
+   * applied to the record before and after the change, because the digest is updated by their
+   * difference.
    */
   replace(table: TableShape, before: readonly Row[], after: readonly Row[]): void;
-  /** Adds a row to a table that is only ever added to. */
+  /** Adds a row to an append-only table. */
   append(table: TableShape, row: Row): void;
 }
 
@@ -19,16 +20,16 @@ export interface RowSink {
  * depend only on its arguments, so that a rebuild produces the same rows.
  */
 export interface ProjectionHandler {
-  /** The only kind whose records have rows; left out where several have. */
+  /** The kind of record that this projection covers. Omitted if it covers several kinds. */
   readonly kind?: string;
   handle(event: CommittedEvent, rows: RowSink): void;
   /**
-   * The rows of a record as it stands, when the projection is a function of the present records
-   * alone. It allows a rebuild from a snapshot and verification against the state machine. Absent
-   * when rows tell of the past (history).
+   * Returns the rows for a record's current state. Implement it if the rows depend only on current
+   * records: it enables rebuilds from a snapshot and verification against the state machine.
+   * History projections omit it.
    */
   rowsOf?(record: StoredRecord): readonly TableRows[];
-  /** For rows that tell of the past: what stands for the past of a record found in a snapshot. */
+  /** Adds the initial history rows for a record when a history is rebuilt from a snapshot. */
   beginWith?(record: StoredRecord, rows: RowSink): void;
 }
 
@@ -37,35 +38,35 @@ export interface TableRows {
   readonly rows: readonly Row[];
 }
 
-/** What a handler that fails does to its projection. Never skips silently. */
+/** What happens to a projection when its handler throws. A change is never skipped silently. */
 export type FailurePolicy =
-  /** The projection stops before that entry; others go on. */
+  /** The projection stops before the failing entry. Other projections continue. */
   | 'halt'
-  /** That record's changes, this one and all later ones, wait in order as dead letters. */
+  /** The failing change and all later changes of its record wait, in order, as dead letters. */
   | 'park';
 
-/** What an application has declared, and may declare otherwise while there are records. */
+/** Identifies the declaration behind a projection that can change while records exist. */
 interface AppliedSource {
   /**
-   * Generation of all kinds at which its kind came: another kind of the same name has another one.
-   * Null for a projection that the application's program brings.
+   * The generation of kinds in which the projection's kind was created. A later kind with the same
+   * name has a different value. Null for a custom projection that is compiled into the application.
    */
   readonly since: number | null;
-  /** The same at which it changed last, or 0. */
+  /** The generation of kinds in which the projection's kind last changed, or 0. */
   readonly generation: number;
 }
 
-/** A projection as found in the application. */
+/** A projection's name, tables, failure policy and handler. */
 export interface ProjectionDefinition {
   readonly name: string;
   readonly tables: readonly TableShape[];
   readonly onFailure: FailurePolicy;
-  /** Names of the event classes it handles; null means every event, but no `PROLONGED`. */
+  /** Names of the event classes that the projection handles. Null means all but `PROLONGED`. */
   readonly events: ReadonlySet<string> | null;
   readonly handler: ProjectionHandler;
   /**
-   * Left out where the program brings the kind. The first table of all others is filled from the
-   * records that there are, and then put in use.
+   * Omitted for the projection of a compiled-in kind. If it is set, the projection's first table is
+   * filled from the existing records before it goes live.
    */
   readonly applied?: AppliedSource;
 }

@@ -3,12 +3,12 @@ import { DiscoveryService } from '@nestjs/core';
 import type { ProjectionDefinition } from './projection-handler.js';
 import { projectionOf } from './projection.decorator.js';
 
-/** Every projection of the application, found through Nest's discovery, sorted by name. */
+/** Finds the application's projections through Nest's discovery service. */
 @Injectable()
 export class ProjectionRegistry {
   constructor(private readonly discovery: DiscoveryService) {}
 
-  /** Throws when two projections claim one name or one table. */
+  /** Returns all projections, sorted by name. Throws if two have the same name or table. */
   definitions(): readonly ProjectionDefinition[] {
     const instances = this.discovery
       .getProviders()
@@ -18,7 +18,7 @@ export class ProjectionRegistry {
   }
 }
 
-/** Sorted by name and checked: names and tables are unique. */
+/** Sorts projections by name. Throws if two of them have the same name or table. */
 export function orderDefinitions(
   definitions: readonly ProjectionDefinition[],
 ): readonly ProjectionDefinition[] {
@@ -29,5 +29,5 @@ export function orderDefinitions(
 
 function refuseRepeats(names: readonly string[]): void {
   const repeated = names.find((name, at) => names.indexOf(name) !== at);
-  if (repeated) throw new TypeError(`two projections claim the name or table ${repeated}`);
+  if (repeated) throw new TypeError(`two projections use the same name or table: ${repeated}`);
 }

@@ -5,14 +5,15 @@ import type { Row, TableShape } from '../table/table-shape.js';
 const NO_ROWS: readonly Row[] = [];
 
 /**
- * A projection whose rows are a function of one record as it stands. A kind says which columns and
- * which cells; changes, deletions, snapshots and verification all follow from that.
+ * Base class for a projection whose rows depend only on a record's current state. A subclass
+ * defines the table and the rows of a record; the base class uses them to handle changes,
+ * deletions, snapshots and verification.
  */
 export abstract class RecordProjection<V extends Value> implements ProjectionHandler {
   abstract readonly kind: string;
   protected abstract readonly table: TableShape;
 
-  /** Pure: the same record gives the same rows on every node and in every rebuild. */
+  /** Returns a record's rows. Must be pure, so that all nodes and rebuilds get the same rows. */
   protected abstract rows(record: StoredRecord<V>): readonly Row[];
 
   handle({ kind, before, after }: CommittedEvent, rows: RowSink): void {
@@ -28,7 +29,7 @@ export abstract class RecordProjection<V extends Value> implements ProjectionHan
   }
 
   private rowsFor(record: StoredRecord): readonly Row[] {
-    // The kind was compared: its records have its values.
+    // The cast is safe because the caller has checked the record's kind.
     return this.rows(record as StoredRecord<V>);
   }
 }

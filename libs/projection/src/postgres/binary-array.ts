@@ -1,9 +1,9 @@
 import type { Cell } from '../table/table-shape.js';
 
-/** Element types of the arrays that statements take, by the server's name for them. */
+/** PostgreSQL's names for the element types that an array parameter may have. */
 export type ElementType = 'text' | 'integer' | 'bigint' | 'double precision' | 'boolean';
 
-/** Object ids of these types; they are part of the protocol and never change. */
+/** PostgreSQL's type OIDs for array elements. They are part of the protocol and never change. */
 const OIDS: Readonly<Record<ElementType, number>> = {
   text: 25,
   integer: 23,
@@ -12,16 +12,16 @@ const OIDS: Readonly<Record<ElementType, number>> = {
   boolean: 16,
 };
 
-/** Dimensions, a flag for nulls, the element's type; length and lower bound of the dimension. */
+/** Size of an array header: dimension count, null flag, element type, length and lower bound. */
 const HEADER_BYTES = 20;
 const TWO_TO_32 = 2 ** 32;
 
-/** Grows to the largest array so far; every array is copied out of it. */
+/** A reusable encoding buffer. It grows to the largest array so far, and results are copied out. */
 let scratch = Buffer.allocUnsafe(64 * 1024);
 
 /**
- * A one-dimensional array in the server's binary form, which neither side has to escape or parse.
- * Throws TypeError for a cell that is not of the element's type: a server would misread it.
+ * Encodes a one-dimensional array in PostgreSQL's binary format, which needs no escaping or
+ * parsing. Throws TypeError for a cell of the wrong type, which the server would misread.
  */
 export function binaryArray(type: ElementType, cells: readonly Cell[]): Buffer {
   let at = HEADER_BYTES;
@@ -48,7 +48,7 @@ function writeElement(type: ElementType, cell: string | number | boolean, at: nu
   switch (type) {
     case 'text': {
       if (typeof cell !== 'string') break;
-      // A UTF-16 unit takes three bytes at most.
+      // A UTF-16 code unit takes at most three bytes in UTF-8.
       reserve(at, 4 + cell.length * 3);
       const bytes = scratch.write(cell, at + 4, 'utf8');
       scratch.writeInt32BE(bytes, at);
@@ -76,10 +76,10 @@ function writeElement(type: ElementType, cell: string | number | boolean, at: nu
       scratch.writeInt32BE(1, at);
       return scratch.writeUInt8(cell ? 1 : 0, at + 4);
   }
-  throw new TypeError(`a ${typeof cell} is no ${type}`);
+  throw new TypeError(`cannot encode a ${typeof cell} as PostgreSQL type ${type}`);
 }
 
-/** Makes room for `bytes` more and returns `at`. */
+/** Grows the scratch buffer so that `bytes` more fit at offset `at`. Returns `at`. */
 function reserve(at: number, bytes: number): number {
   if (at + bytes > scratch.length) {
     const larger = Buffer.allocUnsafe(Math.max(scratch.length * 2, at + bytes));

@@ -1,15 +1,15 @@
 import type { Connection, Submittable } from 'pg';
 
-/** `COPY … FROM STDIN` answers so when the rows are in: `COPY 42`. */
+/** Matches the command tag that ends `COPY … FROM STDIN`, such as `COPY 42`. */
 const TAG = /^COPY (\d+)$/;
 
 /**
- * One `COPY … FROM STDIN` with all its rows at hand, as node-postgres submits a query of one's own.
- * The driver has no promise for such a query: `done` settles when the server is ready again.
+ * A custom node-postgres query that runs `COPY … FROM STDIN` with rows from one buffer. The driver
+ * returns no promise for custom queries, so `done` settles when the server has finished.
  */
 export class CopyIn implements Submittable {
   readonly done: Promise<number>;
-  /** The driver wraps it to watch over the time-out. */
+  /** The completion callback. node-postgres wraps it to enforce the query timeout. */
   callback: (error: Error | null, count?: number) => void = () => undefined;
   private count = 0;
 
@@ -39,13 +39,13 @@ export class CopyIn implements Submittable {
     this.callback(null, this.count);
   }
 
-  /** The server refused, or the connection is gone. */
+  /** Called by the driver if the server rejects the COPY or the connection is lost. */
   handleError(error: Error): void {
     this.callback(error);
   }
 }
 
-/** What the driver's connection can do besides what its types say. */
+/** The COPY methods of a node-postgres connection, which its type definitions omit. */
 interface CopyConnection {
   sendCopyFromChunk(chunk: Buffer): void;
   endCopyFrom(): void;

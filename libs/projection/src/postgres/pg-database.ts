@@ -12,18 +12,18 @@ import type {
 } from './sql-database.js';
 
 export interface PgDatabaseOptions {
-  /** A function is asked for every connection: passwords are renewed. */
+  /** The database URL. A function is called for each new connection, so passwords can rotate. */
   readonly url: string | (() => string);
   readonly schema: string;
   readonly connectionsMax: number;
-  /** A statement that takes longer is cancelled; the batch is then tried again. */
+  /** A statement that runs longer than this timeout is cancelled, and its batch is retried. */
   readonly statementTimeoutMs: number;
   readonly connectTimeoutMs?: number;
   /** How long a statement waits for a lock. Default 10 s. */
   readonly lockMs?: number;
-  /** Points in time are read as text, not as dates: pages are full of them. */
+  /** If true, timestamps are returned as strings. Query results have many, and need no `Date`. */
   readonly timesAsText?: boolean;
-  /** Shown in `pg_stat_activity`. */
+  /** The connection's name in `pg_stat_activity`. */
   readonly applicationName: string;
 }
 
@@ -32,7 +32,7 @@ type Backend = 'direct' | 'pooler' | 'pglite';
 
 const defaultConnectTimeoutMs = 5_000;
 
-/** Where the database is now, and who this node is there. */
+/** Returns the current connection URL of the database, including its credentials. */
 export const urlOf = ({ url }: Pick<PgDatabaseOptions, 'url'>): string =>
   typeof url === 'string' ? url : url();
 
@@ -44,14 +44,14 @@ const clientOf = (options: PgDatabaseOptions) =>
   };
 
 /**
- * `SqlDatabase` over node-postgres, with a pool of its own. Commits do not wait for the server's
- * disk (`synchronous_commit = off`): a crash loses the last transactions whole, checkpoints
- * included, and the log brings them again.
+ * Implements `SqlDatabase` with its own node-postgres pool. Commits do not wait for the server's
+ * disk (`synchronous_commit = off`): a crash loses the last transactions together with their
+ * checkpoints, and they are replayed from the log.
  *
- * Behind a pooler, such as PgBouncer in transaction mode, each transaction may run on another
- * connection of the server, which others use as well. Nothing may outlive a transaction there: each
- * begins with the settings that a connection of the server's own gets once, single statements too,
- * and no statement is prepared by name.
+ * Behind a pooler, such as PgBouncer in transaction mode, each transaction may run on a different,
+ * shared server connection, so no state may outlive a transaction. In that case every statement
+ * runs in a transaction that first applies the session settings, and no statement is prepared by
+ * name.
  *
  * PGlite has one session for all connections, so it is treated as a pooler. It also gets INSERT in
  * place of COPY.
@@ -70,11 +70,11 @@ export class PgDatabase implements SqlDatabase {
       application_name: options.applicationName,
       ...(options.timesAsText === true && { types: TIMES_AS_TEXT }),
     });
-    // An idle connection that breaks is replaced by the pool; whoever needs one next sees the
-    // state.
+    // The pool replaces an idle connection that breaks. If the server is still down, the next
+    // caller gets the error.
     this.pool.on('error', () => undefined);
-    // The server may end a connection in the very bytes with which it opens it: then nobody
-    // listens yet, and an error that nobody hears ends the process.
+    // The server may close a connection in the same packet that opens it, before any listener is
+    // attached. An unhandled `error` event would end the process.
     this.pool.on('connect', (client) => client.on('error', () => undefined));
   }
 
@@ -99,7 +99,7 @@ export class PgDatabase implements SqlDatabase {
     return this.holding((client) => this.within(client, options, work));
   }
 
-  /** Waits for connections in use. */
+  /** Closes the pool after the connections in use have been released. */
   close(): Promise<void> {
     return this.pool.end();
   }
@@ -140,7 +140,10 @@ export class PgDatabase implements SqlDatabase {
     return { rows, count: rowCount ?? 0 };
   }
 
-  /** Gives the connection back; one that failed in any way is closed, whatever state it was in. */
+  /**
+   * Runs `work` on a pooled connection and then releases it. The connection is closed after any
+   * failure other than an ordinary SQL error.
+   */
   private async holding<T>(work: (client: PoolClient) => Promise<T>): Promise<T> {
     const client = await this.pool.connect();
     let broken = false;
@@ -160,7 +163,10 @@ export class PgDatabase implements SqlDatabase {
     }
   }
 
-  /** A pooler names itself as the process to cancel, not the process that runs the statements. */
+  /**
+   * Detects whether a new connection is direct, pooled or PGlite. A pooler reports its own process
+   * ID for cancellation, which differs from `pg_backend_pid()`.
+   */
   private async meet(client: PoolClient): Promise<void> {
     const { rows } = await client.query<{ pid: number; version: string }>(
       'SELECT pg_backend_pid() AS pid, version()',
@@ -186,14 +192,15 @@ const TIMES_AS_TEXT: CustomTypesConfig = {
 };
 
 /**
- * A frozen view is kept open while a state machine is replayed up to it, which may take minutes:
- * the server's limit, against writers that hang while they hold locks, would end it (25P03).
+ * Disables the idle timeout for snapshot transactions. Verification keeps one open for minutes
+ * while it replays a state machine. The timeout, which is meant for writers that hang while holding
+ * locks, would end it with SQLSTATE 25P03.
  */
 const IDLE_WITHOUT_LIMIT = 'idle_in_transaction_session_timeout = 0';
 
 /**
- * The client's own limits, for a server that no longer answers at all: they end the wait for a
- * connection and for a statement, and find connections out that nobody uses.
+ * Returns the client-side timeouts for a server that has stopped responding. They limit the wait
+ * for a connection and for a statement, and TCP keep-alive detects dead idle connections.
  */
 export const silenceLimits = ({
   statementTimeoutMs,
@@ -219,12 +226,12 @@ const settingsOf = ({
   'jit = off',
 ];
 
-/** The server answered with an error: the connection itself is sound, and its statements are. */
+/** True for an SQL error that leaves the connection and its prepared statements usable. */
 function isStatementError(error: unknown): boolean {
   const code = sqlStateOf(error);
   return code !== null && !/^(08|57)/.test(code) && !isOutdated(error);
 }
 
-/** The tables have changed since the statement was prepared: it would return other columns. */
+/** True if a prepared statement failed because a table change altered its result columns. */
 const isOutdated = (error: unknown): boolean =>
   sqlStateOf(error) === '0A000' && /cached plan/.test((error as Error).message);

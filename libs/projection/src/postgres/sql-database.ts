@@ -1,9 +1,9 @@
-/** One statement. `name` marks it as worth preparing once per connection. */
+/** An SQL statement. If it has a `name`, it is prepared once per connection. */
 export interface Statement {
   readonly name?: string;
   readonly text: string;
   readonly values?: readonly unknown[];
-  /** Rows of a `COPY … FROM STDIN`, in its text format; then there are no values. */
+  /** The data for `COPY … FROM STDIN`, in COPY's text format. Excludes `values`. */
   readonly rows?: Buffer;
   /** Returns an INSERT of the same rows, for PGlite, which cannot run `COPY … FROM STDIN`. */
   readonly asInsert?: () => Statement;
@@ -14,7 +14,7 @@ export interface SqlResult<R> {
   readonly count: number;
 }
 
-/** A connection inside a transaction, or outside of one for single statements. */
+/** Runs SQL statements, either inside a transaction or each on its own. */
 export interface SqlSession {
   /**
    * True in a transaction of PGlite, which runs no other statement until that transaction ends.
@@ -25,18 +25,21 @@ export interface SqlSession {
 }
 
 export interface TransactionOptions {
-  /** Sees the database as of its first statement: what verification needs. Default false. */
+  /**
+   * If true, the transaction reads one snapshot of the database, as verification requires. Default
+   * false.
+   */
   readonly frozen?: boolean;
   /**
-   * Waits for the server's disk. For what the log does not bring again: which version is in use,
-   * which tables exist, jobs. Default false.
+   * If true, the commit waits for the server's disk. Use it for data that the log cannot restore:
+   * the live version, the set of tables, and jobs. Default false.
    */
   readonly durable?: boolean;
-  /** How long a statement waits for a lock. Default: as everywhere in the database. */
+  /** How long a statement waits for a lock. Defaults to the database's `lockMs` option. */
   readonly lockMs?: number;
 }
 
-/** The projection database: one schema of one node. */
+/** A node's access to the PostgreSQL schema that holds the projections. */
 export interface SqlDatabase extends SqlSession {
   /** Commits when `work` resolves and rolls back when it rejects. */
   transaction<T>(
@@ -53,22 +56,25 @@ export const joining = (session: SqlSession): SqlDatabase => ({
   close: async () => undefined,
 });
 
-/** What a failed statement lets the writer conclude. */
+/** The classes of SQL failure, which determine whether the writer retries. */
 type SqlFailure =
-  /** The database is away, overloaded, full or restarting: wait and try the same again. */
+  /** The database is unreachable, overloaded, full or restarting. Wait and retry. */
   | 'unavailable'
-  /** A value that a column cannot hold: the same batch fails again. */
+  /** A column cannot hold a value, so the same batch would fail again. */
   | 'badData'
-  /** Anything else: an operator must look, the writer tries again slowly. */
+  /** Any other failure. It needs an operator's attention, and the writer retries slowly. */
   | 'other';
 
-/** The five characters with which a server says what went wrong; null for any other error. */
+/** Returns the five-character SQLSTATE code of a PostgreSQL error, or null for other errors. */
 export function sqlStateOf(error: unknown): string | null {
   const code = (error as { readonly code?: unknown } | null)?.code;
   return typeof code === 'string' && /^[0-9A-Z]{5}$/.test(code) ? code : null;
 }
 
-/** Sorts errors by SQLSTATE class; what carries none came from the connection, or from us. */
+/**
+ * Classifies an error by its SQLSTATE. An error without one counts as a connection failure, unless
+ * it is a TypeError or RangeError from this code.
+ */
 export function failureOf(error: unknown): SqlFailure {
   if (error instanceof TypeError || error instanceof RangeError) return 'other';
   const code = sqlStateOf(error);

@@ -1,20 +1,23 @@
-/** A statement is worth preparing once it has come so often. */
+/** Number of uses after which a statement is prepared. */
 const USES_MIN = 8;
-/** Each connection keeps the plans of so many at most; those that come later are planned anew. */
+/** Maximum prepared statements per connection. Further statements are planned on every use. */
 const NAMES_MAX = 128;
-/** Texts that are counted at a time; then counting begins anew. */
+/** Maximum number of distinct statements whose uses are counted. At the limit, all counts reset. */
 const COUNTED_MAX = 1_024;
 
 /**
- * Names for reading statements, by which a connection prepares them once: to plan one takes longer
- * than to find a page of rows. Their texts follow from what clients ask for, so there may be any
- * number of them.
+ * Assigns names to frequent queries, so that each connection prepares them once. Planning a query
+ * takes longer than fetching a page of rows. The number of names is limited, because clients can
+ * cause any number of distinct queries.
  */
 export class StatementNames {
   private readonly names = new Map<string, string>();
   private readonly uses = new Map<string, number>();
 
-  /** To be asked for every use. Undefined for a text that is not worth it, or came too late. */
+  /**
+   * Counts a use of a query and returns its prepared-statement name. Returns undefined if the query
+   * is still rare or all names are taken.
+   */
   nameOf(text: string): string | undefined {
     const known = this.names.get(text);
     if (known !== undefined || this.names.size === NAMES_MAX) return known;

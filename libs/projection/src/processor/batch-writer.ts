@@ -6,7 +6,10 @@ import type { RowBuffer } from '../table/row-buffer.js';
 import type { Fault, ProjectionVersion, VersionedTable } from './projection-version.js';
 import { appendStatement, deleteStatement, upsertStatement } from '../table/statements.js';
 
-/** A batch that is full: what it writes no longer changes while the next one gathers. */
+/**
+ * A finished batch whose checkpoint moves are fixed, so that the next batch can advance the
+ * cursors.
+ */
 export interface SealedBatch {
   readonly batch: Batch;
   readonly moves: readonly CheckpointMove[];
@@ -14,7 +17,7 @@ export interface SealedBatch {
 
 export const seal = (batch: Batch): SealedBatch => ({ batch, moves: batch.moves() });
 
-/** By SQLSTATE: what is wrong with one table, while others can be written. */
+/** The SQLSTATE codes of errors that affect one table and leave the other tables writable. */
 const TABLE_FAULTS: Readonly<Record<string, Fault['kind']>> = {
   '42P01': 'missing',
   '42703': 'missing',
@@ -22,15 +25,15 @@ const TABLE_FAULTS: Readonly<Record<string, Fault['kind']>> = {
   '55P03': 'locked',
 };
 
-/** What an error says of the one table that a statement is about; null: nothing. */
+/** Returns whether an error means that a table is `missing` or `locked`, or null if neither. */
 export const tableFaultOf = (error: unknown): Fault['kind'] | null =>
   TABLE_FAULTS[sqlStateOf(error) ?? ''] ?? null;
 
-/** Nothing of the batch was written, because of one table. */
+/** Thrown when a whole batch is rolled back because one table is locked or missing. */
 export class TableFailure extends Error {
   override readonly name = 'TableFailure';
 
-  /** SQLSTATE of what the server said. */
+  /** The SQLSTATE code of the underlying PostgreSQL error. */
   readonly code: string | null;
 
   constructor(
@@ -42,7 +45,10 @@ export class TableFailure extends Error {
     this.code = sqlStateOf(cause);
   }
 
-  /** Holds back the version that has the table, so that the others go on. False: none has it. */
+  /**
+   * Stops the projection version that owns the failed table, so that the others can continue.
+   * Returns false if none of `versions` owns the table.
+   */
   holdBack(
     versions: readonly ProjectionVersion[],
     ports: { onTrouble?(reason: string, error: unknown): void },
@@ -55,22 +61,23 @@ export class TableFailure extends Error {
   }
 }
 
-/** Whoever locks a table holds up the others' rows for so long, once. */
+/** Lock timeout of a batch. A locked table delays the other projections once, for this long. */
 const lockMs = 1_000;
 
 export interface WritePorts {
   readonly database: SqlDatabase;
   readonly incarnation: string;
-  /** True where others write too, each what is theirs: a lost race then costs a cursor alone. */
+  /** True if other nodes write the same tables. A conflict then drops only one cursor's rows. */
   readonly isShared?: boolean;
 }
 
 /**
- * Writes a batch in one transaction: checkpoints by compare-and-set, then per table the deletions
- * and the upserts, then dead letters and what else belongs to it. Where another writer was, it
- * rejects with `FencedError`; in shared tables it leaves out what came through the cursors that the
- * other one has moved, and resolves with these. Rejects with `TableFailure` when one table is
- * locked or gone.
+ * Writes a batch in one transaction: first the checkpoints by compare-and-set, then each table's
+ * deletions and upserts, then the dead letters, and finally the statements of `also`.
+ *
+ * If another writer has moved a checkpoint, rejects with `FencedError`. For shared tables it
+ * instead omits the rows of the affected cursors and returns those cursors. Rejects with
+ * `TableFailure` if a table is locked or missing.
  */
 export async function writeBatch(
   { database, incarnation, isShared }: WritePorts,
@@ -83,7 +90,7 @@ export async function writeBatch(
       const lost = await moveCheckpoints(session, incarnation, moves, isShared);
       if (lost.size > 0 && isShared !== true) {
         const held = moves.length - lost.size;
-        throw new FencedError(`${held} of ${moves.length} checkpoints were where we left them`);
+        throw new FencedError(`only ${held} of ${moves.length} checkpoints had the expected position`);
       }
       for (const buffer of batch.tables()) await writeRows(session, buffer, lost);
       for (const letter of batch.deadLetters()) {
@@ -96,7 +103,7 @@ export async function writeBatch(
   );
 }
 
-/** `lost`: cursors whose rows another writer wrote. */
+/** Writes a table's buffered rows, except for cursors in `lost`, which another writer has moved. */
 async function writeRows(
   session: SqlSession,
   buffer: RowBuffer,
@@ -120,7 +127,7 @@ async function writeRows(
   }
 }
 
-/** True when every checkpoint stands where the batch puts it: its lost commit did happen. */
+/** Returns true if all checkpoints match the batch's end: it committed, but the reply was lost. */
 export async function wasWritten(database: SqlDatabase, { moves }: SealedBatch): Promise<boolean> {
   const { rows } = await database.run<{ readonly reached: string }>({
     text: `SELECT count(*) AS reached FROM projection_checkpoint c
@@ -139,8 +146,8 @@ export async function wasWritten(database: SqlDatabase, { moves }: SealedBatch):
 }
 
 /**
- * Rejects with `FencedError` when the letters that this one was to wait behind have been decided by
- * somebody else: the change is then to be handled.
+ * Stores a dead letter. Rejects with `FencedError` if it should queue behind earlier letters that
+ * another node has since retried or skipped, because the change must then go to the handler.
  */
 async function insertLetter(session: SqlSession, letter: DeadLetter): Promise<void> {
   const { cursor, entry, change, reason, follows } = letter;
@@ -169,5 +176,5 @@ async function insertLetter(session: SqlSession, letter: DeadLetter): Promise<vo
       follows,
     ],
   });
-  if (count === 0) throw new FencedError(`the letters of ${change.key} were decided`);
+  if (count === 0) throw new FencedError(`the dead letters of record ${change.key} have already been retried or skipped`);
 }

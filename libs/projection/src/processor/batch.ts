@@ -13,31 +13,31 @@ import { keyOf, rowText, type Row, type TableShape } from '../table/table-shape.
 
 /** A change that waits for an operator instead of being projected. */
 export interface DeadLetter {
-  /** Through which the change came. */
+  /** The cursor of the projection version and partition that the change belongs to. */
   readonly cursor: Cursor;
   readonly entry: AppliedEntry;
   readonly change: RecordChange;
   readonly reason: string;
-  /** True for a change that waits only because an earlier one of its record does. */
+  /** True if the change waits only because an earlier change of its record is waiting. */
   readonly follows: boolean;
 }
 
 /**
- * What one transaction writes: rows of many projections and partitions, dead letters, and every
- * checkpoint that moved. Cursors move as changes are folded in, so a batch that is given up must be
- * followed by reading the checkpoints again.
+ * The contents of one transaction: rows of many projections and partitions, dead letters, and the
+ * checkpoints that moved. Cursors advance as changes are added, so the checkpoints must be reloaded
+ * after a batch is discarded.
  */
 export class Batch {
   private readonly starts = new Map<Cursor, Checkpoint>();
   private readonly buffers = new Map<VersionedTable, RowBuffer>();
   private readonly letters: DeadLetter[] = [];
   private readonly sink = new BatchSink(this);
-  /** Changes folded in, over all projections: what the batch is bounded by. */
+  /** Number of changes in the batch, over all projections. It limits the batch's size. */
   changes = 0;
-  /** Entries, counted once per partition however many projections took them. */
+  /** Number of log entries in the batch. An entry counts once, however many projections use it. */
   entries = 0;
 
-  /** The entries themselves, when somebody wants them after the batch is written; else empty. */
+  /** The batch's log entries, kept for the `onWritten` callback. Empty unless `collects` is set. */
   readonly collected: AppliedEntry[] = [];
 
   constructor(
@@ -54,7 +54,7 @@ export class Batch {
     return this.starts.size === 0;
   }
 
-  /** Moves a cursor onto `entry`, remembering where it stood before the batch. */
+  /** Advances a cursor to `entry`, and remembers its position at the start of the batch. */
   move(cursor: Cursor, entry: AppliedEntry): void {
     this.touch(cursor);
     cursor.index = entry.index;
@@ -62,7 +62,9 @@ export class Batch {
     cursor.time = entry.time;
   }
 
-  /** Remembers a cursor's start before its digest moves. */
+  /**
+   * Remembers a cursor's position at the start of the batch. Call it before changing the digest.
+   */
   touch(cursor: Cursor): void {
     if (!this.starts.has(cursor)) this.starts.set(cursor, cursor.checkpoint());
   }
@@ -86,7 +88,7 @@ export class Batch {
     this.eventBus.publish(createEvent(change, entry), dispatch);
   }
 
-  /** Adds the rows of a record that begins with the tables: a rebuild from a snapshot. */
+  /** Adds the initial rows of a record during a rebuild from a snapshot. */
   load(version: ProjectionVersion, cursor: Cursor, record: StoredRecord): void {
     const { handler } = version.definition;
     this.touch(cursor);
@@ -119,7 +121,7 @@ export class Batch {
     return buffer;
   }
 
-  /** Taken once, when the batch is full: what the cursors reach in later batches is not part. */
+  /** Returns the checkpoint moves. Call it once, before a later batch advances the cursors. */
   moves(): readonly CheckpointMove[] {
     return [...this.starts].map(([cursor, from]) => ({ cursor, from, to: cursor.checkpoint() }));
   }
@@ -133,7 +135,7 @@ export class Batch {
   }
 }
 
-/** The sink handed to handlers; one object per batch, pointed at the change being folded. */
+/** The `RowSink` that handlers receive. Each batch has one, which is reused for every change. */
 class BatchSink implements RowSink {
   private version: ProjectionVersion | null = null;
   private cursor: Cursor | null = null;
@@ -158,7 +160,7 @@ class BatchSink implements RowSink {
     }
   }
 
-  /** The usual case, one record in one row. */
+  /** Handles the common case in which a record has at most one row. */
   private replaceOne(buffer: RowBuffer, cursor: Cursor, before?: Row, after?: Row): void {
     const { seed, shape } = buffer.table;
     if (before) {
@@ -173,7 +175,7 @@ class BatchSink implements RowSink {
     }
   }
 
-  /** A record in many rows: those that stay as they are cost no write. */
+  /** Replaces the rows of a record that has several. Unchanged rows are not written. */
   private replaceMany(
     buffer: RowBuffer,
     cursor: Cursor,
@@ -197,7 +199,7 @@ class BatchSink implements RowSink {
     }
   }
 
-  /** Most changes of a record leave what it gives to the sums as it is. */
+  /** Updates a record's contribution to a table of sums. Most changes leave it the same. */
   private replaceAdded(
     buffer: RowBuffer,
     cursor: Cursor,
@@ -225,7 +227,7 @@ class BatchSink implements RowSink {
 
   private target(shape: TableShape): [VersionedTable, Cursor] {
     const { version, cursor } = this;
-    if (!version || !cursor) throw new TypeError('a sink is used only while its handler runs');
+    if (!version || !cursor) throw new TypeError('a RowSink can be used only while its handler is running');
     return [version.tableOf(shape), cursor];
   }
 }

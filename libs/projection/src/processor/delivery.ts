@@ -19,26 +19,26 @@ export const defaultBackOff: BackOff = { firstMs: 50, mostMs: 2_000 };
 interface DeliveryPorts extends WritePorts {
   readonly clock: Clock;
   readonly backOff: BackOff;
-  /** Called before each wait, and with null once the database answered again. */
+  /** Called with the error before each retry delay, and with null after a successful write. */
   onWaiting(reason: string | null): void;
   isStopped(): boolean;
   /**
-   * True for a writer that makes other batches when one takes longer than a statement may, or when
-   * one of its tables is locked: trying the same one again would end alike.
+   * True if the caller builds a new batch after a statement timeout or a locked table. Such errors
+   * are then thrown, because retrying the same batch would fail again.
    */
   readonly makesOthers?: boolean;
 }
 
-/** The server cancelled a statement, as it took too long. */
+/** The SQLSTATE code with which PostgreSQL cancels a statement that exceeds its timeout. */
 const QUERY_CANCELED = '57014';
 
 export const isTooSlow = (error: unknown): boolean => sqlStateOf(error) === QUERY_CANCELED;
 
 /**
- * Writes a batch, however long the database is away: the same batch is tried again with back-off,
- * and a commit whose answer was lost is recognized by its checkpoints. Rejects when trying again
- * cannot help (fenced, data that a column refuses, a table that is gone) or when the processor
- * stops. Resolves with the cursors that another writer of shared tables has moved.
+ * Writes a batch, and retries with backoff for as long as the database is unreachable. A commit
+ * whose reply was lost is recognized by its checkpoints. Rejects if the processor stops or a retry
+ * cannot help: a conflict with another writer, invalid data or a missing table. Returns the cursors
+ * that another writer of shared tables has moved.
  */
 export async function deliver(
   ports: DeliveryPorts,
@@ -65,11 +65,11 @@ export async function deliver(
 export const backOffMs = ({ firstMs, mostMs }: BackOff, attempt: number): number =>
   Math.min(mostMs, firstMs * 2 ** Math.min(attempt, 16));
 
-/** Waits before attempt `attempt + 1` of something that failed; longer each time, up to 2 s. */
+/** Waits before retrying a failed operation. The delay doubles with each attempt, up to 2 s. */
 export const backOffDelay = (clock: Clock, attempt: number): Promise<void> =>
   delay(clock, backOffMs(defaultBackOff, attempt));
 
-/** What an operator needs to read: the SQLSTATE if there is one, and the message. */
+/** Formats an error for operators: its code, such as the SQLSTATE, followed by its message. */
 export function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = (error as { readonly code?: unknown }).code;

@@ -2,22 +2,28 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 
 /**
- * Committed entries as applied, in order, per partition: what a processor pulls. Every index
- * appears, also when nothing changed; the index is the only cursor.
+ * Supplies the processor with each partition's applied entries, in log order. Every index appears,
+ * even if its entry changed nothing, so an index is all that a reader needs to resume.
  */
 export interface EntrySource {
-  /** Highest index that can be read. */
+  /** Returns the highest log index that can be read in the partition. */
   head(partition: PartitionId): LogIndex;
-  /** Entries after `after`, contiguous, at most `entriesMax`; empty at the head. */
+  /**
+   * Returns up to `entriesMax` consecutive entries after index `after`, or none at the log's end.
+   */
   read(
     partition: PartitionId,
     after: LogIndex,
     entriesMax: number,
   ): Promise<readonly AppliedEntry[]>;
-  /** True if a read after `after` needs a replay; one at a time is followed to its end. */
+  /**
+   * True if reading after index `after` needs a log replay. Callers finish one replay at a time.
+   */
   isReplayed?(partition: PartitionId, after: LogIndex): boolean;
-  /** A reader that stood at `from` stands at `to` without having read: what follows is kept. */
+  /** Reports that a reader skipped from index `from` to `to`, so that later entries stay cached. */
   moved?(partition: PartitionId, from: LogIndex, to: LogIndex): void;
-  /** Calls `listener` after `head` moved; returns what ends that. */
+  /**
+   * Calls `listener` whenever a partition's head advances. Returns a function that unsubscribes.
+   */
   onAdvance(listener: (partition: PartitionId) => void): () => void;
 }

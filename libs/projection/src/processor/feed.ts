@@ -5,7 +5,7 @@ import type { Cursor } from '../checkpoint/checkpoint.js';
 import type { EntrySource } from './entry-source.js';
 import { recordKey, type ProjectionVersion } from './projection-version.js';
 
-/** A change could not be folded in: the batch is to be given up. */
+/** Thrown when a projection's handler fails on a change. The batch must be discarded. */
 export class HandlerFailure extends Error {
   override readonly name = 'HandlerFailure';
 
@@ -20,7 +20,7 @@ export class HandlerFailure extends Error {
     super(`projection ${version.name} failed on ${change.type} of ${change.key}: ${reason}`);
   }
 
-  /** Lets the other versions go on: the record waits, or its whole version does. */
+  /** Parks the failing record or stops its projection, so that other projections can continue. */
   holdBack(ports: { onTrouble?(reason: string, error: unknown): void }): void {
     const { version, change, message } = this;
     ports.onTrouble?.(message, this);
@@ -33,26 +33,27 @@ export class HandlerFailure extends Error {
   }
 }
 
-/** The tables have an earlier declaration, which has no place for what the record holds. */
+/** Thrown when a record needs a column that was declared after the live tables were built. */
 class ColumnLacking extends Error {
   constructor(column: string) {
-    super(`its tables have no column ${column} yet: others are being built`);
+    super(`the live tables have no column ${column} yet; new tables are being built`);
   }
 }
 
 export interface FeedLimits {
-  /** A batch is full at this many changes; one entry may exceed it. */
+  /** Number of changes at which a batch is full. The last entry may exceed the limit. */
   readonly changesMax: number;
-  /** Entries asked for in one read. */
+  /** Maximum number of log entries requested in one read. */
   readonly readEntriesMax: number;
 }
 
-/** Where to stop, per partition: the head for a live processor, a fixed index for a rebuild. */
+/** Returns the last index to read in a partition: the log's head, or the target of a rebuild. */
 export type Limit = (partition: PartitionId) => LogIndex;
 
 /**
- * Pulls entries of one partition into `batch` until it is full or nothing is left below the limit.
- * Versions that stand at different indexes each get exactly what they lack. True if the batch grew.
+ * Reads entries of one partition into `batch` until the batch is full or the limit is reached. Each
+ * projection version receives only the entries after its own cursor. Returns true if any entries
+ * were read.
  */
 export async function feedPartition(
   source: EntrySource,
@@ -72,7 +73,7 @@ export async function feedPartition(
   let expected = after + 1;
   let last: AppliedEntry | null = null;
   for (const entry of entries) {
-    invariant(entry.index === expected, 'a source gives every index once and in order');
+    invariant(entry.index === expected, 'an entry source must return every index once and in order');
     expected += 1;
     batch.count(entry);
     const { changes, prolonged } = entry;
@@ -84,7 +85,7 @@ export async function feedPartition(
     last = entry;
     if (batch.changes >= limits.changesMax) break;
   }
-  // Cursors move once: most entries change nothing for most projections.
+  // Advance each cursor once per read, because most entries do not affect most projections.
   for (const [version, cursor] of last ? cursors : []) {
     if (last && !version.fault && cursor.index < last.index) batch.move(cursor, last);
   }
@@ -99,7 +100,7 @@ const cursorsOf = (versions: readonly ProjectionVersion[], partition: PartitionI
     return cursor ? [[version, cursor] as const] : [];
   });
 
-/** The versions that read next in a partition: those that lag most. */
+/** Returns the projection versions with the lowest cursor in a partition. */
 export function lowestAt(
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
@@ -109,7 +110,7 @@ export function lowestAt(
   return cursors.filter(([, cursor]) => cursor.index === index).map(([version]) => version);
 }
 
-/** After which index they read; null when nothing is fed in the partition. */
+/** Returns the lowest cursor index in a partition, or null if no version is running there. */
 export const lowestIndex = (
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
@@ -123,7 +124,10 @@ function lowest(cursors: readonly Fed[]): LogIndex | null {
   return index;
 }
 
-/** Terms never fall along a log: rows up to a later term are of another one. */
+/**
+ * Marks a version as `foreign` if its checkpoint has a higher term than the next log entry. Terms
+ * never decrease within a log, so such rows must come from a different log.
+ */
 function judgeTerms(
   entries: readonly AppliedEntry[],
   after: LogIndex,
@@ -132,12 +136,12 @@ function judgeTerms(
   for (const [version, cursor] of cursors) {
     const next = entries[cursor.index - after];
     if (!next || next.term >= cursor.term) continue;
-    const reason = `rows up to term ${cursor.term}, but the log goes on with ${next.term}`;
+    const reason = `the tables belong to a different log: their checkpoint has term ${cursor.term}, but the next entry has term ${next.term}`;
     version.fault = { kind: 'foreign', reason };
   }
 }
 
-/** Which of the versions handle a type of event, found once for each type. */
+/** Returns a memoized function that finds the versions which handle an event type. */
 function interestOf(cursors: readonly Fed[]): (type: string) => readonly Fed[] {
   const found = new Map<string, readonly Fed[]>();
   return (type) => {

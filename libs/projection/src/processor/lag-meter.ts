@@ -2,33 +2,36 @@ import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import type { EntrySource } from './entry-source.js';
 import type { Watermark } from './watermark.js';
 
-/** Entries above this index, up to the next mark's, came at `at` or later. */
+/** A timestamp for log entries: those after index `above` were applied at time `at` or later. */
 interface Mark {
   readonly above: LogIndex;
   readonly at: number;
 }
 
-/** Of one partition: the entries that the tables lack, up to `head`. */
+/** The entries of one partition, up to index `head`, that the tables do not contain yet. */
 interface Behind {
   head: LogIndex;
-  /** Oldest first, at least one. */
+  /** The timestamps of the missing entries, oldest first. Never empty. */
   marks: readonly Mark[];
 }
 
-/** When there are more, every second one goes: its entries count from the mark before. */
+/** Maximum marks per partition. Beyond it, every second mark is merged into the one before it. */
 const marksMax = 32;
-/** Entries that come within this time of one another share a mark. */
+/** Entries that are applied within this interval share one timestamp mark. */
 const spacingMs = 4;
-/** So do those that came within this part of the time that the tables are behind. */
+/**
+ * Entries also share a timestamp mark if they are within the current lag divided by this number.
+ */
 const spacingPart = 16;
 
 /**
- * How far the tables of one projection are behind this node's own state: in entries, and in
- * milliseconds since the oldest entry that they lack was applied. Never less than the truth, from
- * the turn of the event loop on in which the log was seen to move; more by the spacing of marks.
+ * Measures how far a projection's tables lag behind this node's state machine, in entries and in
+ * milliseconds since the oldest missing entry was applied. From the event-loop turn in which the
+ * log was seen to advance, the lag is never underestimated. It may be overestimated by the spacing
+ * of the marks.
  *
- * What the tables lack already when they are loaded counts from the log time of the last entry that
- * they hold. Missing: tables that hold none yet count from when they were loaded.
+ * Entries that are already missing when the tables are loaded count from the log time of the
+ * tables' last entry. Limitation: the lag of empty tables counts from when they were loaded.
  */
 export class LagMeter {
   private readonly behind = new Map<PartitionId, Behind>();
@@ -39,7 +42,7 @@ export class LagMeter {
     private readonly clock: Clock,
   ) {}
 
-  /** The log of a partition moved. What tables lack that were never loaded is not known yet. */
+  /** Records that a partition's log has advanced. Ignored until its checkpoint has been loaded. */
   advanced(partition: PartitionId): void {
     if (!this.watermark.knows(partition)) return;
     const head = this.source.head(partition);
@@ -58,7 +61,7 @@ export class LagMeter {
     if (marks.length >= marksMax) behind.marks = behind.marks.filter((_, place) => place % 2 === 0);
   }
 
-  /** The tables moved. */
+  /** Drops the timestamp marks of entries that the tables now contain. */
   absorbed(partition: PartitionId): void {
     const behind = this.behind.get(partition);
     if (!behind) return;
@@ -70,7 +73,7 @@ export class LagMeter {
     }
   }
 
-  /** The tables were loaded. What they lack came after their last entry, which is `ageMs` old. */
+  /** Initializes the lag after checkpoints are loaded. `ageMs` is the age of the last entry. */
   loaded(partition: PartitionId, ageMs: number): void {
     const [above, head] = [this.watermark.at(partition), this.source.head(partition)];
     const [first] = this.behind.get(partition)?.marks ?? [];

@@ -14,28 +14,32 @@ export interface ProcessorPorts {
   readonly clock: Clock;
   readonly incarnation: string;
   partitions(): readonly PartitionId[];
-  /** False for a partition whose rows another node should write; absent: this one writes all. */
+  /** Returns false if another node should write the partition's rows. By default, always true. */
   writes?(partition: PartitionId): boolean;
-  /** Of these, what nodes tell one another. Without it they find out by themselves, later. */
+  /** Notifications between nodes that share the tables. Without them, nodes rely on polling. */
   readonly hints?: TableHints;
-  /** Compares loaded checkpoints with the log, and sets the fault of versions that do not fit. */
+  /**
+   * Compares loaded checkpoints with the log, and sets `fault` on a version that does not match.
+   */
   inspect?(version: ProjectionVersion, incarnations: ReadonlySet<string>): Promise<void>;
-  /** True for the source's error that what follows a cursor is gone. */
+  /** Returns true if a read failed because the entries after the cursor have been compacted. */
   isCompacted?(error: unknown): boolean;
-  /** Entries whose rows are in the database now, in order per partition. Must not throw. */
+  /** Called with the entries whose rows were committed, in order per partition. Must not throw. */
   onWritten?(entries: readonly AppliedEntry[]): void;
-  /** A failure that an operator should read, once per occurrence. */
+  /** Reports a failure to the operator, once per occurrence. */
   onTrouble?(reason: string, error: unknown): void;
 }
 
 export interface ProcessorOptions {
   readonly changesMax: number;
   readonly readEntriesMax: number;
-  /** From one batch to the next while nobody waits for rows. */
+  /** Interval between batches while no reader is waiting for rows. */
   readonly gatherMs: number;
-  /** From one batch to the next at least. */
+  /** Minimum interval between batches. */
   readonly lingerMs: number;
-  /** Work is cut into slices of about this length: the event loop belongs to consensus first. */
+  /**
+   * How long the processor works before it yields the event loop, which Raft needs more urgently.
+   */
   readonly sliceMs: number;
   readonly backOff: BackOff;
 }

@@ -233,7 +233,7 @@ describe('a database that holds less than was written', () => {
     await clock.advance(1_200);
     expect(database.index).toBe('1');
     expect(troubles).toEqual([
-      'the database went back: the tables of thing hold 0 entries, where 1 were written',
+      'the database has lost committed data: the tables of thing hold 0 entries, but 1 were written',
     ]);
     expect(processor.state).toBe('running');
   });

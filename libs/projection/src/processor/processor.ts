@@ -22,59 +22,63 @@ import { WrittenTables, type DurableCheckpoint } from './written-tables.js';
 
 type ProcessorState = 'starting' | 'running' | 'waiting' | 'stopped';
 
-/** Work that waits for the moment between two batches. */
+/** A task that is queued to run between two batches. */
 interface Exclusive {
   readonly run: () => Promise<void>;
   readonly reject: (error: Error) => void;
 }
 
-/** A batch is not made smaller than this. */
+/** Lower limit of the batch size, which is halved after each statement timeout. */
 const changesMin = 16;
-/** Before a batch that met the decision of another node is begun anew. */
+/** Delay before a batch is started again after a conflict with another node. */
 const fencedMs = 50;
-/** How often the database is asked whether it still holds what was written. */
+/** Interval between checks that the database still holds what this node wrote. */
 const confirmMs = 1_000;
 
 const stopping = (): Error => new Error('the projection processor is stopping');
 
 /**
- * Moves the live versions of all projections along the log, for ever: gather a batch over many
- * partitions while the batch before it is being written, one transaction at a time. A batch is
- * written when it is full, when `gatherMs` have passed since the last one, or `lingerMs` if a
- * reader waits for rows: a single change is visible at once, load makes batches larger, and what a
- * batch costs by itself is shared by many changes.
+ * Keeps the live version of every projection up to date with the log. It collects a batch from many
+ * partitions while the previous batch is being written, and runs one transaction at a time. A batch
+ * is written when it is full, or `gatherMs` after the previous one, or `lingerMs` after it if a
+ * reader is waiting. A single change therefore appears at once, and under load many changes share
+ * the fixed cost of a batch.
  *
- * The database is the authority: the processor starts from its checkpoints, compares them with what
- * it wrote once a second, and reads them again whenever it lost sight of them (fenced, failed
- * handler, a database that went back). In memory are two batches and one read at most.
+ * Invariants:
+ * - The database is authoritative. The processor starts from the stored checkpoints, compares them
+ *   with what it wrote once per second, and reloads them after a conflict, a handler failure or
+ *   data loss.
+ * - At most two batches and one read are in memory.
  *
- * Missing: partitions are read one after another, so one slow replay holds up the others' rows (not
- * their commands).
+ * Limitation: partitions are read one after another, so a slow replay delays the rows of other
+ * partitions, though not their commands.
  */
 export class OrderedProcessor {
   state: ProcessorState = 'starting';
   reason: string | null = null;
-  /** Monotonic time of the last sign of life of the loop. */
+  /** Monotonic time at which the processor's loop was last active. */
   heartbeat: number;
   private readonly written: WrittenTables;
   private readonly dirty = new Set<PartitionId>();
   private readonly exclusives: Exclusive[] = [];
   private readonly shared: SharedCursors;
   private readonly pause: Sleep;
-  /** True while changes gather: a log that moves is no reason to wake up then. */
+  /** True while the processor waits for more changes. New log entries do not wake it then. */
   private isGathering = false;
-  /** True after a failure: neither a log that moves nor a reader is a reason to try sooner. */
+  /** True during the delay after a failure. Neither new entries nor readers shorten the delay. */
   private isBackingOff = false;
-  /** Failures since all that was there was written last. */
+  /**
+   * Number of consecutive failures. It resets when a batch is written or nothing is left to write.
+   */
   private failures = 0;
-  /** The last failure that was told. */
+  /** The message of the last reported failure, so that repeats are not reported again. */
   private told: string | null = null;
   private confirmedAt = 0;
   private stopped = false;
   private reload = true;
   private running: Promise<void> = Promise.resolve();
   private readonly options: ProcessorOptions;
-  /** Of a batch: less than the option after a slow one, until batches are written in time again. */
+  /** The current batch size limit. It halves after a timeout and doubles after each success. */
   private changesMax: number;
 
   constructor(
@@ -104,7 +108,7 @@ export class OrderedProcessor {
     return new Batch(this.ports.eventBus);
   }
 
-  /** False until the checkpoints were read, and again once they turned out not to hold. */
+  /** False until the checkpoints are loaded, and again after the database has lost data. */
   get isLoaded(): boolean {
     return this.written.isKnown;
   }
@@ -120,7 +124,7 @@ export class OrderedProcessor {
     this.running = this.run().finally(leave);
   }
 
-  /** Finishes the batch being written; what is not projected yet is projected after the restart. */
+  /** Stops after the current batch. The remaining entries are projected after the next start. */
   async stop(): Promise<void> {
     this.stopped = true;
     this.pause.wake();
@@ -132,7 +136,7 @@ export class OrderedProcessor {
     return this.written.watermark(projection);
   }
 
-  /** The checkpoints that are in the database, as of the last batch. */
+  /** Returns a projection's committed checkpoints, as of the last batch. */
   durable(projection: string): readonly DurableCheckpoint[] {
     return this.written.of(projection);
   }
@@ -142,8 +146,8 @@ export class OrderedProcessor {
   }
 
   /**
-   * Runs `work` between two batches: no transaction is under way and cursors equal checkpoints.
-   * Checkpoints are read again afterwards, so `work` may change them, and `replace` versions.
+   * Runs `work` between two batches, when no transaction is open and the cursors equal the stored
+   * checkpoints. Checkpoints are reloaded afterwards, so `work` may change them or call `replace`.
    */
   exclusive<T>(work: () => Promise<T>): Promise<T> {
     return new Promise<T>((resolve, reject) => {
@@ -153,13 +157,15 @@ export class OrderedProcessor {
     });
   }
 
-  /** Feeds a version, in place of the one of the same name if any. Only inside `exclusive`. */
+  /**
+   * Starts to update a version in place of any with the same name. Call only inside `exclusive`.
+   */
   replace(version: ProjectionVersion): void {
     this.live = [...this.live.filter(({ name }) => name !== version.name), version];
     this.written.loaded(version);
   }
 
-  /** Feeds a projection no more. Only inside `exclusive`. */
+  /** Stops updating a projection. Call only inside `exclusive`. */
   remove(projection: string): void {
     this.live = this.live.filter(({ name }) => name !== projection);
     this.written.remove(projection);
@@ -178,22 +184,22 @@ export class OrderedProcessor {
   }
 
   /**
-   * Asks the database whether it holds what was written last. Only between two batches. Throws
-   * `DatabaseWentBack`.
+   * Throws `DatabaseWentBack` unless the database still holds what this node last wrote. Call only
+   * between two batches.
    */
   private async confirm(): Promise<void> {
     this.confirmedAt = this.ports.clock.monotonic();
     await confirmCheckpoints(this.ports.database, this.written.remembered(this.live));
   }
 
-  /** Decides what a failure of the loop means; afterwards everything is read again. */
+  /** Handles a failure of the processor's loop. All checkpoints are reloaded afterwards. */
   private async recover(error: unknown): Promise<void> {
     this.reload = true;
     if (error instanceof HandlerFailure) return error.holdBack(this.ports);
     if (error instanceof TableFailure && error.holdBack(this.live, this.ports)) return;
     if (isTooSlow(error)) this.changesMax = Math.max(changesMin, this.changesMax >> 1);
     if (error instanceof FencedError) return this.sleep(fencedMs);
-    // What the database holds now is what counts from here on.
+    // Forget the cached checkpoints and continue from what the database holds now.
     if (error instanceof DatabaseWentBack) this.written.forget();
     this.state = 'waiting';
     this.reason = describe(error);
@@ -233,7 +239,7 @@ export class OrderedProcessor {
         await this.shared.takeOver(this.dirty, writing);
         await this.gather(batch);
       } finally {
-        // A failed gather must not leave a write without an owner.
+        // Wait for the previous write even if gathering failed, so that it is never left running.
         await writing;
       }
       this.heartbeat = this.ports.clock.monotonic();
@@ -243,17 +249,17 @@ export class OrderedProcessor {
         await this.runExclusives();
         return;
       }
-      // The batch before this one was written, and nothing is left that could fail like it.
+      // The previous batch succeeded and nothing is left to write, so reset the backoff.
       if (batch.isEmpty) this.failures = 0;
       writing = batch.isEmpty ? Promise.resolve() : this.write(batch);
-      // It is awaited after the next gather; a failure meanwhile is not unhandled.
+      // The write is awaited after the next gather. Avoid an unhandled rejection until then.
       writing.catch(() => undefined);
       if (!this.isFull(batch)) await this.idle(writing);
     }
     await writing;
   }
 
-  /** Whether the database holds what was written. */
+  /** Checks the database for lost commits, at most once per `confirmMs`. */
   private async look(): Promise<void> {
     if (this.heartbeat - this.confirmedAt >= confirmMs) await this.confirm();
   }
@@ -264,13 +270,13 @@ export class OrderedProcessor {
     this.reload = true;
   }
 
-  /** Fills a batch from the partitions that moved, in turns, until it is full. */
+  /** Fills a batch by reading in turn from the partitions that have new entries. */
   private async gather(batch: Batch): Promise<void> {
     const limit = (p: PartitionId) => this.ports.source.head(p);
     const limits = { ...this.options, changesMax: this.changesMax, limit };
     const slices = new Slices(this.ports.clock, this.options.sliceMs);
-    // A set iterates over what is added on the way: a partition that has more gets another turn
-    // after all the others.
+    // A Set also iterates over elements added during the loop, so a partition with more entries
+    // gets another turn after all the others.
     let replayed: PartitionId | null = null;
     for (const partition of this.dirty) {
       if (!this.shared.isMine(partition)) continue;
@@ -283,7 +289,7 @@ export class OrderedProcessor {
       if (this.isFull(batch) || this.exclusives.length > 0) return;
       if (slices.isOver) await slices.next();
     }
-    // The first one that needs a replay, and the same one until it is done.
+    // Replay only one partition at a time, and stay with it until its replay has finished.
     while (replayed !== null && !this.isFull(batch)) {
       if (!(await this.feed(replayed, batch, limits))) return;
     }
@@ -294,7 +300,7 @@ export class OrderedProcessor {
     return after !== null && this.ports.source.isReplayed?.(partition, after) === true;
   }
 
-  /** False when the partition has nothing more for now. */
+  /** Reads a partition's next entries into the batch. Returns false if there are none. */
   private async feed(partition: PartitionId, batch: Batch, limits: FeedLimits & { limit: Limit }) {
     if (!this.live.some((version) => version.cursors.has(partition))) {
       this.reload ||= this.ports.partitions().includes(partition);
@@ -313,7 +319,7 @@ export class OrderedProcessor {
     }
   }
 
-  /** Entries that change nothing count too, else a long run of them would never be written. */
+  /** Entries without changes also fill a batch, or a long run of them would never be committed. */
   private isFull(batch: Batch): boolean {
     const { changesMax } = this;
     return batch.changes >= changesMax || batch.entries >= changesMax * 4;
@@ -352,14 +358,14 @@ export class OrderedProcessor {
       }
     }
     this.shared.wrote(written);
-    // Whoever has moved the other checkpoints of a partition has its entries.
+    // Report only partitions that this node wrote. The node that won a conflict reports the rest.
     const collected = batch.collected.filter(({ partition }) => written.has(partition));
     if (collected.length > 0) this.ports.onWritten?.(collected);
   }
 
   /**
-   * Lets changes gather after a write began, or sleeps until the log moves. Whoever begins to wait
-   * for rows cuts the gathering short.
+   * Waits for more changes after a write has begun, or sleeps until the log advances. A reader that
+   * starts waiting for rows ends the wait early.
    */
   private async idle(writing: Promise<void>): Promise<void> {
     const { clock } = this.ports;
@@ -382,12 +388,12 @@ export class OrderedProcessor {
     return this.stopped || this.exclusives.length > 0 || isAwaited;
   }
 
-  /** The log moves (unless changes gather), or a reader begins to wait; not after a failure. */
+  /** Wakes the processor for new entries or a waiting reader, unless it is backing off. */
   private hurry(): void {
     if (!this.isBackingOff) this.pause.wake();
   }
 
-  /** Ends early by `hurry`, when exclusive work begins to wait, and at stop. */
+  /** Sleeps for `ms`, or until `hurry`, `exclusive` or `stop` is called. */
   private async sleep(ms: number): Promise<void> {
     if (!this.stopped) await this.pause.take(ms);
   }

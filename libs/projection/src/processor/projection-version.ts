@@ -6,53 +6,54 @@ import type { Successor } from './successor.js';
 import { seedOf } from '../table/row-digest.js';
 import { tableName, type TableShape } from '../table/table-shape.js';
 
-/** One table of one version, with what is computed from its shape once. */
+/** A table of one projection version, with its SQL name and the hash seed for its rows. */
 export interface VersionedTable {
   readonly shape: TableShape;
   readonly name: string;
   readonly seed: number;
 }
 
-/** Why a version is not fed. */
+/** The reason why a projection version has stopped receiving events. */
 export interface Fault {
   readonly kind:
-    /** Its handler threw, and the policy is `halt`. */
+    /** The projection's handler threw, and its failure policy is `halt`. */
     | 'handler'
     /**
-     * What follows its checkpoint is no longer in log or archive: it must begin from a snapshot.
+     * The entries after the checkpoint are no longer in the log or the archive. The projection must
+     * be rebuilt from a snapshot.
      */
     | 'compacted'
-    /** Its rows are of another history than the log: they are not to be read. */
+    /** The rows come from a different log and must not be read. */
     | 'foreign'
-    /** Of an earlier declaration or program: its rows are served until it was built anew. */
+    /** The tables match an older declaration or release. They are served until rebuilt. */
     | 'outdated'
-    /** Of a later declaration than this node knows yet: its rows are served. */
+    /** The tables match a newer declaration than this node knows. They are still served. */
     | 'ahead'
-    /** Somebody holds a lock on one of its tables, or took the right to write it away. */
+    /** Another session has locked one of the tables, or the write privilege was revoked. */
     | 'locked'
-    /** One of its tables is gone: it is to be built anew. */
+    /** One of the tables was dropped, so the projection must be rebuilt. */
     | 'missing'
-    /** An operator stopped it; the log waits within its budget. */
+    /** An operator paused the projection. The log keeps its entries, up to a size limit. */
     | 'paused';
   readonly reason: string;
 }
 
-/** Why the changes of a record wait. */
+/** The state of a parked record, whose changes wait as dead letters. */
 interface Parked {
   readonly reason: string;
-  /** False until the change that its handler refused has become a letter. */
+  /** False until the change that the handler rejected has been added as a dead letter. */
   hasLetter: boolean;
 }
 
-/** One version of a projection being fed: its tables, its cursors and what holds it back. */
+/** One version of a projection, with its tables, its cursors and any fault that stops it. */
 export class ProjectionVersion {
   readonly tables: readonly VersionedTable[];
   readonly cursors = new Map<PartitionId, Cursor>();
   /** Records whose changes wait as dead letters, by `recordKey`. Only with the policy `park`. */
   readonly parked = new Map<string, Parked>();
-  /** Nothing is fed while it is set. */
+  /** While a fault is set, the version receives no events. */
   fault: Fault | null = null;
-  /** Set once its declaration has changed, until other tables take the place of these. */
+  /** The projection's newer declaration, if any. Set until rebuilt tables replace this version. */
   successor: Successor | null = null;
 
   constructor(
@@ -70,12 +71,12 @@ export class ProjectionVersion {
     return this.definition.name;
   }
 
-  /** True for tables that are served as they are, until others take their place. */
+  /** True if the tables are no longer updated, but are served until new tables replace them. */
   get isFrozen(): boolean {
     return this.fault?.kind === 'outdated' || this.fault?.kind === 'ahead';
   }
 
-  /** True when the tables have all that is declared now. */
+  /** True if the tables match the projection's current declaration. */
   get isInStep(): boolean {
     return this.successor === null && !this.isFrozen;
   }

@@ -1,6 +1,6 @@
 import type { Clock } from '@metad/foundation';
 
-/** Waits for time to pass, or for somebody who does not want to wait for it. */
+/** A delay that can be ended early by calling `wake`. */
 export class Sleep {
   private end: () => void = () => undefined;
 

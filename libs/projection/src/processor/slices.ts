@@ -1,11 +1,11 @@
 import type { Clock } from '@metad/foundation';
 
-/** Of about this length: far below an election time-out, far above what a turn costs. */
+/** Length of a time slice: far below an election timeout, and far above the cost of yielding. */
 const defaultSliceMs = 4;
 
 /**
- * Cuts long work into slices, between which the event loop turns: it belongs to consensus first.
- * Work asks `isOver` between two small steps and awaits `next` when it is.
+ * Splits long work into time slices and yields the event loop between them, so that Raft is not
+ * delayed. The caller checks `isOver` between small steps and awaits `next` when it is true.
  */
 export class Slices {
   private began: number;
@@ -21,7 +21,7 @@ export class Slices {
     return this.clock.monotonic() - this.began > this.sliceMs;
   }
 
-  /** Lets everything else that is due run first. */
+  /** Yields to the event loop and then starts the next time slice. */
   async next(): Promise<void> {
     await new Promise(setImmediate);
     this.began = this.clock.monotonic();

@@ -9,8 +9,9 @@ interface LackingColumn {
 }
 
 /**
- * What the tables of a version are to become. Until other tables are built, these go on, up to the
- * first record that they cannot show: what a list says is true of the index where it stands.
+ * A projection's new declaration, whose tables have not been built yet. The old tables are updated
+ * until the first record that they cannot represent, so list results stay correct for the index
+ * that they report.
  */
 export class Successor {
   private readonly lacking = new Map<TableShape, readonly LackingColumn[]>();
@@ -30,7 +31,7 @@ export class Successor {
     }
   }
 
-  /** A column that the record fills and the present tables lack; null when they can show it. */
+  /** Returns a column that the record needs and the old tables lack, or null if there is none. */
   columnFor(record: StoredRecord | null): string | null {
     const made = (record && this.definition.handler.rowsOf?.(record)) ?? [];
     for (const { table, rows } of made) {

@@ -7,9 +7,9 @@ interface Waiter {
 }
 
 /**
- * What one projection has written, as this node remembers it: readers wait here for their own
- * writes instead of asking the database again and again. Moves only after the transaction
- * committed. The database may have lost some since: how fresh an answer is, its own statement says.
+ * The highest committed index of one projection in each partition, as this node remembers it.
+ * Readers wait on it for their own writes instead of polling the database. The database may have
+ * lost commits since, so each query also reads the stored checkpoints to learn how current it is.
  */
 export class Watermark {
   private readonly indexes = new Map<PartitionId, LogIndex>();
@@ -17,12 +17,12 @@ export class Watermark {
 
   constructor(
     private readonly clock: Clock,
-    /** Called when somebody begins to wait. */
+    /** Called when a reader starts to wait for an index. */
     private readonly onAwaited: () => void = () => undefined,
     readonly waitersMax = 10_000,
   ) {}
 
-  /** Highest index whose rows were written; 0 when none was. */
+  /** Returns the highest index whose rows were committed in the partition, or 0. */
   at(partition: PartitionId): LogIndex {
     return this.indexes.get(partition) ?? (0 as LogIndex);
   }
@@ -31,7 +31,7 @@ export class Watermark {
     return this.indexes.has(partition);
   }
 
-  /** True while a reader waits. */
+  /** True while a reader is waiting for the projection to reach an index. */
   get isAwaited(): boolean {
     return this.waiters.size > 0;
   }
@@ -40,7 +40,7 @@ export class Watermark {
     for (const { partition } of this.waiters) partitions.add(partition);
   }
 
-  /** May also go back, when a rebuilt or restored database stands lower. */
+  /** Sets the committed index and wakes readers. It may decrease after a rebuild or a restore. */
   set(partition: PartitionId, index: LogIndex): void {
     this.indexes.set(partition, index);
     for (const waiter of this.waiters) {
@@ -49,8 +49,8 @@ export class Watermark {
   }
 
   /**
-   * True once `index` is absorbed; false after `timeoutMs`, or at once when `waitersMax` readers
-   * wait already.
+   * Resolves to true once the rows of `index` are committed. Resolves to false after `timeoutMs`,
+   * or immediately if `waitersMax` readers are already waiting.
    */
   wait(partition: PartitionId, index: LogIndex, timeoutMs: number): Promise<boolean> {
     if (this.at(partition) >= index) return Promise.resolve(true);

@@ -12,8 +12,8 @@ export interface DurableCheckpoint {
 }
 
 /**
- * What the tables of all projections held when they were last read or written, as this process
- * remembers it. The database may have lost some of it since: `remembered` is what to ask it for.
+ * Caches the checkpoints, watermark and lag of every projection, as last read or written by this
+ * process. The database may have lost commits since; `remembered` returns the values to check.
  */
 export class WrittenTables {
   private readonly watermarks = new Map<string, Watermark>();
@@ -39,18 +39,18 @@ export class WrittenTables {
     for (const kept of [this.watermarks, this.meters, this.checkpoints]) kept.delete(projection);
   }
 
-  /** False until the checkpoints were read, and again once they were forgotten. */
+  /** False until checkpoints have been loaded, and again after `forget`. */
   get isKnown(): boolean {
     return this.checkpoints.size > 0;
   }
 
-  /** True while a reader waits for rows. */
+  /** True while a reader is waiting for rows of any projection. */
   get isAwaited(): boolean {
     for (const watermark of this.watermarks.values()) if (watermark.isAwaited) return true;
     return false;
   }
 
-  /** Partitions whose rows a reader waits for. */
+  /** Returns the partitions whose rows a reader is waiting for. */
   awaited(): ReadonlySet<PartitionId> {
     const partitions = new Set<PartitionId>();
     for (const watermark of this.watermarks.values()) watermark.addAwaited(partitions);
@@ -85,12 +85,12 @@ export class WrittenTables {
     this.checkpoints.clear();
   }
 
-  /** The log of a partition moved. */
+  /** Tells all lag meters that a partition's log has advanced. */
   advanced(partition: PartitionId): void {
     for (const meter of this.meters.values()) meter.advanced(partition);
   }
 
-  /** The cursors of a version are as the database has them. */
+  /** Caches a version's cursors after they have been loaded from the database. */
   loaded(version: ProjectionVersion): void {
     this.checkpoints.delete(version.name);
     if (!this.watermarks.has(version.name)) this.add(version.name);
@@ -101,7 +101,7 @@ export class WrittenTables {
     }
   }
 
-  /** A transaction that moved a checkpoint was committed. */
+  /** Records a checkpoint after the transaction that moved it has committed. */
   moved(projection: string, partition: PartitionId, checkpoint: Checkpoint): void {
     let checkpoints = this.checkpoints.get(projection);
     if (!checkpoints) {

@@ -7,25 +7,25 @@ import { Differences, differingColumns } from './differing-rows.js';
 import type { KeyDifference, PartitionScan } from './differing-rows.js';
 import { scanRows } from './row-scan.js';
 
-/** The log, as far as it reaches back. */
+/** Reads the log entries that are still available, for the verification of history tables. */
 export interface PastSource {
-  /** Entries after `after`, contiguous, at most `entriesMax`. */
+  /** Returns up to `entriesMax` consecutive entries after index `after`. */
   read(
     partition: PartitionId,
     after: LogIndex,
     entriesMax: number,
   ): Promise<readonly AppliedEntry[]>;
-  /** The lowest index after which nothing is missing. */
+  /** Returns the lowest index after which all log entries are still available. */
   lowestCursor(partition: PartitionId): Promise<LogIndex>;
 }
 
-/** Compared at once: what is in memory of log and table. */
+/** Number of log entries compared at a time, which limits memory use. */
 const entriesMax = 1_000;
 
 /**
- * Compares rows that tell of the past: they are made again from the log up to `end`, and compared
- * piece by piece, since both are in the order of the log. Of what the log no longer tells, and of
- * what was before tables that began with a snapshot, nothing is named.
+ * Finds the rows of a history table that differ from the log up to index `end`. It regenerates the
+ * rows and compares them in chunks, since both are in log order. It reports nothing for entries
+ * that are no longer available or that precede the snapshot from which the table was built.
  */
 export async function differingPast(
   { session, version, partition, slices }: PartitionScan,
@@ -35,7 +35,7 @@ export async function differingPast(
   const found = new Differences(partition);
   const early = new Differences(partition);
   let hasBegun = false;
-  /** Index of the first row that is as its change made it. */
+  /** Log index of the first stored row that matches its regenerated row. */
   let first = Number.POSITIVE_INFINITY;
   let after = await source.lowestCursor(partition);
   while (after < end && !found.isFull) {
@@ -68,9 +68,9 @@ export async function differingPast(
 const indexOf = (row: Row): number => Number(row[0]);
 
 interface PastRows {
-  /** By key, per table. */
+  /** The regenerated history rows, by table and key. */
   readonly rows: ReadonlyMap<VersionedTable, Map<string, Row>>;
-  /** Texts of rows that stand for the past of a record, if the tables began right then. */
+  /** The text of each initial row that a rebuild from a snapshot at these entries would produce. */
   readonly begins: ReadonlySet<string>;
 }
 
@@ -81,7 +81,7 @@ function rowsOfPast(version: ProjectionVersion, entries: readonly AppliedEntry[]
   const sinkOf = (append: (shape: TableShape, row: Row) => void): RowSink => ({
     append,
     replace: () => {
-      throw new TypeError(`rows of ${version.name} are only added`);
+      throw new TypeError(`projection ${version.name} is append-only and cannot replace rows`);
     },
   });
   const made = sinkOf((shape, row) =>

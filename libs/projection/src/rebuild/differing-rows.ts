@@ -14,11 +14,11 @@ export interface KeyDifference {
   readonly partition: PartitionId;
   readonly key: readonly string[];
   readonly difference: 'missing' | 'unexpected' | 'changed';
-  /** Those whose cells differ in a row that was `changed`. */
+  /** For a `changed` row, the names of the columns whose values differ. */
   readonly columns?: readonly string[];
 }
 
-/** Keys that a report names. */
+/** Maximum number of differing keys that a verification report lists. */
 export const differencesMax = 100;
 
 export interface PartitionScan {
@@ -28,7 +28,7 @@ export interface PartitionScan {
   readonly slices: Slices;
 }
 
-/** Goes through the rows that the state machine's records make, once. */
+/** Calls `visit` once for each row that the state machine's records should produce. */
 type ExpectedRows = (visit: (table: VersionedTable, row: Row) => void) => Promise<void>;
 
 export function expectedRows(
@@ -43,7 +43,10 @@ export function expectedRows(
   };
 }
 
-/** A partition may hold some hundred thousand records: the loop turns between them. */
+/**
+ * Calls `visit` for each row that the records produce. Yields the event loop regularly, because a
+ * partition may hold hundreds of thousands of records.
+ */
 export async function visitRows(
   version: ProjectionVersion,
   records: Iterable<StoredRecord>,
@@ -74,7 +77,10 @@ interface RecordSource {
   ): Promise<{ readonly records: Iterable<StoredRecord> }>;
 }
 
-/** Compares the rows of records as they stand: two passes, and a third one for what was changed. */
+/**
+ * Finds the stored rows that differ from the state machine's records. It makes one pass over the
+ * records, one over the rows, and a third to name the columns of changed rows.
+ */
 export async function differingRows(
   scan: PartitionScan,
   expected: ExpectedRows,
@@ -114,7 +120,7 @@ export async function differingRows(
 export const differingColumns = ({ columns }: TableShape, row: Row, other: Row): string[] =>
   columns.filter((_column, at) => row[at] !== other[at]).map(({ name }) => name);
 
-/** The first ones that were found. */
+/** Collects the first `differencesMax` differing keys of a partition. */
 export class Differences {
   readonly all: KeyDifference[] = [];
 

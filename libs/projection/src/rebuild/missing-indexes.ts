@@ -4,14 +4,14 @@ import { quoted } from '../table/statements.js';
 import { createTableStatements } from '../table/table-definition.js';
 import { tableName } from '../table/table-shape.js';
 
-/** No version has it: the number of the empty tables that those in use are compared with. */
+/** The version number of the temporary reference tables. No real version has this number. */
 const MODEL = 0;
 
-/** Makes the next tables temporary ones, which need no right to create any in the schema. */
+/** Makes new tables temporary, so that creating them needs no CREATE privilege in the schema. */
 const TEMPORARY = `
   SELECT set_config('search_path', 'pg_temp, ' || quote_ident(current_schema()), true)`;
 
-/** Indexes of the second table that the first one lacks, whatever their names. */
+/** Selects the indexes that table $2 has and table $1 lacks, ignoring their names. */
 const LACKING = `
   SELECT unique_index, definition FROM (
     SELECT indrelid, indisunique AS unique_index,
@@ -21,9 +21,9 @@ const LACKING = `
   ORDER BY definition`;
 
 /**
- * Statements that bring back the indexes which the tables of a version lack: somebody dropped them,
- * or PostgreSQL gave up making them. Which there should be is asked of PostgreSQL itself: it makes
- * the same tables, empty, and drops them in the same transaction.
+ * Returns the statements that recreate the indexes missing from a version's tables, because they
+ * were dropped or their creation failed. To learn which indexes should exist, it creates empty
+ * copies of the tables and drops them in the same transaction.
  */
 export function missingIndexes(
   database: SqlDatabase,

@@ -1,29 +1,26 @@
 import type { Clock } from '@metad/foundation';
 
-/** The run was cancelled; what it built is to be dropped. */
+/** Thrown when a job is cancelled. The tables that it built are then dropped. */
 export class RunCancelled extends Error {
   override readonly name = 'RunCancelled';
 }
 
-/** The process stops; the run goes on from its checkpoints after the next start. */
+/** Thrown when the process stops during a job. The job resumes from its checkpoints on restart. */
 export class RunSuspended extends Error {
   override readonly name = 'RunSuspended';
 }
 
-/**
- * What may slow a run down or end it: a limit of rows per second, a pause, a cancellation. Asked
- * between two batches.
- */
+/** Throttles, pauses and cancels a projection job. The job calls `turn` between two batches. */
 export class Pace {
   private paused = false;
   private ending: Error | null = null;
   private wake: () => void = () => undefined;
-  /** Monotonic time before which the rows already written must not be followed by more. */
+  /** Monotonic time before which the rate limit allows no further rows. */
   private notBefore = 0;
 
   constructor(
     private readonly clock: Clock,
-    /** Null means as fast as it goes. */
+    /** Maximum rows written per second, or null for no limit. */
     private readonly rowsPerSecond: number | null,
   ) {}
 
@@ -44,20 +41,20 @@ export class Pace {
     this.wake();
   }
 
-  /** `reason` is thrown at the next turn, also while paused. */
+  /** Ends the job: the next call of `turn` throws `reason`, even while the job is paused. */
   end(reason: RunCancelled | RunSuspended): void {
     this.ending ??= reason;
     this.wake();
   }
 
-  /** Rows were written: the next turn comes when the limit allows. */
+  /** Counts written rows against the rate limit, which delays the next `turn`. */
   spend(rows: number): void {
     if (this.rowsPerSecond === null) return;
     const now = this.clock.monotonic();
     this.notBefore = Math.max(now, this.notBefore) + (rows / this.rowsPerSecond) * 1_000;
   }
 
-  /** Resolves when the run may go on. Throws what ends it. */
+  /** Resolves when the job may continue. Throws if the job was cancelled or suspended. */
   async turn(): Promise<void> {
     for (;;) {
       if (this.ending) throw this.ending;

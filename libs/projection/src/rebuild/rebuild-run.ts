@@ -19,12 +19,6 @@ import { digestRecords, verifyVersion, type RecordSource } from './verification.
 import type { MachineDigests, RecordsAt, VerificationPorts } from './verification.js';
 import type { VerificationReport } from './verification.js';
 
-/**
- * Builds one version of a projection beside the one in use, until both stand at the same index, and
- * then puts it in use. Every batch moves the version's own checkpoints, so that a run that was
- * killed goes on where it was. Partitions come one after another: a replay holds the state of one
- * partition, not of all.
- */
 interface RebuildPorts {
   readonly source: EntrySource & RebuildSource;
   readonly database: SqlDatabase;
@@ -32,36 +26,39 @@ interface RebuildPorts {
   readonly clock: Clock;
   readonly incarnation: string;
   partitions(): readonly PartitionId[];
-  /** The cluster's committed index of a partition, or null when it cannot be learned now. */
+  /** Returns a partition's commit index in the cluster, or null if it cannot be determined now. */
   committed(partition: PartitionId): Promise<LogIndex | null>;
-  /** What this node's own state machine holds now of a kind; of all where null. */
+  /** Returns this node's current records of a kind, or of all kinds if `kind` is null. */
   present(partition: PartitionId, kind: string | null): RecordsAt;
 }
 
 export interface RebuildSource extends RecordSource {
-  /** The newest snapshot's records; null when there is none. */
+  /** Returns the records in the partition's newest snapshot, or null if there is no snapshot. */
   atSnapshot(partition: PartitionId): Promise<RecordsAt | null>;
 }
 
 export interface RebuildOptions {
   /**
-   * `log`: every entry from the beginning, archive included. `snapshot`: newest state, then log.
+   * Where the rebuild starts. `log` replays every entry from the beginning, including the archive.
+   * `snapshot` loads the newest state and then replays the log after it.
    */
   readonly source: 'log' | 'snapshot';
   readonly changesMax?: number;
-  /** False when the version in use is not to be trusted, and so not compared with. */
+  /** False if the live version is unreliable, so that the new version is not compared with it. */
   readonly compareWithLive?: boolean;
 }
 
 interface RebuildProgress {
-  /** Entries absorbed and entries there are, over all partitions. */
+  /** `done` of `total` log entries have been applied, summed over all partitions. */
   readonly done: number;
   readonly total: number;
   readonly rows: number;
   readonly reason: string | null;
 }
 
-/** What was built is not what it must be: it is kept for inspection and never put in use. */
+/**
+ * Thrown when a rebuilt version fails verification. It is kept for inspection, but not activated.
+ */
 export class VerificationFailed extends Error {
   override readonly name = 'VerificationFailed';
 
@@ -70,33 +67,46 @@ export class VerificationFailed extends Error {
   }
 }
 
-/** This node may be cut off: the tables in use are not held any longer for it. */
+/**
+ * Aborts an activation because this node lags behind the live tables. The node may be cut off, so
+ * the other writers must not stay blocked while it catches up.
+ */
 class Behind extends Error {
   constructor(what: string) {
-    super(`this node is behind the tables: ${what}`);
+    super(`this node has not caught up with the live tables: ${what}`);
   }
 }
 
-/** A version that lacks no more than this is caught up while the live processor waits. */
+/**
+ * A rebuild is close enough to activate once a catch-up round applies at most this many entries.
+ */
 const nearEntries = 1_000;
-/** Between two looks at what this node has applied. */
+/** Interval between checks of how far this node has applied the log. */
 const currentMs = 20;
-/** Until the version in use has come to an index; else the log is replayed for the proof. */
+/**
+ * Maximum polls for the live version to reach an index. After that, verification replays the log.
+ */
 const looksMax = 500;
-/** So many while all writers of the live tables wait. */
+/** Maximum polls for this node to catch up while all writers of the live tables are blocked. */
 const heldLooksMax = 25;
-/** How often a run begins again from checkpoints that are not where it left them. */
+/** Maximum number of times that a rebuild reloads its checkpoints after a write conflict. */
 const fencedMax = 10;
 
+/**
+ * Builds a new version of a projection beside the live one until both are at the same index, and
+ * then makes it live. Every batch moves the new version's own checkpoints, so an interrupted
+ * rebuild resumes where it stopped. Partitions are processed one at a time, so a replay holds the
+ * state of only one partition in memory.
+ */
 export class RebuildRun {
   private rows = 0;
   private waiting: string | null = null;
   private fenced = 0;
-  /** Where to stop in the partition at hand, if not where the version in use stands. */
+  /** The index at which to stop in the current partition. Null means the live version's index. */
   private end: LogIndex | null = null;
-  /** The checkpoints of the version in use while its writers wait. */
+  /** The live version's checkpoints while its writers are blocked for the activation. */
   private held: ReadonlyMap<PartitionId, Checkpoint> | null = null;
-  /** The activating transaction while it is open, if the database runs no other beside it. */
+  /** The open activation transaction, if the database (PGlite) cannot run another one beside it. */
   private joined: SqlDatabase | null = null;
 
   constructor(
@@ -114,7 +124,7 @@ export class RebuildRun {
     return { done: Math.min(done, total), total, rows: this.rows, reason };
   }
 
-  /** Reads the version's checkpoints and absorbs what the version in use has absorbed by then. */
+  /** Loads the new version's checkpoints and applies entries until it is close to the live one. */
   async build(): Promise<void> {
     await this.patiently(async () => {
       await this.load();
@@ -133,7 +143,7 @@ export class RebuildRun {
         turn: () => this.pace.turn(),
       });
     }
-    // The log moves on meanwhile: rounds get shorter until one finds next to nothing.
+    // The log keeps growing, so repeat until a round finds only a few new entries.
     let before: number;
     do {
       before = this.absorbed();
@@ -141,7 +151,10 @@ export class RebuildRun {
     } while (this.absorbed() - before > nearEntries);
   }
 
-  /** Throws `VerificationFailed` when rows, kept digest and state machine differ. */
+  /**
+   * Verifies the new version. Throws `VerificationFailed` unless its rows, its stored digest and
+   * the state machine all match.
+   */
   async verify(): Promise<VerificationReport> {
     const { source, database, clock } = this.ports;
     const ports = { source, database, clock, turn: () => this.pace.turn() };
@@ -154,8 +167,8 @@ export class RebuildRun {
   }
 
   /**
-   * Of what this node's state machine holds now, with the version brought to just there: else the
-   * log would have to be replayed a second time.
+   * Computes the expected digests from this node's current state, and advances the new version to
+   * exactly the same indexes. Otherwise verification would have to replay the log a second time.
    */
   private async machineDigests(ports: VerificationPorts): Promise<MachineDigests> {
     const { handler } = this.version.definition;
@@ -182,11 +195,11 @@ export class RebuildRun {
   }
 
   /**
-   * Puts the version in use, between two batches of the live processor: catches up to exactly where
-   * the live tables stand, compares digests, switches. Whoever writes the live tables waits
-   * meanwhile (what is left to catch up is small by then); queries do not. Tried again, with the
-   * processor running in between, when a long query holds the views. Resolves with whether both
-   * versions were equal, null if they were not compared.
+   * Makes the new version live between two batches of the live processor: it catches up to exactly
+   * the live checkpoints, compares digests, and switches the views. Writers of the live tables are
+   * blocked during this short step; queries are not. If a long query holds the views, the processor
+   * resumes and the activation is retried. Returns whether the two versions were equal, or null if
+   * they were not compared.
    */
   activate(): Promise<boolean | null> {
     const { processor, database } = this.ports;
@@ -207,14 +220,17 @@ export class RebuildRun {
     });
   }
 
-  /** Catches up to tables that nobody writes now. Resolves with whether both are equal. */
+  /**
+   * Catches up with the live tables while their writers are blocked. Returns whether the two
+   * versions are equal, or null if they were not compared.
+   */
   private async level(session: SqlSession, inUse: number | null): Promise<boolean | null> {
     const partitions = this.ports.partitions();
     const live = this.live();
-    // Another node has just put them in use: soon this one opens them, too.
-    if (inUse !== null && inUse !== live?.version) throw new Behind(`version ${inUse} is in use`);
+    // Another node has just activated a different version, which this node will open shortly.
+    if (inUse !== null && inUse !== live?.version) throw new Behind(`version ${inUse} has just been activated`);
     if (live) await readCursors(session, [live], partitions);
-    // At once: whoever follows the other writers may still get an older answer.
+    // Copy the cursors now: a concurrent poll of the checkpoints may still return older values.
     const cursors = live && !live.fault ? [...live.cursors.values()] : [];
     this.held = new Map(cursors.map((cursor) => [cursor.partition, cursor.checkpoint()]));
     this.joined = session.isExclusive ? joining(session) : null;
@@ -227,7 +243,9 @@ export class RebuildRun {
     }
   }
 
-  /** A version that was begun before may have letters waiting: it takes up their order, too. */
+  /**
+   * Loads the version's checkpoints, and its parked records in case it already has dead letters.
+   */
   private async load(): Promise<void> {
     const read = async (database: SqlDatabase): Promise<void> => {
       await loadCursors(database, this.version, this.ports.partitions(), this.ports.incarnation);
@@ -243,8 +261,9 @@ export class RebuildRun {
   }
 
   /**
-   * Rows of records as they stand begin with what this node holds now, unless they are to be
-   * compared with tables that do not hold it yet. Others begin with a snapshot, and so earlier.
+   * Returns the function that supplies each partition's initial state. Current-state tables start
+   * from this node's current records, unless they must be compared with live tables, which may not
+   * contain those records yet. All other tables start from the newest snapshot, which is older.
    */
   private async states(): Promise<(partition: PartitionId) => Promise<RecordsAt | null>> {
     const { ports } = this;
@@ -252,27 +271,27 @@ export class RebuildRun {
     if (this.options.compareWithLive !== false || !handler.rowsOf) {
       return (partition) => ports.source.atSnapshot(partition);
     }
-    // An earlier kind of the same name was emptied before this one came.
+    // Wait until this node has applied the deletion of any earlier kind with the same name.
     const partitions = applied ? ports.partitions() : [];
     await Promise.all(partitions.map((partition) => this.untilCurrent(partition)));
     return async (partition) => ports.present(partition, handler.kind ?? null);
   }
 
-  /** Until this node has applied what was committed before the call. */
+  /** Waits until this node has applied every entry that was committed before the call. */
   private async untilCurrent(partition: PartitionId): Promise<void> {
     let committed: LogIndex | null = null;
     while (committed === null || this.ports.source.head(partition) < committed) {
       committed ??= await this.ports.committed(partition);
       if (committed !== null && this.ports.source.head(partition) >= committed) return;
-      this.waiting = `this node is behind in partition ${partition}, or nobody leads it`;
+      this.waiting = `waiting for partition ${partition}: this node is behind, or the partition has no leader`;
       await delay(this.ports.clock, currentMs);
       await this.pace.turn();
     }
   }
 
   /**
-   * How far a partition is absorbed: never past the tables it will be compared with, nor less far
-   * than tables whose place it takes.
+   * Returns the index up to which the rebuild applies a partition. The new version must not pass
+   * live tables that it will be compared with, and must reach the tables that it replaces.
    */
   private limit(partition: PartitionId): LogIndex {
     const live = this.live();
@@ -287,7 +306,10 @@ export class RebuildRun {
     return this.ports.processor.versions.find((version) => version.name === this.version.name);
   }
 
-  /** Unpaced while the live processor waits. */
+  /**
+   * Applies a partition's entries up to `limit`. Pass `paced = false` to bypass the throttle while
+   * the live processor is blocked.
+   */
   private async catchUp(partition: PartitionId, paced = true): Promise<void> {
     let writing: Promise<void> = Promise.resolve();
     // Rows that another node wrote may be ahead of what this one has applied.
@@ -303,7 +325,7 @@ export class RebuildRun {
         await writing;
         if (batch.isEmpty) return;
         writing = this.write(batch);
-        // Awaited in the next round; a failure meanwhile is not unhandled.
+        // The write is awaited in the next round. Avoid an unhandled rejection until then.
         writing.catch(() => undefined);
       }
     } finally {
@@ -311,7 +333,9 @@ export class RebuildRun {
     }
   }
 
-  /** `writing` is the batch before, which must be in the tables before checkpoints are read. */
+  /**
+   * Collects the next batch. The previous one, `writing`, must commit before any checkpoint reload.
+   */
   private async gather(partition: PartitionId, writing: Promise<void>): Promise<Batch> {
     const changesMax = this.options.changesMax ?? 2_000;
     const limit = (): LogIndex => this.limit(partition);
@@ -367,8 +391,9 @@ export class RebuildRun {
   }
 
   /**
-   * Tries again while the database is away or a lock is held, and from the version's checkpoints
-   * when the database went back; pause and cancel end the wait.
+   * Runs `work`, and retries while the database is unreachable or a lock is held. After a write
+   * conflict, such as when the database has lost commits, it first reloads the version's
+   * checkpoints. Pausing or cancelling the job interrupts the retries.
    */
   async patiently<T>(work: () => Promise<T>): Promise<T> {
     for (let attempt = 0; ; attempt += 1) {
@@ -391,7 +416,10 @@ export class RebuildRun {
   }
 }
 
-/** Our own errors carry no code and must not be taken for a lost connection. */
+/**
+ * True for database errors and for `NodeBehindError`. Other errors from this code have no error
+ * code and must not be mistaken for a lost connection.
+ */
 const isSqlTrouble = (error: unknown): boolean =>
   error instanceof Behind ||
   typeof (error as { readonly code?: unknown }).code === 'string' ||

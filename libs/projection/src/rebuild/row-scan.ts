@@ -14,15 +14,15 @@ interface ScannedRow {
   readonly row: Row;
 }
 
-/** Entries of the log, whose index is the first column of what is only added to. */
+/** A range of log indexes. It filters on the first column of an append-only table. */
 interface LogSpan {
   readonly after: LogIndex;
   readonly to: LogIndex;
 }
 
 /**
- * Reads a table back as the rows that were written, a few thousand at a time. Within a frozen
- * transaction they belong to the checkpoints read there. `partition` null means all.
+ * Reads a table in chunks and converts the rows to the form in which they were written. In a
+ * snapshot transaction they match the checkpoints read there. A null `partition` means all.
  */
 export async function* scanRows(
   session: SqlSession,
@@ -44,7 +44,7 @@ export async function* scanRows(
   for (let next = fetch(); ;) {
     const { rows } = await next;
     if (rows.length === 0) break;
-    // The server reads on while these are gone through; a failure is met in the next turn.
+    // Fetch the next chunk while this one is processed. An error surfaces in the next iteration.
     next = fetch();
     next.catch(() => undefined);
     yield rows.map((found) => ({
@@ -55,7 +55,7 @@ export async function* scanRows(
   await session.run({ text: `CLOSE ${cursor}` });
 }
 
-/** The cell that was written, from what the database gives back. */
+/** Converts a value that PostgreSQL returned to the cell that was originally written. */
 function cellOf(column: Column, found: unknown): Cell {
   if (found === null || found === undefined) return null;
   switch (column.type) {
@@ -74,7 +74,7 @@ function cellOf(column: Column, found: unknown): Cell {
   }
 }
 
-/** Digests per partition of the rows that are really there. */
+/** Computes each partition's digest from the rows that are stored in the tables. */
 export async function digestRows(
   session: SqlSession,
   tables: readonly VersionedTable[],

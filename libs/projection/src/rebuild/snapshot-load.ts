@@ -9,7 +9,7 @@ import type { RecordsAt } from './verification.js';
 
 interface SnapshotLoadPorts {
   readonly changesMax: number;
-  /** The partition's state; null when there is none to begin with. */
+  /** Returns the records from which the partition's rebuild starts, or null if there are none. */
   state(partition: PartitionId): Promise<RecordsAt | null>;
   createBatch(): Batch;
   write(batch: Batch): Promise<void>;
@@ -17,9 +17,9 @@ interface SnapshotLoadPorts {
 }
 
 /**
- * Fills the partitions of a version that hold nothing yet from their states instead of from their
- * history. A checkpoint stays at 0 until the partition's last row is in: a load that was cut short
- * begins again, from nothing.
+ * Fills a version's empty partitions from a snapshot of their records instead of from the log. A
+ * checkpoint stays at 0 until the partition's last row is written, so an interrupted load deletes
+ * the partition's rows and starts again.
  */
 export async function loadStates(
   database: SqlDatabase,

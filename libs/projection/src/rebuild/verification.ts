@@ -13,30 +13,30 @@ import { missingIndexes } from './missing-indexes.js';
 import { digestRows } from './row-scan.js';
 import type { Row } from '../table/table-shape.js';
 
-/** The state of one partition at one index, from a state machine. */
+/** The records of one partition's state machine at one log index. */
 export interface RecordsAt {
   readonly index: LogIndex;
   readonly term: Term;
   readonly time: LogTime;
-  /** To be gone through once, with turns of the event loop in between if it takes long. */
+  /** The records. They can be iterated only once, and the iteration may span event-loop turns. */
   readonly records: Iterable<StoredRecord>;
 }
 
-/** Where verification gets the state machine's side from. */
+/** Supplies the state machine's records, with which verification compares the tables. */
 export interface RecordSource extends PastSource {
   recordsAt(partition: PartitionId, index: LogIndex): Promise<RecordsAt>;
 }
 
-/** One partition: three digests of the same rows at the same index, which must be equal. */
+/** The verification result of one partition: three digests at the same index, which must match. */
 interface PartitionFinding {
   readonly partition: PartitionId;
   readonly index: LogIndex;
   readonly rows: number;
-  /** Kept batch by batch, beside the checkpoint. */
+  /** The digest that is stored in the checkpoint and updated with every batch. */
   readonly kept: string;
-  /** Of the rows that are there. */
+  /** The digest of the rows that are actually in the tables. */
   readonly found: string;
-  /** Of the rows that the state machine's records make; null when rows tell of the past. */
+  /** The digest of the rows computed from the state machine. Null for history tables. */
   readonly machine: string | null;
   readonly equal: boolean;
 }
@@ -48,7 +48,7 @@ export interface VerificationReport {
   readonly partitions: readonly PartitionFinding[];
   /** The first `differencesMax` keys that differ from the state machine, or from the log. */
   readonly differences: readonly KeyDifference[];
-  /** Statements that bring back the indexes which the tables lack. */
+  /** The statements that recreate indexes which are missing from the tables. */
   readonly missingIndexes: readonly string[];
 }
 
@@ -56,26 +56,26 @@ export interface VerificationPorts {
   readonly database: SqlDatabase;
   readonly source: RecordSource;
   readonly clock: Pick<Clock, 'monotonic'>;
-  /** Asked every few milliseconds: resolves when the work may go on, throws what ends it. */
+  /** Called every few milliseconds. Resolves when the job may continue, and throws to end it. */
   turn(): Promise<void>;
 }
 
-/** Digests of the rows that the state machine's records make, and the index that they are of. */
+/** The expected digest of each partition, computed from the state machine, with its log index. */
 export type MachineDigests = ReadonlyMap<
   PartitionId,
   { readonly index: LogIndex; readonly digest: RowDigest }
 >;
 
-/** The end of the last verification of each database. */
+/** The last queued verification of each database. The next verification waits for it. */
 const queues = new WeakMap<SqlDatabase, Promise<unknown>>();
 
 /**
- * Proves a version: reads its rows in one frozen view of the database, digests them, and compares
- * with the digest kept beside the checkpoint and with the state machine at the same index. Where
- * they differ, the keys are named: the records are then gone through a second time, so that a
- * version that is sound costs no hash and no memory per key. One after another: each holds a
- * connection for as long as it takes, and the writers need theirs. `known`: what need not be asked
- * of the source where the tables stand at the same index.
+ * Verifies a projection version. It digests the rows in one database snapshot and compares the
+ * result with the checkpoint's digest and with the state machine at the same index. Differing keys
+ * are found in a second pass, so a correct version needs no memory per key.
+ *
+ * Verifications run one at a time, because each holds a connection throughout and the writers need
+ * the others. `known` has precomputed digests, which are used where their index matches.
  */
 export function verifyVersion(
   ports: VerificationPorts,
@@ -91,7 +91,7 @@ export function verifyVersion(
   return verified;
 }
 
-/** Also ends or pauses where the job does. */
+/** A time slicer that also pauses or aborts together with its job. */
 class PacedSlices extends Slices {
   constructor(private readonly ports: Pick<VerificationPorts, 'clock' | 'turn'>) {
     super(ports.clock);
@@ -146,7 +146,7 @@ async function verify(
   );
 }
 
-/** The checkpoints as of the frozen view; the version's own cursors are not touched. */
+/** Reads the checkpoints in the snapshot transaction without changing the version's own cursors. */
 async function frozenCursors(
   session: SqlSession,
   version: ProjectionVersion,
@@ -181,7 +181,7 @@ async function machineDigest(
   return digestRecords(ports, version, records);
 }
 
-/** Of the rows that records make. */
+/** Computes the digest of the rows that the given records produce. */
 export async function digestRecords(
   ports: Pick<VerificationPorts, 'clock' | 'turn'>,
   version: ProjectionVersion,

@@ -117,11 +117,11 @@ function faulty(definition: ProjectionDefinition, version: number, fault: Fault)
 
 const CHANGED: Fault = {
   kind: 'outdated',
-  reason: 'the declaration of its tables has changed: they are to be built anew',
+  reason: 'the table declaration has changed; the tables need a rebuild',
 };
 const AHEAD: Fault = {
   kind: 'ahead',
-  reason: 'its tables are of a later declaration than this node knows yet',
+  reason: 'the tables were built from a newer declaration that this node has not applied yet',
 };
 
 /** Marks the versions of earlier declarations as outdated and fails the jobs that use them. */

@@ -3,30 +3,34 @@ import { backOffMs, defaultBackOff } from '../processor/delivery.js';
 import type { ProcessorPorts } from '../processor/processor-options.js';
 import { Sleep } from '../processor/sleep.js';
 
-/** Milliseconds from one look at the others' checkpoints to the next, at least. */
+/** Minimum intervals, in milliseconds, between polls of the checkpoints that other nodes write. */
 const EVERY = {
-  /** A reader waits, and has just begun to, or a writer says that it has written. */
+  /** Poll interval when a reader has just started to wait, or is waiting and a hint has arrived. */
   awaitedAndHinted: 5,
-  /** A reader waits, and nobody says anything: hints may be lost. */
+  /** Poll interval when a reader is waiting and no hint has arrived, because hints may be lost. */
   awaited: 50,
-  /** Nobody waits. */
+  /** Poll intervals when no reader is waiting: after a hint, and without one. */
   hinted: 100,
   behind: 250,
 } as const;
 
 export interface FollowedPorts extends Pick<ProcessorPorts, 'clock' | 'hints'> {
-  /** Partitions of other nodes whose rows somebody waits for here. */
+  /**
+   * Returns the partitions that other nodes write and that a reader on this node is waiting for.
+   */
   awaited(): readonly PartitionId[];
-  /** Partitions of other nodes whose tables lack something, as far as is known here. */
+  /**
+   * Returns the partitions that other nodes write and whose tables appear to lag behind the log.
+   */
   behind(): readonly PartitionId[];
-  /** Reads their checkpoints. */
+  /** Reads the checkpoints of the given partitions from the database. */
   look(partitions: readonly PartitionId[]): Promise<void>;
 }
 
 /**
- * Keeps learning how far other nodes have brought the tables, apart from what this node writes: at
- * once when a writer says that it has written, and every so often besides. Looks come one after the
- * other and with a pause in between, however many hints come.
+ * Polls the checkpoints that other nodes write, independently of this node's own writes. It polls
+ * periodically, and sooner after a hint that rows were written. Polls never overlap and keep a
+ * minimum interval, however many hints arrive.
  */
 export class FollowedTables {
   private readonly pause: Sleep;
@@ -49,7 +53,7 @@ export class FollowedTables {
     await this.running;
   }
 
-  /** A writer has written, or a reader begins to wait. */
+  /** Brings the next poll forward, because another node has written or a reader started to wait. */
   hurry(): void {
     this.isHinted = true;
     this.pause.wake();
@@ -68,7 +72,7 @@ export class FollowedTables {
         await this.look(awaited);
         failures = 0;
       } catch {
-        // Whoever writes into the same database says what is wrong with it.
+        // The processor uses the same database and reports its errors, so only back off here.
         this.lookedAt = this.ports.clock.monotonic() + backOffMs(defaultBackOff, failures);
         failures += 1;
       }

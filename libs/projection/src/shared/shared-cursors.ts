@@ -9,37 +9,37 @@ import type { WrittenTables } from '../processor/written-tables.js';
 import { FollowedTables } from './followed-tables.js';
 import type { TableHint } from './table-hints.js';
 
-/** How long a reader on another node keeps this one from gathering; it says so again. */
+/** How long an `awaited` hint suspends batching. The sender repeats it while its reader waits. */
 const hurriedMs = 100;
 
-/** Of the processor that writes what is this node's. */
+/** The parts of the local processor that `SharedCursors` uses. */
 interface SharedPorts extends ProcessorPorts {
   live(): readonly ProjectionVersion[];
-  /** There is a reason to write, or to end, at once. */
+  /** Wakes the processor, so that it writes or stops without delay. */
   hurry(): void;
 }
 
 /**
- * Cursors of tables that several nodes write, each the partitions that it leads. `writes` says who
- * should; who may, the compare-and-set of the checkpoints decides. A node goes on from a cursor
- * only while it is where the node itself left it:
+ * Tracks the cursors of tables that several nodes write, each for the partitions that it leads.
+ * `writes` says which node should write, but the compare-and-set on the checkpoints decides.
  *
- *     begins to lead, or lost a race → the partition's cursors are read again before it is fed
- *     another node leads             → its checkpoints are read as they move, for whoever waits
+ * A node continues from a cursor only if it was the last to move that cursor:
+ * - When it becomes leader or loses a write conflict, it first reloads the partition's cursors.
+ * - While another node leads, it polls the partition's checkpoints for its own waiting readers.
  */
 export class SharedCursors {
-  /** Partitions whose cursors are where this node left them. */
+  /** The partitions that this node writes and whose cursors are known to be current. */
   private readonly mine = new Set<PartitionId>();
-  /** Of other nodes: partitions whose log has moved further than their tables were seen to. */
+  /** The partitions that other nodes write and whose last known checkpoints lag behind the log. */
   private readonly behind = new Set<PartitionId>();
   private readonly followed: FollowedTables;
-  /** Until all cursors are read, nobody else reads any. */
+  /** True while the processor loads all cursors. Polling is suspended meanwhile. */
   private isLoading = true;
   private leave: () => void = () => undefined;
   private reading: Promise<void> = Promise.resolve();
-  /** Monotonic time until which a reader waits on another node. */
+  /** Monotonic time until which a reader on another node is assumed to be waiting. */
   private hurriedUntil = -Infinity;
-  /** The tables hold less than they did, as was found while others were followed. */
+  /** Set when a poll finds that the tables have lost data. `takeOver` then throws this error. */
   private loss: DatabaseWentBack | FencedError | null = null;
 
   constructor(
@@ -66,12 +66,12 @@ export class SharedCursors {
     await this.followed.stop();
   }
 
-  /** A reader begins to wait on this node. */
+  /** Called when a reader on this node starts to wait for rows. */
   awaited(): void {
     this.followed.hurry();
   }
 
-  /** True while a reader on another node waits for what this one writes. */
+  /** True while a reader on another node is waiting for rows that this node writes. */
   get isHurried(): boolean {
     return this.ports.clock.monotonic() < this.hurriedUntil;
   }
@@ -86,15 +86,15 @@ export class SharedCursors {
   }
 
   /**
-   * All cursors are about to be read. Resolves when no other answer is under way: one from before a
-   * checkpoint was made would take its cursor away again.
+   * Suspends polling before all cursors are loaded, and waits for any poll in progress. A result
+   * from before a checkpoint was created would remove the checkpoint's cursor again.
    */
   async loading(): Promise<void> {
     this.isLoading = true;
     await this.reading;
   }
 
-  /** All cursors have just been read. */
+  /** Resumes polling after the processor has loaded all cursors. */
   loaded(): void {
     this.isLoading = false;
     this.loss = null;
@@ -104,7 +104,7 @@ export class SharedCursors {
     }
   }
 
-  /** The log of a partition moved. False when its rows are another node's to write. */
+  /** Records that a partition's log has advanced. Returns false if another node writes its rows. */
   advanced(partition: PartitionId): boolean {
     if (this.isWriter(partition)) return true;
     this.mine.delete(partition);
@@ -116,12 +116,14 @@ export class SharedCursors {
     return this.mine.has(partition);
   }
 
-  /** Another node has moved a checkpoint of the partition, or put another version in use. */
+  /**
+   * Gives up a partition after another node has moved its checkpoint or activated a new version.
+   */
   lost(partition: PartitionId): void {
     this.mine.delete(partition);
   }
 
-  /** This node has written rows of these partitions. */
+  /** Notifies the other nodes that this node has written rows of the given partitions. */
   wrote(partitions: ReadonlySet<PartitionId>): void {
     if (partitions.size > 0) {
       this.ports.hints?.tell({ what: 'written', partitions: [...partitions] });
@@ -129,8 +131,8 @@ export class SharedCursors {
   }
 
   /**
-   * Takes what is not this node's out of `dirty`, and reads the cursors of what has become so.
-   * `writing` is the batch before: only after it does the database say where to go on.
+   * Removes the partitions of other nodes from `dirty`, and reloads the cursors of partitions that
+   * this node has taken over. Waits for the previous batch, `writing`, before it reads checkpoints.
    */
   async takeOver(dirty: Set<PartitionId>, writing: Promise<void>): Promise<void> {
     if (this.loss) throw this.loss;
@@ -149,12 +151,12 @@ export class SharedCursors {
     }
   }
 
-  /** Reads all cursors of the others. */
+  /** Reloads the cursors of all partitions that other nodes write. */
   async refresh(): Promise<void> {
     await this.read(this.ports.partitions().filter((partition) => !this.mine.has(partition)));
   }
 
-  /** Learns how far the others' rows are. */
+  /** Polls the checkpoints of partitions that other nodes write. */
   private async follow(partitions: readonly PartitionId[]): Promise<void> {
     if (this.isLoading) return;
     try {
@@ -177,8 +179,8 @@ export class SharedCursors {
   }
 
   /**
-   * One after the other: an answer that overtook another would take cursors back. Throws
-   * `DatabaseWentBack` when the tables hold less than they did.
+   * Reloads cursors from the database. Reads are serialized, because results that arrive out of
+   * order would move cursors backward. Throws `DatabaseWentBack` if a checkpoint has decreased.
    */
   private read(partitions: readonly PartitionId[]): Promise<void> {
     if (partitions.length === 0) return Promise.resolve();
@@ -193,12 +195,12 @@ export class SharedCursors {
       partitions.map((one) => this.written.indexOf(name, one)),
     );
     const from = partitions.map((partition) => lowestIndex(partition, live));
-    // What was taken over meanwhile is this node's to move.
+    // Skip partitions that this node takes over during the read: only it may move their cursors.
     const isOthers = (partition: PartitionId): boolean => !this.mine.has(partition);
     await readCursors(this.ports.database, live, partitions, isOthers);
     for (const [place, partition] of partitions.entries()) {
       if (!isOthers(partition)) continue;
-      // Whoever takes a partition over goes on from there: the entries after it stay in memory.
+      // Keep the entries after the new checkpoint in memory, in case this node takes over.
       const to = lowestIndex(partition, live);
       if (to !== null) this.ports.source.moved?.(partition, from[place] ?? to, to);
       for (const [at, { name, cursors }] of live.entries()) {
@@ -206,7 +208,7 @@ export class SharedCursors {
         if (!cursor) continue;
         if (cursor.index < before) {
           const held = `index ${cursor.index} of partition ${partition}`;
-          throw new DatabaseWentBack(`${name} holds ${held}, where ${before} was written`);
+          throw new DatabaseWentBack(`projection ${name} is at ${held}, but index ${before} was written`);
         }
         this.written.moved(name, partition, cursor.checkpoint());
       }

@@ -1,23 +1,27 @@
 import type { PartitionId } from '@metad/foundation';
 
-/** What a node tells the others that write the same tables. */
+/** A notification between nodes that write the same tables. */
 export interface TableHint {
   readonly what:
-    /** Rows of these partitions were written. */
+    /** The sender has written rows of the listed partitions. */
     | 'written'
-    /** A reader waits for rows of these partitions: whoever writes them should not gather. */
+    /**
+     * A reader is waiting for the listed partitions, so their writer should not delay its batch.
+     */
     | 'awaited'
-    /** Another version of a projection was put in use. */
+    /** The sender has activated a new version of a projection. */
     | 'switched';
   readonly partitions: readonly PartitionId[];
 }
 
 /**
- * From each node to all others, fire and forget. A hint is only a reason to look into the database
- * sooner: one that is lost costs the time until the next look, a forged one costs a look.
+ * Broadcasts hints to all other nodes, without acknowledgement. A hint only makes a node poll the
+ * database sooner: a lost hint costs one poll interval, and a forged hint costs one poll.
  */
 export interface TableHints {
   tell(hint: TableHint): void;
-  /** Calls `listener` for all hints, perhaps this node's own too; returns what ends that. */
+  /**
+   * Subscribes to all hints, possibly including this node's own. Returns an unsubscribe function.
+   */
   hear(listener: (hint: TableHint) => void): () => void;
 }

@@ -1,13 +1,15 @@
 import { quoted } from './statements.js';
 import type { TableShape } from './table-shape.js';
 
-/** `resource_as_of`: the rows of a view as they were at a time, in its own columns. */
+/**
+ * Returns the name of the SQL function, such as `resource_as_of`, that shows a view's past rows.
+ */
 export const asOfName = ({ name }: TableShape): string => quoted(`${name}_as_of`);
 
 /**
- * The statement that makes the function. It names no settings of its own, so that PostgreSQL plans
- * it as a part of the query that calls it: a condition on the namespace reaches the index. For the
- * same reason tables are named with their schema. `columns`: of the view, in their order.
+ * Returns the statement that creates a view's `_as_of` function. The function has no SET clause, so
+ * that PostgreSQL inlines it and a condition on the namespace can use the index. Table names must
+ * therefore include their schema. `columns` lists the view's columns in order.
  */
 export function asOfStatement(
   shape: TableShape,
@@ -22,7 +24,7 @@ export function asOfStatement(
     return type === 'text' ? `(${past}) COLLATE "C"` : `(${past})`;
   };
   const key = shape.columns.slice(0, shape.keyColumns);
-  // A record without the key is of an earlier kind of this name.
+  // A record that lacks a key column belongs to an earlier kind with the same name.
   const whole = key.map(({ name }) => `${cell(name)} IS NOT NULL`);
   return `CREATE OR REPLACE FUNCTION ${asOfName(shape)}(at timestamptz)
     RETURNS SETOF ${quoted(shape.name)} LANGUAGE sql STABLE PARALLEL SAFE AS $as_of$

@@ -4,7 +4,7 @@ import type { VersionedTable } from '../processor/projection-version.js';
 import { Sums } from './sums.js';
 import { keyOf, type Row } from './table-shape.js';
 
-/** The last write of one key in a batch; no row means that the key goes. */
+/** The last write to one key in a batch. A null `row` means that the key is deleted. */
 interface Write {
   readonly cursor: Cursor;
   readonly key: Row;
@@ -16,7 +16,7 @@ export interface PartitionedRow {
   readonly row: Row;
 }
 
-/** What one batch does to one table. */
+/** Buffers the writes of one batch to one table. */
 export class RowBuffer {
   private readonly writes = new Map<string, Write>();
   private readonly lines = new Map<Cursor, string>();
@@ -36,20 +36,20 @@ export class RowBuffer {
     this.writes.set(keyOf(this.table.shape, row), { cursor, key: row, row: null });
   }
 
-  /** `text` is the row's `rowText`. */
+  /** Buffers a row for an append-only table. `text` is the row as `rowText` encodes it. */
   append(cursor: Cursor, text: string): void {
     const before = this.lines.get(cursor) ?? '';
     this.lines.set(cursor, `${before}${text}\t${cursor.partition}\n`);
   }
 
-  /** Adds a row to the one of its key in a table of sums; `times` -1 takes it away. */
+  /** Adds a row to the totals for its key in a table of sums, or subtracts it if `times` is -1. */
   add(cursor: Cursor, row: Row, times: bigint): void {
     let sums = this.sums.get(cursor);
     if (!sums) this.sums.set(cursor, (sums = new Sums(this.table.shape)));
     sums.add(row, times);
   }
 
-  /** What is to be added to the sums that there are. */
+  /** Returns the amounts to add to the stored sums, except for the cursors in `lost`. */
   added(lost: ReadonlySet<Cursor>): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const [cursor, sums] of this.sums) {
@@ -60,8 +60,8 @@ export class RowBuffer {
   }
 
   /**
-   * Appended rows with their partitions, a line each; empty when there are none. What came through
-   * the cursors in `lost` is left out, here and below.
+   * Returns the appended rows as COPY text, one line per row with its partition, or an empty
+   * string. Omits the rows of the cursors in `lost`.
    */
   appended(lost: ReadonlySet<Cursor>): string {
     let all = '';
@@ -69,7 +69,7 @@ export class RowBuffer {
     return all;
   }
 
-  /** Rows to insert, or to write over those of the same key. */
+  /** Returns the rows to insert or overwrite, except for the cursors in `lost`. */
   upserts(lost: ReadonlySet<Cursor>): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const { cursor, row } of this.writes.values()) {
@@ -78,7 +78,7 @@ export class RowBuffer {
     return rows;
   }
 
-  /** Rows whose keys are to be deleted, if they are there. */
+  /** Returns the rows whose keys must be deleted, except for the cursors in `lost`. */
   deletes(lost: ReadonlySet<Cursor>): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const { cursor, key, row } of this.writes.values()) {

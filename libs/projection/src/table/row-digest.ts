@@ -1,35 +1,35 @@
 import { keyOf, rowText, type Row, type TableShape } from './table-shape.js';
 
 /**
- * An order-independent digest of a set of rows: the sum of their hashes, modulo 2⁶⁴ in two halves.
- * Adding a row and taking it away again leaves it as it was, so it moves with every batch at the
- * cost of the rows in that batch. It finds lost, doubled and altered rows; it is no defence against
- * somebody who wants to deceive it.
+ * An order-independent digest of a set of rows: the sum of their hashes modulo 2⁶⁴, stored in two
+ * halves. Rows can be added and subtracted, so a batch updates it at the cost of only its own rows.
+ * It detects lost, duplicated and altered rows, but is not secure against deliberate tampering.
  */
 export class RowDigest {
   constructor(
     public high = 0,
     public low = 0,
-    /** In a table of sums: rows that were added up. */
+    /** Number of rows in the digest. For a table of sums, the number of rows that were summed. */
     public rows = 0,
   ) {}
 
-  /** Adds a row as its table is written. */
+  /** Adds a row to the digest, using the method that suits the table's write mode. */
   include({ seed, shape }: { readonly seed: number; readonly shape: TableShape }, row: Row): void {
     if (shape.writes === 'sum') this.addSums(seed, shape, row, 1n);
     else this.add(seed, row);
   }
 
   /**
-   * Adds each sum times a weight that follows from its key and column; `times` -1 takes it away. A
-   * row counts for the same as all that was added up in it: nobody has to read it to add more.
+   * Adds each sum in a row to the digest, weighted by a hash of its key and column, or subtracts it
+   * if `times` is -1. The digest is linear: a stored total counts the same as its contributions, so
+   * the writer never has to read the total.
    */
   addSums(seed: number, shape: TableShape, row: Row, times: bigint): void {
     const key = keyOf(shape, row);
     let total = 0n;
     for (let at = shape.keyColumns; at < row.length; at += 1) {
       mix(seed + at, key);
-      // An odd weight: no change of a sum below 2⁶⁴ goes unnoticed.
+      // The weight is odd, so any change of a sum by less than 2⁶⁴ changes the digest.
       const weight = (BigInt(lane.high) << 32n) | BigInt(lane.low) | 1n;
       total += weight * BigInt(row[at] ?? 0);
     }
@@ -48,14 +48,14 @@ export class RowDigest {
     this.rows -= 1;
   }
 
-  /** Adds a number of 64 bits, or takes it away. */
+  /** Adds a signed 64-bit number, given in two halves, to the digest. */
   private move(high: number, low: number): void {
     const sum = this.low + low;
     this.low = sum >>> 0;
     this.high = (this.high + high + Math.floor(sum / TWO_TO_32)) >>> 0;
   }
 
-  /** The same as `add`, for whoever has the row's text (`rowText`) already. */
+  /** Adds a row to the digest like `add`, for callers that already have its `rowText`. */
   addText(seed: number, text: string): void {
     mix(seed, text);
     this.move(lane.high, lane.low);
@@ -70,12 +70,12 @@ export class RowDigest {
     return new RowDigest(this.high, this.low, this.rows);
   }
 
-  /** The version of the rule and sixteen hexadecimal digits. */
+  /** Formats the digest as the algorithm's version followed by 16 hexadecimal digits. */
   toString(): string {
     return `${VERSION}-${hex(this.high)}${hex(this.low)}`;
   }
 
-  /** Null for the text of another rule's digest: it says nothing about these rows. */
+  /** Parses a formatted digest. Returns null if another version of the algorithm produced it. */
   static parse(text: string, rows: number): RowDigest | null {
     const digits = FORM.exec(text)?.[1];
     if (digits === undefined) return null;
@@ -84,19 +84,19 @@ export class RowDigest {
   }
 }
 
-/** Grows with every change of how rows become text or text becomes a hash. */
+/** The digest algorithm's version. Increase it whenever the row encoding or the hash changes. */
 const VERSION = 3;
 const FORM = new RegExp(`^${VERSION}-([0-9a-f]{16})$`);
 
 const TWO_TO_32 = 2 ** 32;
 
-/** The hash of one row, as text: what verification compares key by key. */
+/** Returns the hash of one row as a string, which verification compares key by key. */
 export function rowHash(seed: number, row: Row): string {
   mix(seed, rowText(row));
   return hex(lane.high) + hex(lane.low);
 }
 
-/** A table's seed, so that a row moved into another table does not go unnoticed. */
+/** Returns a table's hash seed, so that the digest changes if a row moves to another table. */
 export function seedOf(table: string): number {
   mix(0, table);
   return lane.low;
@@ -104,15 +104,16 @@ export function seedOf(table: string): number {
 
 const hex = (word: number): string => word.toString(16).padStart(8, '0');
 
-/** Taken once: looking `Math` up again for every character is what would cost. */
+/** `Math.imul` is cached because looking up `Math` for every character is slow. */
 const { imul } = Math;
 
-/** The two halves of the last hash; one place, so that hashing a row allocates nothing. */
+/** The two halves of the last hash. The object is reused so that hashing allocates nothing. */
 const lane = { high: 0, low: 0 };
 
 /**
- * Two multiplicative lanes over pairs of UTF-16 units, each finished by murmur's avalanche. Words
- * are rotated before each multiplication, which by itself only carries upwards.
+ * Hashes a string into `lane`. It runs two multiplicative hashes over pairs of UTF-16 code units
+ * and ends each with MurmurHash's finalizer. Words are rotated before each multiplication, because
+ * multiplication alone only propagates bits upward.
  */
 function mix(seed: number, text: string): void {
   let a = (0x9e3779b9 ^ seed) | 0;

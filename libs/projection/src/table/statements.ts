@@ -5,12 +5,12 @@ import type { Statement } from '../postgres/sql-database.js';
 import { parseRowText, type Cell, type Column, type ColumnType } from './table-shape.js';
 
 /**
- * Set-based statements: `COPY` for rows that are only added; else one array per column, unnested
- * into rows on the server. Names of tables and columns come from shapes in this program, never from
- * input.
+ * Builds the bulk write statements. Append-only tables use `COPY`; other tables get one array per
+ * column, which the server unnests into rows. Table and column names come from table shapes, never
+ * from request input.
  */
 
-/** The type of the array's elements, and how one becomes the column's value. */
+/** The PostgreSQL array element type in which the cells of each column type are sent. */
 const ELEMENT: Readonly<Record<ColumnType, ElementType>> = {
   text: 'text',
   integer: 'integer',
@@ -27,7 +27,7 @@ function stored(column: Column): string {
   const cell = `n.${quoted(column.name)}`;
   switch (column.type) {
     case 'timestamp':
-      // A double does not hold the milliseconds of far times.
+      // Convert seconds and milliseconds separately: a double loses milliseconds of distant times.
       return `to_timestamp(${cell} / 1000) + ${cell} % 1000 * interval '1 ms'`;
     case 'json':
       return `${cell}::jsonb`;
@@ -44,7 +44,7 @@ function stored(column: Column): string {
   }
 }
 
-/** A column as verification reads it back: the cell that was written, or its text. */
+/** Returns the SELECT expression with which verification reads a column's original cell value. */
 export function readBack(column: Column): string {
   const name = quoted(column.name);
   switch (column.type) {
@@ -92,10 +92,10 @@ function upsertText(table: VersionedTable): string {
     ON CONFLICT (${key}) DO UPDATE SET ${sets.join(', ')}`;
 }
 
-/** Rows are sent as `rowText` has them: that must be how the server reads the column. */
+/** Builds the COPY statement. Rejects column types whose `rowText` the server cannot parse. */
 function copyText({ name, shape: { columns } }: VersionedTable): string {
   const strange = columns.find(({ type }) => type === 'timestamp' || type === 'textArray');
-  if (strange) throw new TypeError(`no ${strange.type} in an appended table: ${strange.name}`);
+  if (strange) throw new TypeError(`column ${strange.name} has type ${strange.type}, which an append-only table does not support`);
   return `COPY ${quoted(name)} (${listed(columns)}, partition) FROM STDIN`;
 }
 
@@ -105,7 +105,7 @@ function deleteText(table: VersionedTable): string {
   const equal = keys.map((c) => `t.${quoted(c.name)} = n.${quoted(c.name)}`);
   const records = columns[keyColumns];
   if (writes === 'sum' && records) equal.push(`t.${quoted(records.name)} = 0`);
-  // The partition is part of the condition: a key that has moved belongs to another one's rows.
+  // Match the partition too: if the key has moved, its row now belongs to another partition.
   return `DELETE FROM ${quoted(table.name)} t USING ${unnested(keys)}
     WHERE ${equal.join(' AND ')} AND t.partition = n.partition`;
 }
@@ -125,7 +125,7 @@ interface Texts {
   readonly delete: string;
 }
 
-/** Statement texts are made once per table. */
+/** Caches the SQL text of each table's statements. */
 const texts = new WeakMap<VersionedTable, Texts>();
 
 function textsOf(table: VersionedTable): Texts {
@@ -149,7 +149,9 @@ export function deleteStatement(table: VersionedTable, rows: readonly Partitione
   return { name: `delete ${table.name}`, text: textsOf(table).delete, values };
 }
 
-/** `lines`: rows as text with their partition, each ended by a line feed. */
+/**
+ * Returns the COPY that appends `lines`. Each line is a row's text, its partition and a newline.
+ */
 export function appendStatement(table: VersionedTable, lines: string): Statement {
   return {
     text: textsOf(table).upsert,

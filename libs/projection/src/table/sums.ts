@@ -6,14 +6,14 @@ interface Sum {
 }
 
 /**
- * Rows of a table of sums, added up by key. What a record gave before a change is taken away, and
- * what it gives now is added: nobody reads a row to change it, and the order does not matter.
+ * Adds up rows by key for a table of sums. A change subtracts the record's old contribution and
+ * adds its new one, so no stored row has to be read and the order does not matter.
  *
  *     key …   records   sums …
- *     n1      2         70       two records are on n1, and give 70 together
+ *     n1      2         70       two records have the key n1, and their values total 70
  *
- * `records` says whether there is a row: one of none is removed, one whose sums are 0 stays. Each
- * partition has rows of its own: so they have one writer at a time, and can be verified.
+ * A row is deleted when its `records` count reaches 0, but not when only its sums do. Each
+ * partition has its own rows, so that they have one writer at a time and can be verified.
  */
 export class Sums {
   private readonly sums = new Map<string, Sum>();
@@ -34,7 +34,7 @@ export class Sums {
     }
   }
 
-  /** Without those that come to nothing. */
+  /** Returns the summed rows, except those whose totals are all zero. */
   rows(): readonly Row[] {
     const rows: Row[] = [];
     for (const { row, totals } of this.sums.values()) {

@@ -2,7 +2,7 @@ import type { TableColumnOptions, TableIndexOptions, TableOptions } from 'typeor
 import { quoted } from './statements.js';
 import { tableName, type Column, type ColumnType, type TableShape } from './table-shape.js';
 
-/** How PostgreSQL keeps each type. */
+/** The PostgreSQL type in which each column type is stored. */
 const SQL_TYPE = {
   text: 'text',
   integer: 'integer',
@@ -12,26 +12,28 @@ const SQL_TYPE = {
   timestamp: 'timestamptz',
   json: 'jsonb',
   textArray: 'text',
-  // Of 38 digits: no number of records fills it.
+  // Sums have 38 digits, which no number of records can overflow.
   sum: 'numeric',
 } as const satisfies Readonly<Record<ColumnType, string>>;
 
 export const sqlTypeOf = ({ type }: Column): string =>
   type === 'textArray' ? 'text[]' : SQL_TYPE[type];
 
-/** Which partition's log a row comes from: digests and checkpoints are kept per partition. */
+/** The column that names a row's partition. Digests and checkpoints are kept per partition. */
 export const PARTITION: Column = {
   name: 'partition',
   type: 'integer',
   about: 'Partition whose log the row comes from',
 };
 
-/** Pages keep room, so that a change of what no index holds touches no index (HOT). */
+/**
+ * Leaves free space in pages, so that updates of unindexed columns touch no index (HOT updates).
+ */
 const FILL_FACTOR = 80;
 
 /**
- * The statements that make one version of a table, with indexes and comments. TypeORM writes them
- * without a connection; they run in the caller's transaction.
+ * Returns the statements that create one version of a table, with its indexes and comments. TypeORM
+ * generates them without a connection, and the caller runs them in its transaction.
  */
 export async function createTableStatements(
   shape: TableShape,
@@ -55,8 +57,9 @@ export async function createTableStatements(
 }
 
 /**
- * Names compare by bytes (`COLLATE "C"`), so that paging does not depend on a locale. The primary
- * key is in the order of lists, and every index ends in it, so that pages are read without sorting.
+ * Defines a table whose rows are upserted. Text compares by bytes (`COLLATE "C"`), so that paging
+ * does not depend on the locale. The primary key has the order of list results, and every B-tree
+ * index ends with it, so that pages are read without sorting.
  */
 function upserted(shape: TableShape, name: string): TableOptions {
   const key = shape.columns.slice(0, shape.keyColumns).map((column) => column.name);
@@ -66,7 +69,7 @@ function upserted(shape: TableShape, name: string): TableOptions {
     }
     return {
       columnNames: [column.name, ...key.filter((other) => other !== column.name)],
-      // What is mostly absent costs nothing where it is.
+      // Use a partial index for an optional column, so that null values take no space.
       ...(column.optional === true && { where: `${quoted(column.name)} IS NOT NULL` }),
     };
   };
@@ -85,8 +88,8 @@ function upserted(shape: TableShape, name: string): TableOptions {
 }
 
 /**
- * Rows come in the order of the log, so that its place leads the key. Documents are read, not
- * searched: `json` is kept as it came.
+ * Defines an append-only table. Rows arrive in log order, so the primary key starts with the log
+ * position. JSON documents are never searched, so they are stored as `json` rather than `jsonb`.
  */
 function appended(shape: TableShape, name: string): TableOptions {
   const key = shape.columns.slice(0, shape.keyColumns);

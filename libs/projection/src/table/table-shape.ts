@@ -1,78 +1,82 @@
-/** How a column is stored, and what a cell of it looks like in memory. */
+/** The type of a column, which determines its SQL type and the form of its cells in memory. */
 export type ColumnType =
   | 'text'
   | 'integer'
   | 'bigint'
   | 'number'
   | 'boolean'
-  /** Cell: milliseconds since the epoch. Column: `timestamptz`. */
+  /** A time: milliseconds since the epoch in memory, `timestamptz` in SQL. */
   | 'timestamp'
-  /** Cell: canonical JSON text (see `canonicalJson`). Column: `jsonb`. */
+  /** A JSON document: canonical JSON text (see `canonicalJson`) in memory, `jsonb` in SQL. */
   | 'json'
-  /** Cell: canonical JSON text of an array of strings. Column: `text[]`. */
+  /** An array of strings: canonical JSON text in memory, `text[]` in SQL. */
   | 'textArray'
-  /** Cell: a whole number; its digits where it was added up. Column: `numeric`. */
+  /**
+   * An integer that is summed: a number in memory (a digit string once summed), `numeric` in SQL.
+   */
   | 'sum';
 
-/** One value of a row. Plain and monomorphic: rows are made and hashed by the hundred thousand. */
+/** One value of a row. Cells are primitives, because rows are built and hashed in large numbers. */
 export type Cell = string | number | boolean | null;
 
-/** Cells in the order of the shape's columns. Immutable, like the record they were made of. */
+/** The cells of a row, in the order of the table's columns. Rows are immutable, like records. */
 export type Row = readonly Cell[];
 
 export interface Column {
   readonly name: string;
   readonly type: ColumnType;
-  /** May be null. */
+  /** True if the column may be null. */
   readonly optional?: boolean;
-  /** What it holds, as a comment in SQL. */
+  /** A description of the column, stored as its SQL comment. */
   readonly about?: string;
-  /** The cell of what is older than the column; null where it is left out. */
+  /** The column's value for records that predate the column. Defaults to null. */
   readonly missing?: string;
   /**
-   * How its cells are made of `c`, the last change of a record before some time, in the columns of
-   * `change`. Left out where it has the same name there.
+   * The SQL expression that computes the column in the `_as_of` function from `c`, the record's
+   * last row in the `change` view. Omit it if `change` has a column with the same name.
    */
   readonly past?: string;
 }
 
 /**
- * One table of a projection, without its version: the rows of version 2 of `resource` are in
- * `resource_v2`, and the view `resource` shows the version in use. Every table also has a column
- * `partition`, which the writer fills: digests are kept per partition.
+ * Declares a projection's table independently of its version. Version 2 of `resource` is stored in
+ * `resource_v2`, and the view `resource` shows the live version. The writer adds a `partition`
+ * column to every table, because digests are kept per partition.
  */
 export interface TableShape {
   readonly name: string;
-  /** What a row is, as a comment in SQL. */
+  /** A description of the table's rows, stored as its SQL comment. */
   readonly about: string;
-  /** The key's columns come first, in the order of lists. */
+  /** The table's columns. The key columns come first, in the order by which lists are sorted. */
   readonly columns: readonly Column[];
   readonly keyColumns: number;
-  /** Columns that rows are searched by: each has an index. */
+  /** The columns that queries can filter by. Each one gets an index. */
   readonly filters: readonly string[];
   /**
-   * Columns that rows are searched by together, in this order. Where rows are only added, these are
-   * all indexes but the key's, and each part may be an expression.
+   * The table's multi-column indexes. An append-only table has only these and its primary key, and
+   * their parts may be SQL expressions.
    */
   readonly indexes?: readonly (readonly string[])[];
   /**
-   * `upsert`: the last write of a key wins. `append`: rows are only ever added, which `COPY` does
-   * at a fraction of the cost; their columns are text, numbers or JSON (times: ms as `bigint`).
-   * `sum`: rows of one key are added up, see `Sums`.
+   * How rows are written.
+   * - `upsert`: the last write to a key wins.
+   * - `append`: rows are only added, using the much cheaper `COPY`. Columns must be text, numbers
+   *   or JSON; store times as milliseconds in a `bigint`.
+   * - `sum`: rows with the same key are added up; see `RowSums`.
    */
   readonly writes: 'upsert' | 'append' | 'sum';
-  /** Of the function that makes the rows, as its author counts: another one makes others. */
+  /** The revision of the function that produces the rows. Changing it causes a rebuild. */
   readonly revision?: number;
-  /** Where the view shows more than the table in use: its statement, and its own comments. */
+  /** A custom SELECT and column comments, for a view that shows more than the live table. */
   readonly view?: {
     select(table: string): string;
     readonly about: Readonly<Record<string, string>>;
   };
-  /** Further views and functions upon the table in use; `schema` is where they are made. */
+  /** Returns statements that create further views and functions over the live table in `schema`. */
   readonly further?: (table: string, schema: string) => readonly string[];
   /**
-   * The kind whose records these are: then there is a function for what the rows were at a time.
-   * `join`: what they are made of where a record has several.
+   * The kind whose records the table holds. If set, an `_as_of` function returns the rows as of a
+   * past time. `join` is the SQL join that expands a record which has several rows.
    */
   readonly recordsOf?: { readonly kind: string; readonly join?: string };
 }
@@ -80,7 +84,7 @@ export interface TableShape {
 export const tableName = (shape: TableShape, version: number): string =>
   `${shape.name}_v${version}`;
 
-/** The key's cells as one text, for maps and for messages. */
+/** Returns a row's key as one string, for use in maps and messages. */
 export function keyOf(shape: TableShape, row: Row): string {
   if (shape.keyColumns === 1) return String(row[0]);
   if (shape.keyColumns === 2) return `${row[0]}\u0000${row[1]}`;
@@ -88,8 +92,8 @@ export function keyOf(shape: TableShape, row: Row): string {
 }
 
 /**
- * A row as one text: cells between tabs, as the text format of `COPY` has them. What is hashed, and
- * what appended rows are sent as. No two rows of one shape have the same text.
+ * Encodes a row in the tab-separated text format of `COPY`. The text is used for hashing and for
+ * appending rows. Different rows of one table never have the same text.
  */
 export function rowText(row: Row): string {
   let text = cellText(row[0] ?? null);

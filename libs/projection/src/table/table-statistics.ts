@@ -4,17 +4,16 @@ import { quoted } from './statements.js';
 import { tableName, type TableShape } from './table-shape.js';
 
 /**
- * Documents of a table that PostgreSQL keeps as a sample of each column of labels.
+ * The statistics target for label columns: the number of documents that PostgreSQL samples.
  *
- * A page of labelled rows is found in one of two ways: in the order of the list, past those without
- * the label, or by the index of labels, whose rows are then sorted. The first one reads the whole
- * table for a rare label, the second one all rows of a frequent one, and PostgreSQL chooses by its
- * sample. With 100 documents, the default, a rare label that is among them counts as one of a
- * hundred rows, and the wrong way is taken.
+ * PostgreSQL can find a page of labelled rows by scanning in list order, or by using the label
+ * index and sorting. The first plan reads the whole table for a rare label, and the second reads
+ * all rows of a frequent one. With the default target of 100, a rare label in the sample is
+ * estimated at 1% of the rows, and the planner chooses the wrong plan.
  */
 const SAMPLE = 500;
 
-/** Statements that say how large the samples of a new table are. */
+/** Returns the statements that raise the statistics target of a new table's label columns. */
 export const sampleStatements = (shape: TableShape, version: number): readonly string[] =>
   shape.columns
     .filter(({ name, type }) => type === 'json' && shape.filters.includes(name))
@@ -23,7 +22,7 @@ export const sampleStatements = (shape: TableShape, version: number): readonly s
       return `ALTER TABLE ${table} ALTER ${quoted(name)} SET STATISTICS ${SAMPLE}`;
     });
 
-/** Takes the samples of tables that were just filled: PostgreSQL itself does so minutes later. */
+/** Runs ANALYZE on tables that were just filled, because autovacuum would do so minutes later. */
 export async function sampleTables(
   session: SqlSession,
   tables: readonly VersionedTable[],

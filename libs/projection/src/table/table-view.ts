@@ -5,13 +5,13 @@ import { PARTITION, sqlTypeOf } from './table-definition.js';
 import { quoted } from './statements.js';
 import { tableName, type Column, type TableShape } from './table-shape.js';
 
-/** PostgreSQL replaces a view only by one that has all its columns, in their order. */
+/** The SQLSTATE code for a CREATE OR REPLACE VIEW that would drop or reorder columns. */
 const COLUMNS_DIFFER = '42P16';
 
 /**
- * Makes the view show a version of its table, in the caller's transaction. Columns that the view
- * has stay where they are, and new ones follow: so it is replaced where that is possible, and the
- * rights that were granted on it stay. `held`: the columns of a table that is older than the shape.
+ * Points a table's view at the given version, in the caller's transaction. Existing columns keep
+ * their positions and new ones are appended, so the view can usually be replaced in place and keeps
+ * its grants. `held` lists the table's actual columns if it is older than `shape`.
  */
 export async function showTable(
   session: SqlSession,
@@ -26,10 +26,10 @@ export async function showTable(
   try {
     await session.run({ text: `CREATE OR REPLACE ${text}` });
   } catch (error) {
-    // Also where this throws: the caller's transaction may go on without the view.
+    // Roll back before any rethrow, so that the caller's transaction can continue without the view.
     await session.run({ text: 'ROLLBACK TO SAVEPOINT shown' });
     if (sqlStateOf(error) !== COLUMNS_DIFFER) throw error;
-    // It returns rows of the view, which it would hold.
+    // The `_as_of` function returns the view's row type, and would prevent dropping the view.
     await session.run({ text: `DROP FUNCTION IF EXISTS ${asOfName(shape)}(timestamptz)` });
     await session.run({ text: `DROP VIEW ${view}` });
     await session.run({ text: `CREATE ${text}` });
@@ -39,7 +39,7 @@ export async function showTable(
   await session.run({ text: 'SELECT share_views()' });
 }
 
-/** What else is made upon the table. Functions may name views that come later. */
+/** Creates a table's additional views and functions. Functions may refer to views created later. */
 async function showFurther(
   session: SqlSession,
   shape: TableShape,
@@ -62,7 +62,7 @@ async function showFurther(
   });
 }
 
-/** True when the view has every column of the shape. */
+/** Returns true if the table's view has every declared column. */
 export async function isShown(session: SqlSession, shape: TableShape): Promise<boolean> {
   const shown = await shownColumns(session, shape);
   return shape.columns.every(({ name }) => shown.includes(name));
@@ -77,11 +77,11 @@ async function shownColumns(session: SqlSession, { name }: TableShape): Promise<
   return rows.map((row) => row.name);
 }
 
-/** Sums of all partitions are one row, which is of none. */
+/** Returns the view's columns. A view of sums adds up all partitions, so it has no `partition`. */
 const viewedColumns = ({ columns, writes }: TableShape): readonly Column[] =>
   writes === 'sum' ? columns : [...columns, PARTITION];
 
-/** Of the view: those that it shows already stay where they are. */
+/** Returns the view's column names in order. Existing columns keep their positions. */
 function columnsOf(shape: TableShape, shown: readonly string[]): readonly string[] {
   const names = viewedColumns(shape).map(({ name }) => name);
   return [...new Set([...shown.filter((name) => names.includes(name)), ...names])];
@@ -111,12 +111,12 @@ function selectOf(
 }
 
 /**
- * One row without columns, which costs nothing: PostgreSQL lets nobody write through a view of more
- * than one table.
+ * A subquery with one row and no columns. Joining it makes a view read-only at no cost, because
+ * PostgreSQL does not allow writes through a view of more than one table.
  */
 export const READ_ONLY = '(SELECT) AS read_only';
 
-/** What a column holds of all that is older. */
+/** Returns the SQL expression for a column's value in a table that predates the column. */
 function missingOf(column: Column): string {
   const { type, missing } = column;
   if (missing === undefined) {
