@@ -2,12 +2,12 @@ import { Bookkeeping1790000000001 } from './1790000000001-bookkeeping.js';
 import { ProvedAudit1790000000023 } from './1790000000023-proved-audit.js';
 
 /**
- * In order, oldest first. Forward only; a released migration never changes.
+ * The schema migrations, oldest first. They only run forward, and a released one never changes.
  *
- * Nodes of two releases share a schema during an upgrade, and may go back to the older one until
- * the feature level is raised. So a migration only adds: tables, columns that may be left out,
- * indexes, functions. What is no longer needed is taken away by a release that no node has to go
- * back behind, in a migration that says so: it inserts its own name, and the version of metad that
- * it comes with, into `schema_needs`. Programs that do not know it then refuse the schema.
+ * During an upgrade, nodes of two releases share a schema, and they may be downgraded until the
+ * feature level is raised. A migration therefore only adds tables, optional columns, indexes and
+ * functions. Obsolete objects are removed by a later release from which no downgrade is needed.
+ * Such a migration inserts its own name and its metad version into `schema_needs`, and releases
+ * that do not know the migration then reject the schema.
  */
 export const MIGRATIONS = [Bookkeeping1790000000001, ProvedAudit1790000000023] as const;

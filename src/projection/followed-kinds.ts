@@ -14,7 +14,7 @@ import type { ProjectionJobs } from './jobs/projection-jobs.js';
 import type { Projected, ProjectionPorts } from './projection-ports.js';
 import type { Supervisor } from './supervisor.js';
 
-/** Between two looks at whether the tables may go that this program does not have. */
+/** Interval between checks of whether tables that only other nodes need can be dropped. */
 const keptMs = 1_000;
 
 export interface FollowedPorts extends Pick<ProjectionPorts, 'clock' | 'onTrouble'> {
@@ -23,30 +23,31 @@ export interface FollowedPorts extends Pick<ProjectionPorts, 'clock' | 'onTroubl
   readonly jobs: ProjectionJobs;
   readonly supervisor: Supervisor;
   readonly projected: () => Projected;
-  /** Projections that the programs of other nodes bring. */
+  /** Returns the names of the projections that are compiled into other nodes. */
   needed(): readonly string[];
-  /** Holds back a version that an operator has paused. */
+  /** Marks a newly opened version as paused if an operator has paused its projection. */
   pause(version: ProjectionVersion): void;
 }
 
 /**
- * Brings the tables in line with the kinds that there are, while other tables are read and written.
+ * Keeps the projection tables in sync with the declared kinds, while other tables stay in use.
  *
- *     a kind came     → its table is filled beside, from the records that there are, and then shown
- *     a kind changed  → its table goes on, until one of the new shape takes its place
- *     a kind is gone  → its table is fed no more, then its view, tables, jobs and letters go
+ * - A new kind gets a table that is filled from the existing records and then made live.
+ * - A changed kind keeps its old table until a table with the new shape replaces it.
+ * - A removed kind's table is no longer updated. Then its view, tables, jobs and dead letters are
+ *   dropped.
  *
- * So it is at the start of a node, too: a kind never keeps the other tables from being opened. The
- * database may be away meanwhile: all of it is tried again until it is done.
+ * The same steps run at startup, so one kind never prevents the other tables from opening. If the
+ * database is unreachable, every step is retried until it succeeds.
  */
 export class FollowedKinds {
   private atWork: Promise<void> = Promise.resolve();
   private isStopped = false;
-  /** Up to which all is done but the building of tables. */
+  /** The generation of kinds that has been fully processed, except for building tables. */
   private generation = 0;
-  /** What the tables are in line with, by name. */
+  /** The definitions for which tables have been opened, by projection name. */
   private readonly opened: Map<string, ProjectionDefinition>;
-  /** All of that, when it was done last. */
+  /** The set of projections for which synchronization last succeeded. */
   private followed: Projected | null = null;
 
   constructor(
@@ -56,7 +57,7 @@ export class FollowedKinds {
     this.opened = new Map(opened.map((definition) => [definition.name, definition]));
   }
 
-  /** Returns at once. Called whenever the kinds have changed. */
+  /** Schedules a synchronization and returns immediately. Call it whenever the kinds change. */
   follow(): void {
     this.atWork = this.atWork.then(() => this.settle());
   }
@@ -66,12 +67,15 @@ export class FollowedKinds {
     await this.atWork;
   }
 
-  /** False while views may lack what the newest declarations have. */
+  /** False while the views may not yet match the newest declarations. */
   get isSettled(): boolean {
     return this.followed === this.ports.projected();
   }
 
-  /** True when every kind has its table, and what changed last has all that is declared. */
+  /**
+   * Returns true if every kind has a live table, and the kinds that changed in `generation` or
+   * later match their declarations.
+   */
   shows(generation: number): boolean {
     const { processor, projected } = this.ports;
     if (this.generation < generation) return false;
@@ -87,7 +91,7 @@ export class FollowedKinds {
       try {
         return await this.align();
       } catch (error) {
-        const reason = `the tables do not follow the kinds yet: ${describeFailure(error)}`;
+        const reason = `failed to update the tables to match the declared kinds; retrying: ${describeFailure(error)}`;
         if (attempt === 0 && !this.isStopped) this.ports.onTrouble(reason, error);
         await backOffDelay(this.ports.clock, attempt);
       }
@@ -102,7 +106,7 @@ export class FollowedKinds {
     for (const { name, applied } of this.opened.values()) {
       if (since.get(name) !== (applied?.since ?? null)) await this.leave(name);
     }
-    // Each by itself: a query that holds the view of one kind does not hold up the others.
+    // Open the projections concurrently, so that a query on one view does not delay the others.
     const changed = definitions.filter((one) => this.opened.get(one.name) !== one);
     const ends = await Promise.allSettled(changed.map((definition) => this.open(definition)));
     await supervisor.look();
@@ -116,7 +120,7 @@ export class FollowedKinds {
     this.generation = generation;
   }
 
-  /** Its tables may go from here on. */
+  /** Cancels a projection's jobs and stops updating it, so that its tables can be dropped. */
   private async leave(projection: string): Promise<void> {
     const { jobs, processor } = this.ports;
     await jobs.abandon(projection);
@@ -124,7 +128,7 @@ export class FollowedKinds {
     this.opened.delete(projection);
   }
 
-  /** Puts the tables that are in use in the database in use here. */
+  /** Makes this node use the version of a projection that is live in the database. */
   async open(definition: ProjectionDefinition): Promise<void> {
     const { database, jobs, processor } = this.ports;
     const { name } = definition;
@@ -136,7 +140,7 @@ export class FollowedKinds {
       live.successor = found.fault && new Successor(definition, live.definition);
     } else if (found) {
       await processor.exclusive(async () => {
-        // Asked again: a rebuild may have put another version in use meanwhile.
+        // Read the catalog again, because a rebuild may have activated another version meanwhile.
         for (const version of await openVersions(database, [definition])) {
           this.ports.pause(version);
           processor.replace(version);

@@ -7,10 +7,12 @@ import type { KnownKinds } from '../consensus/known-kinds.js';
 import { HistoryProjection } from './history/history.projection.js';
 import type { Projected } from './projection-ports.js';
 
-/** What every cluster has. */
+/** The projection classes that are built into every cluster. */
 export const OWN_PROJECTIONS = [...KIND_PROJECTIONS, HistoryProjection] as const;
 
-/** The same without Nest, with the kinds and the projections that a program brings. */
+/**
+ * Returns the built-in projections plus those for the given kinds and `projections`, without Nest.
+ */
 export function definitionsOf(
   kinds: KnownKinds,
   projections: readonly ProjectionDefinition[] = [],
@@ -19,15 +21,15 @@ export function definitionsOf(
   return new ProjectedKinds(() => [...own, ...projections], kinds).now().definitions;
 }
 
-/** The projections of the program, and one for each kind that an application has applied. */
+/** Lists the current projections: the compiled-in ones, and one for each dynamic kind. */
 export class ProjectedKinds {
   private readonly made = new WeakMap<AppliedKind, ProjectionDefinition>();
-  /** Of a program, whose kinds stay as they are. */
+  /** Caches the compiled-in projections, which never change. */
   private program: readonly ProjectionDefinition[] | null = null;
   private last: { readonly kinds: AppliedKinds; readonly projected: Projected } | null = null;
 
   constructor(
-    /** Asked once needed: Nest's discovery is complete only after construction. */
+    /** Returns the projections that Nest discovers. Called lazily, as discovery finishes later. */
     private readonly brought: () => readonly ProjectionDefinition[],
     private readonly known: Pick<KnownKinds, 'now'>,
   ) {}
@@ -37,7 +39,7 @@ export class ProjectedKinds {
     if (this.last?.kinds === kinds) return this.last.projected;
     const applied = kinds.applied.map((one) => this.definitionOf(one, kinds));
     const brought = (this.program ??= [...this.brought(), ...kindsOfProgram(kinds)]);
-    // A projection of the program gives way to a kind that was applied with its name.
+    // A dynamic kind replaces a custom projection that has the same name.
     const taken = new Set(applied.map(({ name }) => name));
     const left = brought.filter((one) => one.applied === undefined || !taken.has(one.name));
     const definitions = orderDefinitions([...left, ...applied]);
@@ -53,14 +55,14 @@ export class ProjectedKinds {
     const declaration = kinds.registry.kind(kind)?.declaration;
     const projection = declaration && projectionFor(declaration, changingTableOf(declaration));
     const definition = projection && projectionOf(new projection());
-    if (!definition) throw new TypeError(`the kind ${kind} is applied and has no declaration`);
+    if (!definition) throw new TypeError(`cannot create a projection for kind ${kind}: its declaration is missing`);
     const made = { ...definition, applied: { since, generation } };
     this.made.set(applied, made);
     return made;
   }
 }
 
-/** Kinds that an application's program brings; those of every cluster have their projections. */
+/** Returns projections for the application's custom kinds. Built-in kinds already have theirs. */
 const kindsOfProgram = ({ builtIn }: AppliedKinds): ProjectionDefinition[] =>
   builtIn.kinds.flatMap(({ kind, declaration }) => {
     if (DECLARATIONS.some((one) => one.kind === kind)) return [];

@@ -11,47 +11,51 @@ import type {
 } from '@metad/projection';
 import type { History } from './schema/schema-register.js';
 
-/** What is to be projected now. The same object as long as nothing of it changes. */
+/** The current set of projections. The same object is returned until the set changes. */
 export interface Projected {
   readonly definitions: readonly ProjectionDefinition[];
-  /** Of all kinds; 0 before an application applied one. */
+  /** The generation of the declared kinds. It is 0 until the first dynamic kind is applied. */
   readonly generation: number;
 }
 
-/** Where the read model stands in this process: what it projects, and whom it tells. */
+/** The services that the read model needs from its node. */
 export interface ProjectionPorts {
   readonly source: EntrySource & RebuildSource;
   readonly clock: Clock;
-  /** Null until the cluster's beginning has been applied here. */
+  /**
+   * Returns the identity of the cluster's log, or null until this node has applied the bootstrap.
+   */
   history(): History | null;
-  /** User partitions of this node, ascending. */
+  /** Returns this node's user partitions in ascending order. */
   partitions(): readonly PartitionId[];
-  /** The cluster's committed index of a partition, or null when it cannot be learned now. */
+  /** Returns a partition's commit index in the cluster, or null if it cannot be determined now. */
   committed(partition: PartitionId): Promise<LogIndex | null>;
-  /** Null while this node is cut off from a partition's leader, or there is none. */
+  /** Returns the partition's leader, or null if there is none or this node cannot reach it. */
   leaderOf(partition: PartitionId): string | null;
-  /** What this node's own state machine holds now of a kind; of all where null. */
+  /** Returns this node's current records of a kind, or of all kinds if `kind` is null. */
   present(partition: PartitionId, kind: string | null): RecordsAt;
-  /** This node's name: jobs are the node's that runs them. */
+  /** This node's name, which is stored as the owner of the jobs that it runs. */
   readonly node: string;
-  /** What the nodes that write the same schema tell one another. */
+  /** Notifications between the nodes that write to the same schema. */
   readonly hints?: TableHints;
-  /** Tells the log which index the tables still need next. */
+  /** Asks the log not to compact the entries after `index`, which the tables still need. */
   hold?(partition: PartitionId, index: number): void;
   /** The bus through which committed events reach the projections. */
   readonly eventBus: ProjectionEventBus;
-  /** The other nodes' administration, and this one's: what a job on all nodes works through. */
+  /** Sends admin requests to any node, including this one, for jobs that run on all nodes. */
   readonly peers?: PeerNodes;
-  /** Entries whose rows this node has written. Must not throw. */
+  /** Called with the entries whose rows this node has committed. Must not throw. */
   readonly onWritten?: (entries: readonly AppliedEntry[]) => void;
-  /** What an operator should read. */
+  /** Reports a problem to the operator. */
   onTrouble(reason: string, error: unknown): void;
 }
 
 export interface PeerNodes {
-  /** Names of all nodes that hold partitions, sorted. */
+  /** Returns the sorted names of all nodes that hold partitions. */
   names(): readonly string[];
-  /** Throws what the node answers, NO_LEADER when it does not. */
+  /**
+   * Sends an admin request to a node. Throws the node's error, or NO_LEADER if it does not reply.
+   */
   ask<Reply>(node: string, noun: string, verb: string, body: object): Promise<Reply>;
 }
 

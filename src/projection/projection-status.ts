@@ -2,24 +2,26 @@ import { formatPosition } from '@metad/contract';
 import type { OrderedProcessor } from '@metad/projection';
 import type { ProjectionPorts } from './projection-ports.js';
 
-/** One projection of this node, as operators and tests read it. */
+/** The status of one projection on this node, as reported to operators. */
 export interface ProjectionStatus {
   readonly name: string;
-  /** Version of the tables in use; 0 before the database was reached. */
+  /** The number of the live version, or 0 before the database has been reached. */
   readonly version: number;
   readonly state:
     /** The database has not been reached yet. */
     | 'connecting'
     | 'live'
-    /** The database is away, or somebody holds a lock on a table; `reason` says how. */
+    /** The database is unreachable or a table is locked. `reason` has the details. */
     | 'waiting'
-    /** A handler failed; nothing is skipped. */
+    /** The projection stopped because its handler failed. No event is skipped. */
     | 'halted'
-    /** Too far behind the log, or of an earlier program: a rebuild is under way. */
+    /**
+     * The tables are too far behind the log or come from an older release, and are being rebuilt.
+     */
     | 'detached'
-    /** Rows of another history: not served, being rebuilt. */
+    /** The rows come from a different log. They are not served and are being rebuilt. */
     | 'foreign'
-    /** An operator stopped it. */
+    /** An operator has paused the projection. */
     | 'paused';
   readonly checkpoints: readonly {
     readonly partition: number;
@@ -31,7 +33,7 @@ export interface ProjectionStatus {
   }[];
   readonly lagEntries: number;
   readonly lagMs: number;
-  /** Since the processor's last sign of life. */
+  /** Milliseconds since the processor's loop was last active. */
   readonly heartbeatAgeMs: number;
   readonly reason?: string;
 }
@@ -53,10 +55,10 @@ const PROCESSOR_STATES = {
   stopped: 'waiting',
 } as const;
 
-/** Why there are no tables of a projection yet, while all goes well. */
-export const FIRST_TABLE = 'its first table is filled';
+/** The status reason of a projection whose first table is still being built. */
+export const FIRST_TABLE = 'the first table of the projection is being built';
 
-/** `waiting`: what keeps a projection from its tables. */
+/** Returns a projection's status. `waiting` explains why its tables are not available, if known. */
 export function statusOf(
   name: string,
   processor: OrderedProcessor | null,

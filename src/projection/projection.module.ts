@@ -33,7 +33,7 @@ function createProjectionService(
 
 /**
  * Projects committed events into PostgreSQL tables through the `@EventsHandler` classes in
- * `OWN_PROJECTIONS`. Both exports are null on a node that runs without a database.
+ * `BUILT_IN_PROJECTIONS`. Both exports are null on a node that runs without a database.
  */
 @Module({
   imports: [DiscoveryModule, EventBusModule],

@@ -33,17 +33,21 @@ export interface ReadModelSession {
   projectedIndex(partition: PartitionId): number;
 }
 
-/** Between two looks at whether a kind is shown. */
+/** Interval between checks of whether a kind's table is ready. */
 const lookMs = 20;
 
 /**
- * The read model of this node: opens the database however long it is away, moves the tables along
- * the log, and runs jobs on them. Nothing here can hold up consensus or commands. When the database
- * turns out to be another one than it was (crashed, restored, its schema dropped, other tables in
- * use), all that is remembered of it is forgotten, and it is opened as at the start.
+ * Manages this node's read model: it connects to the database, keeps the tables up to date with the
+ * log, and runs jobs on them.
+ *
+ * Invariants:
+ * - The read model never blocks consensus or commands. It retries for as long as the database is
+ *   unreachable.
+ * - If the database turns out to have changed (after a crash, a restore, a dropped schema or a
+ *   switch of tables), all cached state is discarded and the database is opened as at startup.
  */
 export class ProjectionService {
-  /** What queries read. Usable at once; refuses with RESTORING until the database is reached. */
+  /** The tables that queries read. Queries fail with RESTORING until the database is reached. */
   readonly tables = new ServedTables();
   /** Null while the database is not open. */
   session: ReadModelSession | null = null;
@@ -60,20 +64,20 @@ export class ProjectionService {
     private readonly settings: ProjectionSettings,
   ) {}
 
-  /** Returns at once. */
+  /** Starts the read model in the background and returns immediately. */
   start(): void {
     this.ended = this.run().catch((error: unknown) => this.despair(error));
   }
 
-  /** Called whenever other kinds are to be projected. Returns at once. */
+  /** Starts to update the tables after the declared kinds have changed. Returns immediately. */
   follow(): void {
     this.running?.kinds.follow();
   }
 
   /**
-   * Waits until this node's tables show the kinds of a generation: each has its view, what changed
-   * last with all columns and indexes, and what is gone has left nothing. False after `timeoutMs`,
-   * and at once when the database is away that the tables were opened in.
+   * Waits until this node's tables reflect a generation of kinds: every kind has its view, changed
+   * kinds have all their columns and indexes, and removed kinds have been dropped. Returns false
+   * after `timeoutMs`, or immediately if the open database has become unreachable.
    */
   async shows({ generation }: Pick<Projected, 'generation'>, timeoutMs: number): Promise<boolean> {
     const { clock } = this.ports;
@@ -89,7 +93,7 @@ export class ProjectionService {
     return false;
   }
 
-  /** Finishes the batch under way; running jobs go on after the next start. */
+  /** Stops after the current batch. Running jobs resume after the next start. */
   async stop(): Promise<void> {
     this.stopped = true;
     this.stopRequested();
@@ -97,8 +101,8 @@ export class ProjectionService {
   }
 
   /**
-   * Waits until the tables hold what this node had applied at the call, or for `timeoutMs`. At once
-   * for projections that do not move, and while the database is away.
+   * Waits up to `timeoutMs` until the tables contain everything that this node had applied at the
+   * time of the call. Does not wait for stopped projections or an unreachable database.
    */
   async flush(timeoutMs: number): Promise<void> {
     const processor = this.running?.processor;
@@ -117,7 +121,7 @@ export class ProjectionService {
     await Promise.all(waits);
   }
 
-  /** The contract's rows of `projection.list`. */
+  /** Returns the status of every projection, for the `projection.list` operation. */
   list(): readonly ProjectionStatus[] {
     const processor = this.running?.processor ?? null;
     const { running, reason, ports } = this;
@@ -127,26 +131,27 @@ export class ProjectionService {
     );
   }
 
-  /** Jobs on this node. Throws RESTORING while the database has not been reached. */
+  /** The projection jobs of this node. Throws RESTORING while the database is not open. */
   get jobs(): ProjectionJobs {
     return this.mustRun().jobs;
   }
 
-  /** Changes that wait for an operator. Throws RESTORING likewise. */
+  /** The dead letters of all projections. Throws RESTORING while the database is not open. */
   get letters(): DeadLetters {
     return this.mustRun().letters;
   }
 
   /**
-   * Stops a projection from absorbing until `resume`, on all nodes that write this schema; the log
-   * waits within its budget. Throws NOT_FOUND, RULE_VIOLATED when something else holds it back.
+   * Pauses a projection on all nodes that write to this schema, until `resume` is called. The log
+   * keeps the unprojected entries up to its size limit. Throws NOT_FOUND, or RULE_VIOLATED if the
+   * projection is already stopped for another reason.
    */
   async pause(name: string): Promise<void> {
     const version = this.live(name);
     const { processor, register } = this.mustRun();
     await processor.exclusive(async () => {
       if (version.fault && version.fault.kind !== 'paused') {
-        const message = `projection ${name} does not absorb now: ${version.fault.reason}`;
+        const message = `cannot pause projection ${name} because it is already stopped: ${version.fault.reason}`;
         throw new MetadError('RULE_VIOLATED', message, { rule: 'projection-live' });
       }
       await register.pause(name);
@@ -155,8 +160,8 @@ export class ProjectionService {
   }
 
   /**
-   * Lets a projection go on that was paused, or that a handler's failure halted. False if it was
-   * neither. Throws NOT_FOUND.
+   * Resumes a projection that was paused or was halted by a handler failure. Returns false if it
+   * was neither. Throws NOT_FOUND.
    */
   async resume(name: string): Promise<boolean> {
     const version = this.live(name);
@@ -170,19 +175,21 @@ export class ProjectionService {
     });
   }
 
-  /** Where this node's tables are, which nodes write them, and why this one does not. */
+  /** Returns the schema's name and the nodes that write to it, or the reason why it is not open. */
   schema(): WrittenSchema {
     const { running, reason } = this;
     const { schema } = this.settings;
     return running ? { schema, nodes: running.register.nodes } : { schema, nodes: [], reason };
   }
 
-  /** All that the nodes make in an empty schema, for its owner to run. */
+  /**
+   * Returns the SQL script with which a schema's owner can create everything that the nodes need.
+   */
   script(role: string | null): Promise<string> {
     return schemaScript(this.projected().definitions, { schema: this.settings.schema, role });
   }
 
-  /** Makes the schema this cluster's, whosever tables it holds: they are then built anew. */
+  /** Takes over the schema for this cluster. Another cluster's tables in it are then rebuilt. */
   async adopt(): Promise<void> {
     const history = this.ports.history();
     if (history === null) throw this.unreachable();
@@ -230,7 +237,7 @@ export class ProjectionService {
     }
   }
 
-  /** Until the node stops, or the database is no longer what it was. */
+  /** Runs the projections until the node stops or the database must be reopened. */
   private async serve(open: OpenReadModel, history: History): Promise<void> {
     const { projected, ports } = this;
     const { schema } = this.settings;
@@ -275,7 +282,7 @@ export class ProjectionService {
     for (let attempt = 0; !this.stopped; attempt += 1) {
       const history = this.ports.history();
       if (history !== null) return history;
-      this.reason = 'the cluster has not begun yet';
+      this.reason = 'the cluster has not finished bootstrapping';
       await backOffDelay(this.ports.clock, Math.min(attempt, 2));
     }
     return null;

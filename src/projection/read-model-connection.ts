@@ -9,17 +9,18 @@ export interface OpenReadModel {
 }
 
 /**
- * Writer, rebuilds and job bookkeeping, and one that verifications take in turns: queries can never
- * take these.
+ * Size of the pool for the writer, rebuilds, job bookkeeping and one verification at a time.
+ * Queries have a separate pool and cannot exhaust this one.
  */
 const writerConnectionsMax = 5;
-/** Lists of a locked table must not take all connections from the others. */
+/** Lock timeout for queries, so that queries on a locked table cannot occupy all connections. */
 const queryLockMs = 1_000;
 
 /**
- * Opens the read model however long the database is away. The node serves commands and look-ups
- * meanwhile. Null when `isStopped` came first. Throws `SchemaTooNew`, for which waiting is no cure.
- * `onWaiting` receives the cause of every failed attempt.
+ * Connects to the read model, and retries for as long as the database is unreachable. The node
+ * serves commands and lookups meanwhile. Returns null if `isStopped` becomes true first. Throws
+ * `SchemaTooNew`, which retrying cannot fix. `onWaiting` receives the cause of every failed
+ * attempt.
  */
 export async function connectReadModel(
   settings: ProjectionSettings,

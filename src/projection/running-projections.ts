@@ -16,20 +16,20 @@ import { isSchemaGone } from './schema/read-model-schema.js';
 import { SchemaRegister, type History } from './schema/schema-register.js';
 import { doFit, isOfProgram, PAUSED, Supervisor } from './supervisor.js';
 
-/** Whether the database is still the one that was opened, and why it is not. */
+/** A one-time signal, with a reason, that the database has changed and must be reopened. */
 class Loss {
   declare: (reason: string) => void = () => undefined;
   readonly found = new Promise<string>((resolve) => (this.declare = resolve));
 }
 
-/** What looks at the tables in turns. */
+/** The background tasks that check the tables periodically. */
 interface Watchers {
   readonly supervisor: Supervisor;
   readonly freshness: Rounds;
   readonly register: SchemaRegister;
 }
 
-/** The read model while its schema is there: the processor, jobs, and what watches over them. */
+/** The components that run while the schema is open: the processor, jobs and periodic checks. */
 export class RunningProjections {
   private constructor(
     readonly processor: OrderedProcessor,
@@ -40,7 +40,7 @@ export class RunningProjections {
     private readonly loss: Loss,
   ) {}
 
-  /** Resolves when the database is no longer what it was: all must be opened anew. */
+  /** Resolves with a reason when the database has changed and the read model must be reopened. */
   get lost(): Promise<string> {
     return this.loss.found;
   }
@@ -49,7 +49,7 @@ export class RunningProjections {
     return this.watchers.register;
   }
 
-  /** Why a projection waits for its tables; null while nothing has failed. */
+  /** Returns why a projection's tables could not be built yet, or null if nothing has failed. */
   whyWaiting(projection: string): string | null {
     return this.watchers.supervisor.whyWaiting(projection);
   }
@@ -61,7 +61,7 @@ export class RunningProjections {
     return Math.min(...running.map(({ name }) => processor.watermark(name)?.at(partition) ?? 0));
   }
 
-  /** Other tables than this node's are in use. */
+  /** Tells the supervisor that another node has activated a different version of a projection. */
   switched(): void {
     this.watchers.supervisor.lookSoon();
   }
@@ -70,7 +70,10 @@ export class RunningProjections {
     this.loss.declare(reason);
   }
 
-  /** Begins where the tables stand. Rejects when they cannot be read; `open` is then still open. */
+  /**
+   * Starts projecting from the stored checkpoints. Rejects if the tables cannot be read, in which
+   * case the caller must still close `open`.
+   */
   static async begin(
     open: OpenReadModel,
     schema: string,
@@ -144,10 +147,10 @@ export class RunningProjections {
     return new RunningProjections(processor, jobs, letters, kinds, watchers, loss);
   }
 
-  /** Finishes the batch under way; running jobs go on after the next start. */
+  /** Stops after the current batch. Running jobs resume after the next start. */
   async stop(): Promise<void> {
     await Promise.all(Object.values(this.watchers).map((one: { stop(): unknown }) => one.stop()));
-    // Together: a job may be waiting for the processor, which may be waiting for the database.
+    // Stop these concurrently: a job may wait for the processor, which may wait for the database.
     const { jobs, processor, kinds, letters } = this;
     await Promise.all([jobs.stop(), processor.stop(), kinds.stop(), letters.stop()]);
   }

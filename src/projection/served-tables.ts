@@ -14,30 +14,30 @@ import {
 } from '@metad/projection';
 import { isSchemaGone } from './schema/read-model-schema.js';
 
-/** What is open once the database has been reached. */
+/** The resources that queries use while the database is open. */
 export interface Serving {
   readonly queries: SqlSession;
   readonly processor: OrderedProcessor;
   readonly incarnation: string;
-  /** False while views may lack what the newest declarations have. */
+  /** Returns false while the views may not yet match the newest declarations. */
   isSettled(): boolean;
-  /** Why there are no tables of a projection yet. */
+  /** Returns the reason why a projection has no tables yet. */
   readonly whyAbsent: (projection: string) => string;
   /** Called when the database turned out not to hold what this node wrote. */
   readonly onLoss: (reason: string) => void;
-  /** Called when another node has put other tables in use. */
+  /** Called when another node has activated a different version of a projection. */
   readonly onSwitch: () => void;
 }
 
 type Row = Readonly<Record<string, unknown>>;
 
-/** What one statement saw: rows, and how far the tables stood that they come from. */
+/** The rows that a query returned, and each partition's checkpoint at the time of the query. */
 export interface TablesReading {
   readonly rows: readonly Row[];
   readonly at: ReadonlyMap<PartitionId, LogIndex>;
 }
 
-/** The tables as queries read them: how fresh they are, and whether they may be read at all. */
+/** Runs queries on the projection tables, and checks that the tables are readable and current. */
 export class ServedTables {
   private serving: Serving | null = null;
   private reason = 'the projection database has not been reached yet';
@@ -53,9 +53,9 @@ export class ServedTables {
   }
 
   /**
-   * Rows and checkpoint in one statement: whatever became of the database meanwhile, both are of
-   * the same moment. Throws RESTORING while the database is away, the rows are of another history,
-   * or fewer than were written; INVALID_ARGUMENT for a value that a column cannot be compared with.
+   * Runs a query and reads the checkpoints in the same statement, so that both are from the same
+   * moment. Throws RESTORING if the database is unreachable, the rows come from a different log, or
+   * the tables have lost data. Throws INVALID_ARGUMENT for a value that does not suit its column.
    */
   async select(
     projection: string,
@@ -73,7 +73,7 @@ export class ServedTables {
     const found = await run(queries, statement, (error) => {
       const reason = describeFailure(error);
       if (isChanging && isSchemaGone(error)) {
-        throw restoring(`the table of ${projection} gets what was declared last`);
+        throw restoring(`the table of ${projection} is being updated to its latest declaration`);
       }
       const kind = tableFaultOf(error);
       if (kind !== null) version.fault ??= { kind, reason };
@@ -82,7 +82,7 @@ export class ServedTables {
       throw restoring(reason);
     });
     const { at, inUse } = standingOf(found[0]?.[AT], incarnation);
-    // What was written into others says nothing of these.
+    // The checkpoints of the old version cannot be compared with those of the new one.
     const isSwitched = inUse !== null && inUse !== version.version;
     if (isSwitched) onSwitch();
     for (const { partition, checkpoint } of isSwitched ? [] : written) {
@@ -90,14 +90,14 @@ export class ServedTables {
       const held = at.get(partition);
       if (held !== undefined && held >= index) continue;
       const holds = `the tables of ${projection} hold index ${held ?? 0} of partition ${partition}`;
-      const reason = `the database went back: ${holds}, where ${index} was written`;
+      const reason = `the database has lost committed data: ${holds}, but index ${index} was written`;
       onLoss(reason);
       throw restoring(reason);
     }
     return { rows: found[0]?.[ROW] === null ? [] : found, at };
   }
 
-  /** Waits until this node has written `index`, or for `timeoutMs`. Does not ask the database. */
+  /** Waits up to `timeoutMs` for the projection to reach `index`, without querying the database. */
   async awaitAbsorbed(
     projection: string,
     partition: PartitionId,
@@ -115,15 +115,15 @@ export class ServedTables {
 
   private mustServe(): Serving {
     if (!this.serving) throw restoring(this.reason);
-    if (!this.serving.processor.isLoaded) throw restoring('their checkpoints are being read');
+    if (!this.serving.processor.isLoaded) throw restoring('the projection checkpoints are still being loaded');
     return this.serving;
   }
 }
 
-/** Held back for these, a version is not read either. */
+/** The faults that prevent reading a projection version as well as writing it. */
 const UNREADABLE: ReadonlySet<Fault['kind']> = new Set(['foreign', 'locked', 'missing']);
 
-/** Throws RESTORING with the reason for which its tables cannot be read. */
+/** Returns a projection's live version. Throws RESTORING if its tables cannot be read. */
 function readable({ processor, whyAbsent }: Serving, projection: string): ProjectionVersion {
   const version = processor.versions.find(({ name }) => name === projection);
   if (!version) throw restoring(whyAbsent(projection));
@@ -136,15 +136,15 @@ const AT = '@at';
 const ROW = '@row';
 
 /**
- * The first row tells how far the tables stand, also when there is none to find. A join with one
- * row leaves the others in their order.
+ * Wraps a query so that its first row also holds the checkpoints, even if the query finds no rows.
+ * Joining with a single row preserves the order of the results.
  */
 const withStanding = (text: string, parameter: number): string =>
   `SELECT CASE WHEN row_number() OVER () = 1 THEN s.at END AS "${AT}", page.*
     FROM standing($${parameter}) AS s(at)
     LEFT JOIN (SELECT true AS "${ROW}", rows.* FROM (${text}) rows) page ON true`;
 
-/** Of the tables that were read. Rows of another incarnation count as none: not of this log. */
+/** Parses the live version and checkpoints from a query. Ignores those of other incarnations. */
 function standingOf(text: unknown, incarnation: string) {
   const at = new Map<PartitionId, LogIndex>();
   const [inUse, checkpoints] = typeof text === 'string' ? text.split(':') : [];
@@ -170,12 +170,12 @@ async function run(
   }
 }
 
-/** SQLSTATE class of what is wrong with values, not with the statement nor with the server. */
+/** The SQLSTATE class for invalid values, as opposed to errors in the statement or the server. */
 const DATA_EXCEPTION = '22';
 
-/** Asking again would fail again, and nothing happened: this is the caller's to know. */
+/** Reports an invalid query value as the caller's error, because a retry would fail again. */
 function incomparable(error: unknown): MetadError {
-  const reason = `hold a value that the tables cannot be searched for: ${describeFailure(error)}`;
+  const reason = `contain a value that is not valid for the column being searched: ${describeFailure(error)}`;
   return invalidField('params', reason);
 }
 

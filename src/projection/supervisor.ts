@@ -18,7 +18,7 @@ import type { ProjectionPorts } from './projection-ports.js';
 import type { SchemaRegister } from './schema/schema-register.js';
 
 const periodMs = 1_000;
-/** Between two attempts to rebuild a projection that cannot go on by itself. */
+/** Delay before another automatic rebuild, after both rebuild sources have failed. */
 const retryMs = 15_000;
 
 const MENDED_BY_REBUILD: ReadonlySet<Fault['kind']> = new Set([
@@ -30,18 +30,18 @@ const MENDED_BY_REBUILD: ReadonlySet<Fault['kind']> = new Set([
 const isMended = (fault: Fault | null): boolean =>
   fault !== null && MENDED_BY_REBUILD.has(fault.kind);
 
-/** SQLSTATE of a right that the node's role lacks. */
+/** The SQLSTATE code for insufficient privileges. */
 const NOT_ALLOWED = '42501';
 const HINT = "the node's role needs CREATE in the schema";
 
-/** Until an operator lets it go on. */
+/** The fault that stops a projection until an operator resumes it. */
 export const PAUSED: Fault = { kind: 'paused', reason: 'paused by an operator' };
 
-/** False for what came with a kind that somebody has applied. */
+/** Returns true for a compiled-in projection, and false for the projection of a dynamic kind. */
 export const isOfProgram = ({ applied }: ProjectionDefinition): boolean =>
   (applied?.since ?? null) === null;
 
-/** Whether the tables are there that this program brings, and as it declares them. */
+/** Returns true if every compiled-in projection has live tables that match its declaration. */
 export const doFit = (
   definitions: readonly ProjectionDefinition[],
   versions: readonly ProjectionVersion[],
@@ -52,28 +52,28 @@ export const doFit = (
   });
 
 interface Attempt {
-  /** Monotonic. */
+  /** Monotonic time at which the rebuild was attempted. */
   readonly at: number;
   readonly number: number;
 }
 
 /**
- * Notices what the processor cannot mend by itself, tables that are not there yet, of another
- * declaration or history, or too far behind the log, and has them built; tells the log what the
- * tables still need.
+ * Starts a rebuild for problems that the processor cannot fix: tables that do not exist yet, have
+ * an outdated declaration, come from a different log, or are too far behind the log. Also tells the
+ * log which entries the tables still need.
  */
 export class Supervisor {
   private rounds: Rounds | null = null;
   private supervise: () => Promise<void> = async () => undefined;
   private looking: Promise<void> = Promise.resolve();
-  /** A look was asked for, and has not begun. */
+  /** True if a check has been scheduled and has not started yet. */
   private isAsked = false;
   private leave: () => void = () => undefined;
-  /** The last automatic rebuild: a changed declaration has none yet. */
+  /** The last automatic rebuild of each definition. A changed declaration starts without one. */
   private readonly attempts = new WeakMap<ProjectionDefinition, Attempt>();
-  /** Why tables could not be made that are wanted, by the name of the projection. */
+  /** The reason why a projection's tables could not be created, by projection name. */
   private readonly refusals = new Map<string, string>();
-  /** What is to build them, and why the attempt before it failed. */
+  /** Each projection's automatic rebuild job, and the reason why the previous attempt failed. */
   private readonly building = new Map<
     string,
     { readonly job: Job; readonly before: string | null }
@@ -86,18 +86,18 @@ export class Supervisor {
     private readonly register: SchemaRegister,
   ) {}
 
-  /** Why a projection waits for its tables; null while nothing has failed. */
+  /** Returns why a projection's tables could not be built yet, or null if nothing has failed. */
   whyWaiting(projection: string): string | null {
-    if (this.register.isKept) return 'nodes of another program need the tables as they are';
+    if (this.register.isKept) return 'the tables cannot be rebuilt yet: nodes that run a different binary still use them';
     const { job, before = null } = this.building.get(projection) ?? {};
     return this.refusals.get(projection) ?? (job?.state === 'failed' ? job.reason : before);
   }
 
-  /** Rows of another incarnation are of another history, however plausible their indexes. */
+  /** Marks a version as `foreign` if its rows come from another incarnation of the cluster. */
   async inspect(version: ProjectionVersion, incarnations: ReadonlySet<string>): Promise<void> {
     const other = [...incarnations].find((found) => found !== this.incarnation);
     if (other === undefined) return;
-    const reason = `rows of incarnation ${other}, but the log is of ${this.incarnation}`;
+    const reason = `the tables hold rows of incarnation ${other}, but the log belongs to incarnation ${this.incarnation}`;
     version.fault = { kind: 'foreign', reason };
   }
 
@@ -116,7 +116,7 @@ export class Supervisor {
       await this.release(processor);
       await this.pause(processor);
       for (const definition of definitions()) {
-        // One that cannot be built must not keep the others from being mended.
+        // A projection that cannot be built must not prevent the repair of the others.
         await this.mend(definition, processor, jobs, open).catch((error: unknown) =>
           this.refused(definition.name, error),
         );
@@ -139,14 +139,14 @@ export class Supervisor {
     await this.looking;
   }
 
-  /** Now, or after the look that is under way. */
+  /** Checks all projections now, or after the check that is in progress. */
   look(): Promise<void> {
     const looked = this.looking.then(() => this.supervise());
     this.looking = looked.catch(() => undefined);
     return looked;
   }
 
-  /** Other tables may be in use. Returns at once; looks once, however often it is called. */
+  /** Schedules a check and returns immediately. Calls before the check starts are coalesced. */
   lookSoon(): void {
     if (this.isAsked) return;
     this.isAsked = true;
@@ -157,10 +157,10 @@ export class Supervisor {
   }
 
   private failed(error: unknown): void {
-    this.ports.onTrouble('the tables were not supervised', error);
+    this.ports.onTrouble('the periodic check of the projection tables failed', error);
   }
 
-  /** Opens the tables that another node has put in use. */
+  /** Opens the projection versions that another node has activated. */
   private async follow(
     { versions }: OrderedProcessor,
     definitions: readonly ProjectionDefinition[],
@@ -198,7 +198,7 @@ export class Supervisor {
     open: (definition: ProjectionDefinition) => Promise<void>,
   ): Promise<void> {
     if (!this.isToBuild(definition, processor, jobs)) return;
-    // Another node may have built them meanwhile.
+    // Another node may have built the tables in the meantime.
     await this.follow(processor, [definition], open);
     if (isOfProgram(definition) && this.register.isKept) return;
     if (this.isToBuild(definition, processor, jobs)) await this.rebuild(definition, jobs);
@@ -206,13 +206,13 @@ export class Supervisor {
 
   private refused(name: string, error: unknown): void {
     const hint = sqlStateOf(error) === NOT_ALLOWED ? `: ${HINT}` : '';
-    const reason = `its tables cannot be made: ${describeFailure(error)}${hint}`;
+    const reason = `failed to create the tables: ${describeFailure(error)}${hint}`;
     if (this.refusals.get(name) === reason) return;
     this.refusals.set(name, reason);
     this.ports.onTrouble(`projection ${name}: ${reason}`, error);
   }
 
-  /** Lets versions go on once their tables can be written again. */
+  /** Resumes the projection versions whose locked tables have become writable again. */
   private async release(processor: OrderedProcessor): Promise<void> {
     for (const version of processor.versions) {
       if (version.fault?.kind !== 'locked') continue;
@@ -223,7 +223,7 @@ export class Supervisor {
     }
   }
 
-  /** Does what an operator said to another node. */
+  /** Applies the pauses and resumes that an operator has requested on other nodes. */
   private async pause(processor: OrderedProcessor): Promise<void> {
     const isMeant = ({ name, fault }: ProjectionVersion): boolean =>
       this.register.isPaused(name) ? fault === null : fault === PAUSED;
@@ -235,7 +235,7 @@ export class Supervisor {
     });
   }
 
-  /** Compaction keeps what the slowest table still needs, up to the log's own budget. */
+  /** Keeps the entries that the slowest projection needs from compaction, up to the log's limit. */
   private hold(processor: OrderedProcessor): void {
     for (const partition of this.ports.partitions()) {
       const reached = processor.versions.map(
@@ -245,13 +245,14 @@ export class Supervisor {
     }
   }
 
-  /** A checkpoint beyond what the cluster has committed was never part of this log. */
+  /** Marks a version as `foreign` if its checkpoint is beyond the cluster's commit index. */
   private async findAhead(processor: OrderedProcessor): Promise<void> {
     for (const partition of this.ports.partitions()) {
-      // Whoever writes the rows is ahead of this node at any time.
+      // A checkpoint that another node writes may be ahead of this node's log at any time.
       if (!this.register.writes(partition)) continue;
       const head = this.ports.source.head(partition);
-      // Of the version itself: right after a switch the watermark is that of the one before.
+      // Use the version's own cursor: just after a switch, the watermark is still the old
+      // version's.
       const at = (version: ProjectionVersion) => version.cursors.get(partition)?.index ?? 0;
       const ahead = processor.versions.filter((v) => !v.fault && at(v) > head);
       if (ahead.length === 0) continue;
@@ -260,7 +261,7 @@ export class Supervisor {
       for (const version of ahead) {
         const index = at(version);
         if (index <= committed) continue;
-        const rows = `rows up to index ${index} of partition ${partition}`;
+        const rows = `the tables hold rows up to index ${index} of partition ${partition}`;
         const reason = `${rows}, but the log ends at ${committed}`;
         version.fault = { kind: 'foreign', reason };
         this.ports.onTrouble(`projection ${version.name}: ${reason}`, null);
@@ -269,8 +270,8 @@ export class Supervisor {
   }
 
   /**
-   * Rows of records as they stand begin with a state, those of the past with the archive if it
-   * reaches back to the beginning. If that fails, the other way comes next.
+   * Starts an automatic rebuild. Current-state tables are built from a snapshot, and history tables
+   * from the log and its archive. If that attempt fails, the next one uses the other source.
    */
   private async rebuild(definition: ProjectionDefinition, jobs: ProjectionJobs): Promise<void> {
     const last = this.attempts.get(definition);
@@ -285,7 +286,7 @@ export class Supervisor {
       const job = await jobs.rebuild(definition.name, options);
       this.building.set(definition.name, { job, before });
     } catch (error) {
-      // Another node is at it.
+      // Another node is already rebuilding the projection.
       if (error instanceof MetadError) return;
       throw error;
     }

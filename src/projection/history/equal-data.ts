@@ -1,6 +1,6 @@
 type Fields = Readonly<Record<string, unknown>>;
 
-/** True if two JSON values have the same canonical text; the same object is found equal at once. */
+/** Returns true if two JSON values are deeply equal, that is, have the same canonical text. */
 export function isEqualData(one: unknown, other: unknown): boolean {
   if (one === other) return true;
   if (typeof one !== 'object' || typeof other !== 'object') return false;
@@ -12,6 +12,6 @@ export function isEqualData(one: unknown, other: unknown): boolean {
   return Array.isArray(one) ? one.length === (other as readonly unknown[]).length : true;
 }
 
-/** Not what an object inherits: a label may be called `constructor`. */
+/** Returns an own property and ignores inherited ones, since a label may be named `constructor`. */
 const own = (object: Fields, name: string): unknown =>
   Object.hasOwn(object, name) ? object[name] : undefined;

@@ -14,19 +14,21 @@ import { LEASE_COLUMN, OWNER_COLUMNS } from '@metad/kinds';
 import { HISTORY_BEGINS, withCell } from '@metad/kinds/queries';
 import { isEqualData } from './equal-data.js';
 
-/** Log time of the change. As it is written here, an index holds it. */
+/** The SQL expression for a change's log time. Queries must repeat it exactly to use its index. */
 const CHANGED_AT = 'to_timestamp(valid_from / 1000.0::float8)';
 
 /**
- * Times are kept as milliseconds, and shown as times; an event that says just what the record is
- * afterwards is kept once.
+ * The columns that the `history` and `change` views share. Times are stored as milliseconds and
+ * shown as timestamps. Event data that equals the resulting record is stored only once.
  */
 const WHAT = `type, version, owner, fence, to_timestamp(owned_until / 1000.0) AS owned_until,
     to_timestamp(expires_at / 1000.0) AS expires_at,
     to_timestamp(created_at / 1000.0) AS created_at, coalesce(data, record) AS data, record,
     command, command_id, actor, proved_by, reason, partition`;
 
-/** The index orders changes: log time may go back. */
+/**
+ * Returns the SELECT of the `history` view. It orders by log index, since log time may decrease.
+ */
 const historyView = (table: string): string => `
   SELECT kind, namespace, record_id, valid_from_index, step, ${CHANGED_AT} AS valid_from, ${WHAT},
     lead(valid_from_index) OVER record AS valid_to_index,
@@ -35,8 +37,9 @@ const historyView = (table: string): string => `
   WINDOW record AS (PARTITION BY kind, namespace, record_id ORDER BY valid_from_index, step)`;
 
 /**
- * `change`: what was appended, as it stands, so that every condition reaches its index; and the
- * last change of each record of a kind before a time, from which the tables of the past are made.
+ * Returns the statements that create the `change` view and the `record_as_of` function. The view
+ * shows the stored rows without a window function, so every condition can use an index. The
+ * function returns each record's last change up to a time, for the `_as_of` functions of tables.
  */
 const changeView = (table: string, schema: string): readonly string[] => [
   `CREATE OR REPLACE VIEW change AS
@@ -69,14 +72,14 @@ const CHANGE_ABOUT = {
 
 const optional = true;
 
-/** Who held the record and when it was to end. */
+/** The columns for a record's owner and expiry times. */
 const HELD_COLUMNS = [...OWNER_COLUMNS, LEASE_COLUMN].map(withCell);
 const asNumber = (type: ColumnType): ColumnType => (type === 'timestamp' ? 'bigint' : type);
 
 const HISTORY_TABLE: TableShape = {
   name: 'history',
   about: 'Every change of every record, with its cause',
-  // A history that begins with a snapshot has many records of one index and step.
+  // The key includes the record, because rows loaded from a snapshot may share an index and step.
   keyColumns: 5,
   filters: [],
   indexes: [

@@ -10,7 +10,7 @@ import { latestRebuildId, versionsWithOpenJobs, type Job } from './job-store.js'
 
 type Made = Pick<Job, 'kind' | 'projection' | 'version'>;
 
-/** Which versions of the tables are dropped, and when: each is a copy of all rows. */
+/** Drops projection versions that are no longer needed. Each version is a full copy of the rows. */
 export class BuiltVersions {
   constructor(
     private readonly ports: {
@@ -19,24 +19,24 @@ export class BuiltVersions {
     },
   ) {}
 
-  /** What a rebuild made, whatever became of it; never a version in use. */
+  /** Drops the version that a rebuild job created, whatever its outcome, unless it is live. */
   async drop({ kind, projection, version }: Made): Promise<void> {
     if (version === null || kind !== 'rebuild') return;
     await this.durably((session) => dropVersion(session, projection, version));
   }
 
-  /** The same; what somebody still reads is left to the next rebuild. */
+  /** Like `drop`, but only reports a failure. The next rebuild drops a version still being read. */
   async leave(made: Made): Promise<void> {
     try {
       await this.drop(made);
     } catch (error) {
       const { projection, version } = made;
-      const reason = `version ${version} of ${projection} was not dropped: the next rebuild does`;
+      const reason = `failed to drop version ${version} of ${projection}; the next rebuild will drop it`;
       this.ports.onTrouble(reason, error);
     }
   }
 
-  /** What a rebuild left behind when it failed, unless a later one got the number. */
+  /** Drops the version of a failed rebuild, unless a later rebuild has reused its number. */
   dropFailed({ jobId, projection, version }: Job): Promise<void> {
     return this.durably(async (session) => {
       if (version === null || !(await isBuilding(session, projection, version))) return;
@@ -46,11 +46,11 @@ export class BuiltVersions {
   }
 
   /**
-   * What failed rebuilds left for inspection; called when the next one begins, so that there is one
-   * at most.
+   * Drops the versions that failed rebuilds left for inspection. It is called when a new rebuild
+   * starts, so at most one such version exists.
    */
   async dropAbandoned(of: string): Promise<void> {
-    // In this order: another node may begin one in between.
+    // Read the versions before the jobs, because another node may start a rebuild in between.
     const versions = await cataloguedVersions(this.ports.database);
     const open = await versionsWithOpenJobs(this.ports.database, of);
     for (const { projection, version, state } of versions) {
@@ -59,7 +59,7 @@ export class BuiltVersions {
     }
   }
 
-  /** All versions that were in use but `kept`. */
+  /** Drops all previous and outdated versions of a projection, except version `kept`. */
   async dropPrevious(of: string, kept: number | null): Promise<void> {
     for (const { projection, version, state } of await cataloguedVersions(this.ports.database)) {
       if (projection !== of || !['previous', 'outdated'].includes(state)) continue;

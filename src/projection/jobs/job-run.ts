@@ -2,10 +2,10 @@ import type { Clock } from '@metad/foundation';
 import type { Pace, RebuildRun } from '@metad/projection';
 import type { Job } from './job-store.js';
 
-/** Weight of the newest second in the rate. */
+/** Weight of the newest measurement in the moving average of a job's rate. */
 const smoothing = 0.3;
 
-/** A job at work in this process, with its brake and its measured rate. */
+/** A job that is running in this process, with its throttle and its measured rate. */
 export class JobRun {
   private lastDone = -1;
   private lastAt: number;
@@ -20,7 +20,7 @@ export class JobRun {
     if (job.state === 'paused') pace.pause();
   }
 
-  /** Brings the job's figures up to date; once a second, and when somebody asks. */
+  /** Updates the job's progress, rate and remaining time. Called every second and on request. */
   measure(): void {
     const progress = this.run?.progress();
     if (!progress) return;

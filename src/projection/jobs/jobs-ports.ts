@@ -6,6 +6,6 @@ export interface JobsPorts extends Omit<ProjectionPorts, 'history' | 'hold'> {
   readonly processor: OrderedProcessor;
   readonly incarnation: string;
   definitions(): readonly ProjectionDefinition[];
-  /** The nodes that write these tables, this one included. */
+  /** Returns the names of the nodes that write to this schema, including this node. */
   sharing(): readonly string[];
 }

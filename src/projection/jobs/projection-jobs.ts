@@ -30,12 +30,12 @@ const measureMs = 1_000;
 const fromLog = { source: 'log', throttle: null, compareWithLive: true } as const;
 
 /**
- * Rebuilds, rollbacks and verifications of this node: one at a time per projection, kept in the
- * schema, taken up again after a restart from the version's own checkpoints.
+ * Runs this node's rebuilds, rollbacks and verifications, at most one per projection. Jobs are
+ * stored in the schema, and resume after a restart from their version's checkpoints.
  */
 export class ProjectionJobs {
   private readonly runs = new Map<string, JobRun>();
-  /** Projections whose next job is being written down. */
+  /** The projections for which a new job is being stored. */
   private readonly beginning = new Set<string>();
   private readonly rollOuts = new Map<string, RollOut>();
   private readonly working = new Set<Promise<void>>();
@@ -48,14 +48,14 @@ export class ProjectionJobs {
     this.saving = new Rounds(ports.clock, measureMs, () => this.saveAll());
   }
 
-  /** Takes up what a restart interrupted. */
+  /** Resumes the jobs that a restart interrupted, and starts saving progress periodically. */
   async start(): Promise<void> {
     const known = new Set(this.ports.definitions().map(({ name }) => name));
     const versions = await cataloguedVersions(this.ports.database);
     for (const job of await loadJobs(this.ports.database, historyMax)) {
       if (!isUnfinished(job) || job.node !== this.ports.node) continue;
       if (!known.has(job.projection)) {
-        const reason = 'its projection was not there when the node started';
+        const reason = "the job's projection did not exist when the node restarted";
         await saveJob(this.ports.database, { ...job, state: 'failed', reason });
         continue;
       }
@@ -66,7 +66,7 @@ export class ProjectionJobs {
       const made = versions.find(
         (v) => v.projection === job.projection && v.version === job.version,
       );
-      // The switch is the last step but one: what was in use by then is done.
+      // Only cleanup follows the activation, so a job whose version is live has finished.
       const isOver = job.kind !== 'verify' && made?.state === 'live';
       if (isOver) await saveJob(this.ports.database, { ...job, state: 'done', reason: null });
       else this.begin(job);
@@ -74,17 +74,17 @@ export class ProjectionJobs {
     this.saving.start();
   }
 
-  /** Lets running jobs stop between two batches; they go on after the next start. */
+  /** Suspends the running jobs between two batches. They resume after the next start. */
   async stop(): Promise<void> {
     this.stopped = true;
     for (const { pace } of this.runs.values()) {
-      pace.end(new RunSuspended('the node stops; the job goes on when it starts again'));
+      pace.end(new RunSuspended('the node is stopping; the job will resume when the node restarts'));
     }
     for (const rollOut of this.rollOuts.values()) rollOut.suspend();
     await Promise.all([...this.working, this.saving.stop()]);
   }
 
-  /** The job, with figures of this moment if it is at work. Throws NOT_FOUND. */
+  /** Returns a job, with its current progress if it is running. Throws NOT_FOUND. */
   async show(jobId: string): Promise<Job> {
     const run = this.runs.get(jobId);
     run?.measure();
@@ -94,7 +94,7 @@ export class ProjectionJobs {
     return job;
   }
 
-  /** The node that a job is at work on, where that is another one. */
+  /** Returns a client for the other node that is running the job, or null if there is none. */
   async elsewhere(jobId: string): Promise<{ ask(verb: string): Promise<object> } | null> {
     const { node, peers } = this.ports;
     const job = (await this.list()).find((found) => found.jobId === jobId);
@@ -102,7 +102,7 @@ export class ProjectionJobs {
     return { ask: (verb) => peers.ask(job.node, 'job', verb, { jobId }) };
   }
 
-  /** The newest jobs, newest first. */
+  /** Returns the most recent jobs, newest first. */
   async list(): Promise<readonly Job[]> {
     const kept = await loadJobs(this.ports.database, historyMax);
     return kept.map(
@@ -115,7 +115,7 @@ export class ProjectionJobs {
     return isAtWork || this.beginning.has(projection);
   }
 
-  /** Builds a new version beside the one in use. Throws NOT_FOUND, RULE_VIOLATED. */
+  /** Starts to build a new version beside the live one. Throws NOT_FOUND or RULE_VIOLATED. */
   rebuild(projection: string, wanted: JobOptions): Promise<Job> {
     return this.beginAlone(projection, async (definition) => {
       await this.versions.dropAbandoned(projection);
@@ -129,7 +129,7 @@ export class ProjectionJobs {
     });
   }
 
-  /** Rebuilds on every node, one after the other. Throws NOT_FOUND, RULE_VIOLATED. */
+  /** Starts a rebuild on every node, one node at a time. Throws NOT_FOUND or RULE_VIOLATED. */
   async rebuildAll(projection: string, options: JobOptions): Promise<Job> {
     this.definition(projection);
     const { peers, node } = this.ports;
@@ -138,7 +138,7 @@ export class ProjectionJobs {
     if (others?.length === 0) return this.rebuild(projection, options);
     const isRolling = [...this.rollOuts.values()].some(({ job }) => job.projection === projection);
     if (!others || isRolling) {
-      const why = others ? `is rolled out already` : `cannot be rolled out: there are no peers`;
+      const why = others ? 'is already being rebuilt on all nodes' : 'cannot be rebuilt on all nodes: this node has no peers';
       throw new MetadError('RULE_VIOLATED', `${projection} ${why}`, {
         rule: 'one-job-per-projection',
       });
@@ -149,20 +149,22 @@ export class ProjectionJobs {
     return job;
   }
 
-  /** Puts a rebuild that is ready in use. Throws NOT_FOUND when none is. */
+  /**
+   * Activates a finished rebuild that is in the state `ready`. Throws NOT_FOUND if there is none.
+   */
   activate(projection: string): Promise<Job> {
     return this.beginAlone(projection, async () => {
       const ready = (await this.list()).find(
         (job) => job.projection === projection && job.state === 'ready',
       );
-      if (!ready) throw new MetadError('NOT_FOUND', `no version of ${projection} is ready`);
+      if (!ready) throw new MetadError(`no rebuilt version of ${projection} is ready to be activated`, `no version of ${projection} is ready`);
       const options = { ...ready.options, activate: true };
       const job: Job = { ...ready, node: this.ports.node, state: 'running', options };
       return this.writeAlone(projection, (session) => saveJob(session, job));
     });
   }
 
-  /** Catches the previous version up and puts it back in use. Throws NOT_FOUND, RULE_VIOLATED. */
+  /** Updates the previous version and makes it live again. Throws NOT_FOUND or RULE_VIOLATED. */
   rollback(projection: string): Promise<Job> {
     return this.beginAlone(projection, async () => {
       const versions = await cataloguedVersions(this.ports.database);
@@ -170,14 +172,14 @@ export class ProjectionJobs {
         (found) => found.projection === projection && found.state === 'previous',
       );
       if (!previous)
-        throw new MetadError('NOT_FOUND', `no previous version of ${projection} is kept`);
+        throw new MetadError(`projection ${projection} has no previous version to roll back to`, `no previous version of ${projection} is kept`);
       const options = { ...fromLog, activate: true };
       const job = newJob(this.ports.node, 'rollback', projection, previous.version, options);
       return this.writeAlone(projection, (session) => insertJob(session, job));
     });
   }
 
-  /** Compares rows, kept digest and state machine of the version in use. */
+  /** Starts a job that compares the live rows with their stored digest and the state machine. */
   verify(projection: string): Promise<Job> {
     return this.beginAlone(projection, async () => {
       const options = { ...fromLog, activate: false };
@@ -210,8 +212,8 @@ export class ProjectionJobs {
   }
 
   /**
-   * Ends a job and drops what it built; of one that failed, what it left behind. Resolves when that
-   * is done.
+   * Cancels a job and drops the version that it built. For a failed job, drops the version that it
+   * left behind. Resolves when the cleanup has finished.
    */
   async cancel(jobId: string): Promise<Job> {
     const rollOut = this.rollOuts.get(jobId);
@@ -231,7 +233,7 @@ export class ProjectionJobs {
     return cancelled;
   }
 
-  /** Ends what is at work on a projection whose tables are to become others, or to go. */
+  /** Cancels the running jobs of a projection whose declaration has changed or been removed. */
   async abandon(projection: string): Promise<void> {
     for (const run of this.runs.values()) {
       if (run.job.projection === projection) await this.end(run);
@@ -243,7 +245,10 @@ export class ProjectionJobs {
     while (this.runs.has(job.jobId)) await Promise.race(this.working);
   }
 
-  /** One job of a projection at a time on this node. Throws NOT_FOUND, RULE_VIOLATED. */
+  /**
+   * Starts a job unless this node already runs one for the projection. Throws NOT_FOUND or
+   * RULE_VIOLATED.
+   */
   private async beginAlone(
     projection: string,
     make: (definition: ProjectionDefinition) => Promise<Job>,
@@ -251,7 +256,7 @@ export class ProjectionJobs {
     const definition = this.definition(projection);
     if (this.isBusy(projection)) {
       const details = { rule: 'one-job-per-projection' };
-      throw new MetadError('RULE_VIOLATED', `a job of ${projection} is at work already`, details);
+      throw new MetadError(`a job is already running for projection ${projection}`, `a job of ${projection} is at work already`, details);
     }
     this.beginning.add(projection);
     try {
@@ -263,7 +268,9 @@ export class ProjectionJobs {
     }
   }
 
-  /** Throws RULE_VIOLATED where another node builds the same projection. */
+  /**
+   * Stores a job under the build lock. Throws RULE_VIOLATED if another node builds the projection.
+   */
   private writeAlone(
     projection: string,
     write: (session: SqlSession) => Promise<Job>,
@@ -305,7 +312,7 @@ export class ProjectionJobs {
     return new RebuildRun(this.ports, version, pace, { source, compareWithLive });
   }
 
-  /** Until its end is saved a job is shown as at work: then it is over, and its projection free. */
+  /** Runs a job and saves its outcome. The job counts as running until the outcome is saved. */
   private async work(run: JobRun): Promise<void> {
     const { job } = run;
     const ended = await this.perform(run);
@@ -315,7 +322,7 @@ export class ProjectionJobs {
     Object.assign(job, ended);
   }
 
-  /** Null when the job did not end: it goes on once the tables are opened again. */
+  /** Runs a job and returns its outcome, or null if it will resume when the tables are reopened. */
   private async perform(run: JobRun): Promise<JobEnd | null> {
     const { job } = run;
     try {
@@ -328,7 +335,8 @@ export class ProjectionJobs {
       }
       const reason = describeFailure(error);
       this.ports.onTrouble(`${job.kind} of ${job.projection} failed: ${reason}`, error);
-      // Everything is opened anew now, and jobs go on from what the database holds.
+      // The read model is reopened after data loss, and the job resumes from the stored
+      // checkpoints.
       if (error instanceof DatabaseWentBack) return null;
       const report = error instanceof VerificationFailed ? { verification: error.report } : null;
       return { state: 'failed', reason, report };
@@ -338,7 +346,7 @@ export class ProjectionJobs {
   private async build(job: Job, run: RebuildRun): Promise<JobEnd> {
     await run.build();
     const live = this.find(job.projection);
-    // The first tables are the state itself, and wait for nobody's proof.
+    // A projection's first version is built directly from the state, so it is not verified.
     const verification = live ? await run.verify() : null;
     if (!job.options.activate) {
       return { state: 'ready', reason: null, report: { verification, activated: false } };
@@ -360,24 +368,24 @@ export class ProjectionJobs {
     return { state: 'done', reason, report: { verification } };
   }
 
-  /** Keeps one previous version for a rollback, none that was not to be trusted. */
+  /** Drops old versions, but keeps the replaced one for a rollback unless it was unreliable. */
   private dropOlder({ projection, options }: Job, replaced: number | null): Promise<void> {
     return this.versions.dropPrevious(projection, options.compareWithLive ? replaced : null);
   }
 
-  /** Progress survives a crash; while the database is away the figures wait in memory. */
+  /** Saves the progress of all running jobs. If the database is unreachable, it is saved later. */
   private async saveAll(): Promise<void> {
     for (const run of this.runs.values()) {
       run.measure();
       const isAtWork = await saveProgress(this.ports.database, run.job).catch(() => true);
-      if (!isAtWork) run.pace.end(new RunSuspended('the job was ended by somebody else'));
+      if (!isAtWork) run.pace.end(new RunSuspended('the job was ended by another node or process'));
     }
   }
 
   private mustRun(jobId: string): JobRun {
     const run = this.runs.get(jobId);
     if (run) return run;
-    throw new MetadError('NOT_FOUND', `job ${jobId.slice(0, 64)} is not at work on this node`);
+    throw new MetadError(`job ${jobId.slice(0, 64)} is not running on this node`, `job ${jobId.slice(0, 64)} is not at work on this node`);
   }
 
   private definition(projection: string): ProjectionDefinition {

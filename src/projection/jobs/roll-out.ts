@@ -6,7 +6,7 @@ import { isUnfinished, saveEnd, saveJob, type Job, type SavePorts } from './job-
 
 type RollOutPorts = SavePorts & { readonly peers: PeerNodes };
 
-/** How far one node is; kept in the job's report, so that a restart goes on where it was. */
+/** One node's progress in a roll-out. It is stored in the job's report to survive a restart. */
 export interface NodeStep {
   readonly node: string;
   jobId: string | null;
@@ -15,7 +15,7 @@ export interface NodeStep {
 
 export const waiting = (node: string): NodeStep => ({ node, jobId: null, state: 'waiting' });
 
-/** What another node says of its part. */
+/** The state of a rebuild job as another node reports it. */
 type NodeJob = Pick<Job, 'jobId' | 'kind' | 'projection' | 'state' | 'done' | 'total' | 'rate'> & {
   readonly reason?: string;
   readonly createdAt: string;
@@ -24,9 +24,9 @@ type NodeJob = Pick<Job, 'jobId' | 'kind' | 'projection' | 'state' | 'done' | 't
 const askMs = 500;
 
 /**
- * One rebuild on every node, one node after the other: the others go on serving from tables that
- * nobody touches. Stops at the first node whose rebuild fails. A node that does not answer is
- * waited for, and named as the reason; whoever does not want to wait cancels.
+ * Rebuilds a projection on every node, one node at a time, while the others keep serving from their
+ * own tables. Stops at the first node whose rebuild fails. If a node does not respond, the roll-out
+ * names it in the job's `reason` and waits until it responds or the job is cancelled.
  */
 export class RollOut {
   private isSuspended = false;
@@ -40,19 +40,19 @@ export class RollOut {
     this.ended = this.run();
   }
 
-  /** The node goes on after its next start. */
+  /** Stops the roll-out for a shutdown. It resumes when this node restarts. */
   suspend(): void {
     this.isSuspended = true;
   }
 
-  /** Cancels the part that is at work; what other nodes finished stays. */
+  /** Cancels the rebuild that is currently running. Nodes that have finished keep their tables. */
   async cancel(): Promise<void> {
     this.isCancelled = true;
     await this.tell('cancel');
     await this.ended;
   }
 
-  /** Pauses or resumes the part that is at work. Throws what its node answers. */
+  /** Pauses, resumes or cancels the current node's rebuild. Throws any error from that node. */
   async tell(verb: 'pause' | 'resume' | 'cancel'): Promise<void> {
     const step = this.steps.find(({ jobId, state }) => jobId !== null && isAtWork(state));
     if (step) await this.ports.peers.ask(step.node, 'job', verb, { jobId: step.jobId });
@@ -77,7 +77,9 @@ export class RollOut {
     await saveEnd(this.ports, job, () => this.isSuspended);
   }
 
-  /** One look at one node, after a while. */
+  /**
+   * Starts or polls one node's rebuild, and then waits for the poll interval if it is unfinished.
+   */
   private async advance(step: NodeStep): Promise<void> {
     try {
       if (step.jobId === null) step.jobId = await this.begin(step.node);
@@ -92,7 +94,10 @@ export class RollOut {
     if (isAtWork(step.state)) await delay(this.ports.clock, askMs);
   }
 
-  /** The rebuild that is at work there already (an answer may have been lost), or a new one. */
+  /**
+   * Starts a rebuild on a node and returns its job ID. Reuses a rebuild that is already running
+   * there, because the reply to an earlier request may have been lost.
+   */
   private async begin(node: string): Promise<string> {
     const { projection, options, createdAt } = this.job;
     const { source, throttle, activate } = options;
@@ -133,6 +138,6 @@ export class RollOut {
 
 const isAtWork = (state: string): boolean => isUnfinished({ state } as Job) || state === 'waiting';
 
-/** The node answered, and asking again gives the same answer. */
+/** True if the node rejected the request with an error that a retry would repeat. */
 const isRefusal = (error: unknown): boolean =>
   error instanceof MetadError && ['INVALID_ARGUMENT', 'NOT_FOUND'].includes(error.code);

@@ -12,13 +12,13 @@ import { isSchemaGone } from '../schema/read-model-schema.js';
 import type { JobsPorts } from './jobs-ports.js';
 
 const lookMs = 500;
-/** An attempt before which `backOffDelay` waits for as long as it ever does, 2 s. */
+/** An attempt number for which `backOffDelay` waits its maximum of 2 s. */
 const longest = 6;
 
 /**
- * Verifies the version in use once it holds all that is applied now: rows that lack the end of the
- * log equal what the log said before. A version that does not move is verified where it stands.
- * Throws `DatabaseWentBack` when the tables hold less than was written.
+ * Verifies the live version after it has caught up with everything applied so far. Without the
+ * wait, tables that lack the end of the log would pass. A stopped version is verified at its
+ * current checkpoint. Throws `DatabaseWentBack` if the tables hold less than was written.
  */
 export async function verifyPresent(
   ports: Pick<JobsPorts, 'database' | 'source' | 'clock' | 'partitions' | 'processor' | 'present'>,
@@ -38,9 +38,9 @@ export async function verifyPresent(
   // Rows that another node wrote may be ahead of what this one has applied.
   const recordsAt = async (partition: PartitionId, index: LogIndex): Promise<RecordsAt> => {
     while (source.head(partition) < index) {
-      // Such rows never come into this log, and are built anew once this job has ended.
+      // This log will never reach rows from a different log. They are rebuilt after this job ends.
       const { fault } = version;
-      if (fault?.kind === 'foreign') throw new Error(`of another history: ${fault.reason}`);
+      if (fault?.kind === `cannot verify the projection: ${fault.reason}`) throw new Error(`of another history: ${fault.reason}`);
       await pace.turn().then(() => backOffDelay(clock, 0));
     }
     if (source.head(partition) === index) {
@@ -59,7 +59,7 @@ export async function verifyPresent(
     report = await verifyVersion({ database, source: known, clock, turn }, version);
   } catch (error) {
     if (!isSchemaGone(error)) throw error;
-    // Another node may have put others in use, and dropped these: this one opens them soon.
+    // Another node may have replaced and dropped this version. Wait for the new one to be opened.
     await backOffDelay(clock, longest);
     if (live() === version) throw error;
     return verifyPresent(ports, live, pace);
@@ -68,7 +68,7 @@ export async function verifyPresent(
     const held = report.partitions.find((found) => found.partition === partition)?.index ?? 0;
     if (held >= head) continue;
     const tables = `the tables of ${report.projection} hold index ${held}`;
-    throw new DatabaseWentBack(`${tables} of partition ${partition}, where ${head} was written`);
+    throw new DatabaseWentBack(`${tables} of partition ${partition}, but index ${head} was written`);
   }
   return report;
 }

@@ -11,8 +11,8 @@ export class SchemaTooNew extends Error {
 
   constructor(schema: string, program: string) {
     super(
-      `schema ${schema} needs metad ${program} or newer, which has changed its tables: start ` +
-        'that program again, or drop the schema and let it be rebuilt',
+      `schema ${schema} needs metad ${program} or newer, which has changed its tables: run ` +
+        'that release, or drop the schema and let it be rebuilt',
     );
   }
 }
@@ -31,7 +31,8 @@ export async function requiredRelease(
 }
 
 /**
- * Undefined table, schema, column or function: somebody dropped or replaced what was migrated.
+ * Returns true for an undefined table, schema, column or function, which means that part of the
+ * migrated schema has been dropped or replaced.
  */
 export const isSchemaGone = (error: unknown): boolean =>
   ['42P01', '3F000', '42703', '42883'].includes(sqlStateOf(error) ?? '');
@@ -41,14 +42,14 @@ type ReadModelOptions = Omit<PgDatabaseOptions, 'applicationName' | 'connections
 /** Serializes migrations of all nodes that share a database. */
 const MIGRATION_LOCK = 0x6d65_7461;
 
-/** Where TypeORM keeps which migrations have run. */
+/** The table in which TypeORM records the migrations that have run. */
 export const MIGRATIONS_TABLE = 'schema_migration';
 
 /**
- * Creates the schema if it is not there, and migrates it: in one transaction, since behind a pooler
- * neither a lock nor a setting may outlive it. A schema that a DBA has made is used as it is.
- * Rejects with `SchemaTooNew`, or with the driver's error when the database is away: the caller
- * waits and tries again.
+ * Creates the schema if necessary and migrates it. Everything runs in one transaction, because
+ * behind a pooler no lock or setting may outlive a transaction. A schema that an administrator has
+ * prepared is used as it is. Rejects with `SchemaTooNew`, or with the driver's error if the
+ * database is unreachable, in which case the caller retries.
  */
 export async function migrateReadModel(options: ReadModelOptions): Promise<void> {
   // TypeORM is large, so only nodes that have a database load it.
@@ -77,12 +78,12 @@ export async function migrateReadModel(options: ReadModelOptions): Promise<void>
     await runner.commitTransaction();
     await runner.release();
   } finally {
-    // Ends the connection, and a transaction that failed with it.
+    // Closing the connection also rolls back a failed transaction.
     if (source.isInitialized) await source.destroy();
   }
 }
 
-/** Asked for first: `IF NOT EXISTS` wants the right to create one even where it is there. */
+/** Creates the schema if needed. Checks first, as `IF NOT EXISTS` always needs the CREATE right. */
 async function openSchema(runner: QueryRunner, schema: string): Promise<void> {
   const text = 'SELECT FROM pg_namespace WHERE nspname = $1';
   const found = (await runner.query(text, [schema])) as unknown[];
@@ -91,8 +92,8 @@ async function openSchema(runner: QueryRunner, schema: string): Promise<void> {
 }
 
 /**
- * A connection that ends before whoever waits for it listens must not end the process; TypeORM
- * itself listens only once a connection is handed out.
+ * Attaches an error listener to every new connection, so that one which closes early cannot crash
+ * the process. TypeORM attaches its own listener only when it hands the connection out.
  */
 function hearErrors(source: DataSource): void {
   const { master } = source.driver as unknown as { readonly master: Pool };

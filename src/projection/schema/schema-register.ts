@@ -61,7 +61,7 @@ const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
 export class SchemaRegister {
   /** Whether this node's declarations match the live tables. */
   private fits = false;
-  /** The same flag for every other node that is alive, by name. */
+  /** For every other live node, by name, whether its declarations match the live tables. */
   private others: ReadonlyMap<string, boolean> = new Map();
   /** The projections that are compiled into other nodes. Their tables must not be dropped. */
   needed: readonly string[] = [];
@@ -80,7 +80,7 @@ export class SchemaRegister {
     this.rounds = new Rounds(ports.clock, refreshIntervalMs, () => this.refresh(), onTrouble);
   }
 
-  /** Rejects with `SchemaOfAnother`. */
+  /** Claims the schema and registers this node. Rejects if another cluster owns the schema. */
   static async join(
     database: SqlDatabase,
     schema: string,
@@ -156,13 +156,13 @@ export class SchemaRegister {
   private async refresh(): Promise<void> {
     const { database, ports, pauseChanges } = this;
     const release = await requiredRelease(await repositoryOf(database, SchemaRequirementEntity));
-    if (release !== null) return ports.onLost(`the schema needs metad ${release} or newer now`);
+    if (release !== null) return ports.onLost(`the schema now needs metad ${release} or newer`);
 
     const owners = await repositoryOf(database, SchemaOwnerEntity);
     const [owner] = await owners.find();
     if (owner?.incarnation !== this.history.incarnation) {
-      const name = owner ? `cluster ${owner.incarnation}` : 'nobody';
-      return ports.onLost(`the schema belongs to ${name} now`);
+      const name = owner ? `cluster ${owner.incarnation}` : 'no cluster';
+      return ports.onLost(`the schema now belongs to ${name}`);
     }
 
     const nodes = await repositoryOf(database, SchemaNodeEntity);

@@ -15,11 +15,13 @@ import { MIGRATIONS_TABLE } from './read-model-schema.js';
 
 interface SchemaScriptOptions {
   readonly schema: string;
-  /** Whom the nodes connect as; null where that is the owner. */
+  /** The database role that the nodes connect as, or null if they connect as the schema's owner. */
   readonly role: string | null;
 }
 
-/** Throws UnknownFlagError. */
+/**
+ * Parses the `--schema` and `--role` flags. Throws UnknownFlagError if the arguments are invalid.
+ */
 export function schemaFlags(
   args: readonly string[],
   environment: NodeJS.ProcessEnv,
@@ -38,8 +40,8 @@ export function schemaFlags(
 }
 
 /**
- * All that a node makes in an empty schema, as a script for its owner. The statements are those
- * that a node runs: it finds nothing left to do.
+ * Returns an SQL script with which a schema's owner can create everything that a node would create
+ * in an empty schema. The script has the node's own statements, so the node finds nothing to do.
  */
 export async function schemaScript(
   definitions: readonly ProjectionDefinition[],
@@ -56,7 +58,7 @@ export async function schemaScript(
     'BEGIN',
     `CREATE SCHEMA IF NOT EXISTS ${name}`,
     `SET LOCAL search_path = ${name}`,
-    // Functions may name views that come later.
+    // Function bodies may refer to views that are created later in the script.
     'SET LOCAL check_function_bodies = off',
     ...migrated(),
     ...empty.statements,
@@ -96,7 +98,9 @@ const withValues = (text: string, values: readonly unknown[]): string =>
     return value === null ? 'NULL' : `'${String(value).replaceAll("'", "''")}'`;
   });
 
-/** As TypeORM keeps it: the time is the end of the name. */
+/**
+ * Returns SQL that records all migrations as run, in TypeORM's format. Names end with a timestamp.
+ */
 const migrated = (): readonly string[] => [
   `CREATE TABLE ${MIGRATIONS_TABLE}
     (id serial PRIMARY KEY, timestamp bigint NOT NULL, name varchar NOT NULL)`,
