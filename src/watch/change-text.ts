@@ -6,7 +6,7 @@ import {
 } from '@metad/eventsourcing';
 import type { WatchedRecords } from './watch-ports.js';
 
-/** A message as it was sent last: watchers with equal filters get the same bytes. */
+/** The last message encoded for a change. Watchers with equal filters reuse the same bytes. */
 interface SentMessage {
   readonly previous: number;
   readonly more: boolean;
@@ -14,8 +14,8 @@ interface SentMessage {
 }
 
 /**
- * A change as clients see it: made when the first of them needs it, once, however many there are.
- * Most changes of a node that does not lead are needed by nobody.
+ * The JSON encoding of a change for clients. It is computed on first use and shared by all of them.
+ * Encoding is lazy because on a follower most changes have no watcher.
  */
 export class ChangeText {
   sent: SentMessage | null = null;
@@ -28,39 +28,41 @@ export class ChangeText {
     private readonly records: Pick<WatchedRecords, 'bodyText'>,
   ) {}
 
-  /** The whole message of somebody who does not ask for a chain. */
+  /** The complete change message, without the chaining fields `previous` and `more`. */
   get bytes(): Buffer {
     this.encoded ??= Buffer.from(this.text(true));
     return this.encoded;
   }
 
-  /** What it costs to keep: grows as messages are made from it. */
+  /** Number of bytes that this object holds. It grows as messages are encoded. */
   get bytesHeld(): number {
     return (this.encoded?.length ?? 0) + (this.sent?.bytes.length ?? 0);
   }
 
-  /** For plain subscribers: without `before`, which costs as much as all the rest. */
+  /** The message for the event feed. It omits `before`, which would double the encoding cost. */
   get plain(): string {
     return this.text(false);
   }
 
-  /** The message with more fields: `chain` is ASCII, from the comma before the first to the end. */
+  /**
+   * Returns the message with extra fields. `chain` is ASCII, from a leading comma to the final `}`.
+   */
   continuedBy(chain: string): Buffer {
     const { bytes } = this;
-    const open = bytes.length - 1; // Without the closing brace.
+    const open = bytes.length - 1; // Leave out the closing brace.
     const message = Buffer.allocUnsafe(open + chain.length);
     bytes.copy(message, 0, 0, open);
     message.write(chain, open, 'latin1');
     return message;
   }
 
-  /** Kinds, namespaces and types are names that need no escapes; all else is the client's. */
+  /** Encodes the change. Kinds, namespaces and types need no escaping; other client strings do. */
   private text(withBefore: boolean): string {
     const { entry, change, records } = this;
     const { type, data, kind, namespace, key, before, after } = change;
     const named = `"kind":"${kind}","namespace":"${namespace}","id":${JSON.stringify(key)}`;
     const what = `"type":"${type}","data":${jsonText(data)}`;
-    // First what follows from the event: it shares the text of its data.
+    // Encode the new record right after the event, so that it reuses the event data's JSON text.
     const record = after === null ? 'null' : records.bodyText(after);
     const was = withBefore && before !== null ? `,"before":${records.bodyText(before)}` : '';
     const actor = entry.actor === null ? 'null' : JSON.stringify(entry.actor);

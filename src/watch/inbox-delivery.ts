@@ -15,13 +15,13 @@ interface InboxWatch {
 }
 
 /**
- * Watches whose messages go to NATS inboxes. A message that must be answered names a subject under
- * this node's own answer inbox, whose last tokens say which watch and which mark. The first of them
- * is random, so that its consumer alone can answer. NATS' own 503 comes back on that subject when
- * nobody listens to the inbox any more, which ends the watch at once.
+ * Delivers watch messages to NATS inboxes. A message that needs an acknowledgement has a reply
+ * subject under this node's inbox, whose last two tokens identify the watch and the mark. The
+ * watch's token is random, so that only its consumer can acknowledge. If the inbox has no
+ * subscriber, NATS replies with a 503 on that subject, which ends the watch immediately.
  *
- * Any node may get the request that closes a watch: what is not found here is passed on to all
- * nodes on a subject of the nodes' own subtree.
+ * Any node may receive the request to close a watch. If the watch is not on this node, the request
+ * is broadcast to all nodes on an internal subject.
  */
 @Injectable()
 export class InboxDelivery {
@@ -56,14 +56,14 @@ export class InboxDelivery {
     if (!this.connection.isClosed()) for (const one of this.subscriptions) one.unsubscribe();
   }
 
-  /** `begin` opens the watch on the sink that it is given; what it throws is the caller's. */
+  /** Opens a watch that delivers to `inbox`. `begin` creates the watcher; its errors propagate. */
   open(
     namespace: string,
     watchId: string,
     inbox: string,
     begin: (sink: WatchSink) => Watcher,
   ): Watcher {
-    this.closeHere(namespace, watchId); // The same id again takes the place of the first.
+    this.closeHere(namespace, watchId); // A watch with the same ID replaces the earlier one.
     const token = randomBytes(16).toString('hex');
     const watch: InboxWatch = { namespace, watchId, watcher: null };
     this.byToken.set(token, watch);
@@ -95,8 +95,8 @@ export class InboxDelivery {
   }
 
   /**
-   * What was published around a break of the link may be lost: after it every watch here ends, and
-   * its consumer goes on from what it has. Runs until the connection is closed.
+   * Resets every inbox watch after a NATS reconnect, because messages may have been lost. Consumers
+   * then resume from their last position. Runs until the connection is closed.
    */
   private async followLink(): Promise<void> {
     for await (const { type } of this.connection.status()) {

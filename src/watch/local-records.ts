@@ -7,17 +7,17 @@ import { KnownKinds } from '../consensus/known-kinds.js';
 import { recordText } from '@metad/state-machine';
 import { wholeRecord } from '@metad/kinds/rules';
 
-/** The records of a partition as of one index. */
+/** A snapshot of a partition's records at one log index. */
 export interface RecordImage {
   readonly index: LogIndex;
-  /** Can be gone through once. */
+  /** The records, which can be iterated only once. */
   readonly records: Iterable<StoredRecord>;
 }
 
-/** This node's replicas as watches see them. */
+/** Gives watches read access to the partitions and records on this node. */
 @Injectable()
 export class LocalRecords {
-  /** As clients see a record, in JSON. */
+  /** Returns a record as JSON, in the form that clients receive. */
   readonly bodyText = (record: StoredRecord): string =>
     recordText(wholeRecord(record, this.kinds.now.registry));
 
@@ -27,29 +27,32 @@ export class LocalRecords {
     @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
   ) {}
 
-  /** Names the cluster's history. Throws NO_LEADER while partition 0 is not known yet. */
+  /** Returns the cluster's incarnation. Throws NO_LEADER until partition 0 is known. */
   incarnation(): string {
     return this.directory.cluster().incarnation;
   }
 
-  /** Partitions that hold records and of which this node has a replica, in order. */
+  /** Returns, in order, the user partitions of which this node has a replica. */
   partitions(): readonly PartitionId[] {
     return this.machines.partitions();
   }
 
-  /** The partition of what hashes the whole `key`, whether or not this node has a replica. */
+  /** Returns the partition to which the whole `key` hashes, even if this node has no replica. */
   partitionOf(key: string): PartitionId {
     return this.directory.partitionOf(key, true);
   }
 
-  /** Calls `listener` when the answers above may have changed; at once if they are known. */
+  /**
+   * Calls `listener` when the partitions or incarnation may have changed, and now if they are
+   * known.
+   */
   onChange(listener: () => void): void {
     this.directory.onChange(listener);
   }
 
   /**
-   * The records of one namespace (all when null) and one kind (all when null) as they are now,
-   * whenever they are asked for.
+   * Returns a snapshot of a partition's current records, which later changes do not affect. A null
+   * `namespace` or `kind` selects all.
    */
   capture(partition: PartitionId, namespace: string | null, kind: string | null): RecordImage {
     const machine = this.machines.user(partition);

@@ -21,7 +21,7 @@ import type { WatchedPartitions } from './watch-ports.js';
 import { parseStart, startIn, type WatchStart } from './watch-request.js';
 
 const entriesPerRead = 256;
-/** Entries looked at in one request, so that a narrow filter does not keep a node busy. */
+/** Maximum entries scanned per request, so that a narrow filter cannot keep a node busy. */
 const scannedMax = 10_000;
 const pageItems = 100;
 
@@ -34,9 +34,9 @@ interface Page {
 }
 
 /**
- * `Catchup {after, filter?}`: the events after a position, a page at a time, for whoever follows
- * the plain event feed and has missed some. Ordered within each partition. While there is more the
- * reply has a `cursor`; its `position` is where to go on in any case.
+ * Handles the `Catchup {after, filter?}` query, which returns the events after a position, one page
+ * at a time, for event feed subscribers that have missed some. Events are ordered within each
+ * partition. The reply has a `cursor` if there are more, and always a `position` to resume from.
  */
 @QueryHandler(ReadEventsQuery)
 export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
@@ -73,7 +73,7 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
     return { items: page.items, position, lagMs: 0, ...(!complete && { cursor: position }) };
   }
 
-  /** True if the partition was read to its head. */
+  /** Adds a partition's events to the page. Returns true if it reached the end of the log. */
   private async readPartition(
     partition: PartitionId,
     start: WatchStart,
@@ -91,7 +91,7 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
           .filter((change) => changePasses(filter, change))
           .map((change) => this.messages.liveText(entry, change).bytes);
         const bytes = texts.reduce((sum, text) => sum + text.length + 1, 0);
-        // An entry cannot be divided: only one that is larger than a page makes a larger page.
+        // An entry is never split across pages, so a single oversized entry may exceed the limit.
         if (page.items.length > 0 && page.bytes + bytes > LIMITS.pageBytesMax) return false;
         for (const text of texts) {
           page.items.push(JSON.parse(text.toString()) as Record<string, unknown>);
@@ -113,8 +113,8 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
       const lowest = await this.source.lowestCursor(partition);
       const available = this.messages.position(partition, lowest);
       const message =
-        `what follows the position in partition ${partition} is gone up to ${available}: ` +
-        'read the records, or go on from there with a hole';
+        `the events of partition ${partition} up to ${available} have been compacted: ` +
+        'read the current records, or resume from that position and accept a gap';
       throw new MetadError('POSITION_COMPACTED', message, { partition, available });
     }
   }

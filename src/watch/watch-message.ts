@@ -7,11 +7,12 @@ import { LocalRecords } from './local-records.js';
 import { KeptTexts, type KeptTextsLimits } from './session/kept-texts.js';
 
 /**
- * The messages of a watch. `previous` is the position of the event before it in the same partition
- * that passed the filter, or the position at which the watch began there: whoever has seen
- * everything up to `previous` has missed nothing. An entry can hold several events (a batch): all
- * but the last of them that pass carry `more: true`, since the entry's position is complete only
- * with the last.
+ * Encodes the messages of a watch.
+ *
+ * Each change message has a `previous` position: that of the last matching event in the same
+ * partition, or the position at which the watch started. A consumer that has seen everything up to
+ * `previous` has missed nothing. If a log entry has several matching events, all but the last carry
+ * `more: true`, because the entry's position is complete only after the last one.
  */
 @Injectable()
 export class WatchMessages {
@@ -32,12 +33,16 @@ export class WatchMessages {
     return formatPositions(this.records.incarnation(), indexes);
   }
 
-  /** For those who follow the head: whoever needs the change gets it in this turn. */
+  /**
+   * Returns a change's encoding for live watchers. It is not cached, as they all use it at once.
+   */
   liveText(entry: AppliedEntry, change: RecordChange): ChangeText {
     return new ChangeText(entry, change, this.position(entry.partition, entry.index), this.records);
   }
 
-  /** For those who are behind: one of many may ask for the same change a little later. */
+  /**
+   * Returns a change's cached encoding for lagging watchers, which may need it at different times.
+   */
   keptText(entry: AppliedEntry, change: RecordChange): ChangeText {
     const known = this.kept.of(change);
     if (known !== undefined) return known;
@@ -46,7 +51,7 @@ export class WatchMessages {
     return text;
   }
 
-  /** Nobody is behind any more: what was kept would only be in the way of the collector. */
+  /** Clears the cache of encoded changes once no watcher lags, so that its memory can be freed. */
   forgetKept(): void {
     this.kept.clear();
   }
@@ -72,20 +77,25 @@ export class WatchMessages {
     return encode({ event: 'snapshot-end', position });
   }
 
-  /** `messages`: how many this watch was sent before, so that a loss on the way shows. */
+  /**
+   * Encodes a progress message. `messages` counts those sent before it, so consumers detect loss.
+   */
   progress(position: string, messages: number): Uint8Array {
     return encode({ event: 'progress', position, messages });
   }
 
-  /** `available`: where a new watch can go on without a hole; null when only a snapshot can. */
+  /**
+   * Encodes a reset message. `available` is the position from which a new watch can resume without
+   * a gap, or null if this node cannot name one.
+   */
   reset(reason: ResetReason, available: string | null): Uint8Array {
     return encode({ event: 'reset', reason, available });
   }
 }
 
 /**
- * Why a watch ended. After the first three it can go on with another one from the last position
- * that the consumer has; after the others only from a snapshot.
+ * The reason why a watch ended. After SLOW_CONSUMER, NODE_STOPPING or CONNECTION_LOST, the consumer
+ * can resume from its last position. After the other reasons it must start from a snapshot.
  */
 export type ResetReason =
   | 'SLOW_CONSUMER'

@@ -1,19 +1,19 @@
 import type { LocalRecords } from './local-records.js';
 
-/** Where records lie on this node, as watches see it. */
+/** The information about this node's partitions that watches need. */
 export type WatchedPartitions = Pick<
   LocalRecords,
   'incarnation' | 'partitions' | 'partitionOf' | 'onChange'
 >;
 export type WatchedRecords = Pick<LocalRecords, 'capture' | 'bodyText'>;
 
-/** Where one watcher's messages go: an inbox, or an HTTP response. */
+/** The destination of one watcher's messages: a NATS inbox or an HTTP response. */
 export interface WatchSink {
   /**
-   * Sends one message. With `mark`, the consumer's answer to this message must come back as
-   * `answered(mark)`: everything up to it has then been taken.
+   * Sends one message. If `mark` is set, the sink must call the watcher's `answered(mark)` when the
+   * consumer acknowledges the message, which also acknowledges all earlier messages.
    */
   send(message: Uint8Array, mark: number | null): void;
-  /** The last message was sent. */
+  /** Closes the destination after the watch's last message has been sent. */
   close(): void;
 }

@@ -14,7 +14,7 @@ import { z } from 'zod';
 import type { KnownKinds } from '../consensus/known-kinds.js';
 import { parseFilter, type WatchFilter } from '@metad/kinds/queries';
 
-/** Where a watch begins: `now`, with all records as they are, or after a position. */
+/** Where a watch starts: now, with a snapshot of the current records, or after a position. */
 export type WatchStart = 'now' | 'snapshot' | Position;
 
 interface OpenWatch {
@@ -33,13 +33,16 @@ const openSchema = z.strictObject({
 });
 const closeSchema = z.strictObject({ close: watchId });
 
-/** The id of the watch to end, or null when the request opens one. */
+/** Returns the ID of the watch that a request closes, or null if the request opens a watch. */
 export function parseClose(value: Readonly<Record<string, unknown>>): string | null {
   if (value['close'] === undefined) return null;
   return readWith(closeSchema, value).close;
 }
 
-/** Throws INVALID_ARGUMENT with every fault, INCARNATION_CHANGED for another history's position. */
+/**
+ * Parses a request to open a watch. Throws INVALID_ARGUMENT with all validation errors, or
+ * INCARNATION_CHANGED if the position is from another incarnation of the cluster.
+ */
 export function parseOpen(
   namespace: string,
   value: Readonly<Record<string, unknown>>,
@@ -59,7 +62,7 @@ export function parseOpen(
   };
 }
 
-/** Throws INVALID_ARGUMENT or INCARNATION_CHANGED. */
+/** Parses the `from` field of a watch. Throws INVALID_ARGUMENT or INCARNATION_CHANGED. */
 export function parseStart(text: string, incarnation: string): WatchStart {
   if (text === 'now' || text === 'snapshot') return text;
   const position = parsePosition(text, 'from');
@@ -68,15 +71,16 @@ export function parseStart(text: string, incarnation: string): WatchStart {
   const available = formatPositions(incarnation, beginnings);
   throw new MetadError(
     'INCARNATION_CHANGED',
-    'the position is of a history that was replaced; begin again from a snapshot',
+    'the position belongs to a different incarnation of the cluster; start again from a snapshot',
     { incarnation, available },
   );
 }
 
 /**
- * Where a watch begins in one partition; null is "now". A position of several partitions names all
- * that there were for its watch: one it lacks is newer, and is read from its beginning. A position
- * of a single write says nothing about other partitions: they begin now.
+ * Returns the index after which a watch starts in a partition, or null to start now. A position
+ * with several partitions lists all that existed for its watch, so an unlisted partition is newer
+ * and is read from the beginning. The position of a single write says nothing about the other
+ * partitions, so they start now.
  */
 export function startIn(partition: PartitionId, from: WatchStart): number | null {
   if (typeof from === 'string') return null;

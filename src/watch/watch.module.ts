@@ -11,7 +11,15 @@ import { WatchMessages } from './watch-message.js';
 import { WatchController } from './watch.controller.js';
 import { WatchService } from './watch.service.js';
 
-/** Provides watches, the event feed and the `Catchup` query. */
+/**
+ * Provides watches, the event feed and the `Catchup` query.
+ *
+ * Invariants:
+ * - A watch receives each partition's matching events in log order, without gaps or duplicates, or
+ *   it ends with a `reset` message.
+ * - No messages are queued for a slow watcher. It falls behind and later reads from the log, so it
+ *   never delays other watchers.
+ */
 @Module({
   controllers: [WatchController],
   providers: [

@@ -19,7 +19,7 @@ import type { Watcher } from './session/watcher.js';
 
 const sweepMs = 1_000;
 
-/** What opens, answers and ends watches, whether they came over NATS or HTTP. */
+/** Opens and closes watches, for both NATS and HTTP clients. */
 @Injectable()
 export class WatchService implements OnModuleInit {
   private readonly sweeps: Rounds;
@@ -53,14 +53,14 @@ export class WatchService implements OnModuleInit {
     this.sweeps.start();
   }
 
-  /** Tells every watcher where to go on; called while the broker connection still stands. */
+  /** Ends all watches and tells each where to resume. Call it before the NATS connection closes. */
   stop(): void {
     void this.sweeps.stop();
     this.sessions.stop();
     this.inboxes.stop();
   }
 
-  /** Opens a watch whose messages go to an inbox, or ends it. */
+  /** Handles a NATS request that opens or closes a watch on an inbox. */
   async openOrClose(incoming: IncomingRequest): Promise<object> {
     const { namespace: inBody, ...request } = incoming.read().value;
     const namespace = namespaceOf(incoming.names[0] ?? '', inBody);
@@ -70,7 +70,7 @@ export class WatchService implements OnModuleInit {
     return { closed };
   }
 
-  /** A watch whose messages go to a sink of the caller's. Throws MetadError. */
+  /** Opens a watch that delivers its messages to the caller's sink. Throws MetadError. */
   open(namespace: string, filter: unknown, from: string, sink: WatchSink): Promise<Watcher> {
     return this.kinds.through(() => {
       mustBeName('namespace', namespace);
@@ -79,7 +79,7 @@ export class WatchService implements OnModuleInit {
     });
   }
 
-  /** Where a watch stands; null while its snapshot is being sent. */
+  /** Returns a watch's current position, or null while its snapshot is being sent. */
   positionOf(watcher: Watcher): string | null {
     return this.sessions.positionOf(watcher);
   }
@@ -96,8 +96,8 @@ export class WatchService implements OnModuleInit {
     const watcher = this.inboxes.open(namespace, watchId, inbox, (sink) =>
       this.sessions.open(filter, from, sink),
     );
-    // Where it begins in every partition: without it, a consumer that loses this node before its
-    // first message could only begin anew, with a hole. A snapshot tells at its end.
+    // Return the start position, so that a consumer which loses this node before the first message
+    // can resume without a gap. A snapshot reports its position when it ends.
     const position = this.sessions.positionOf(watcher);
     return { watchId, node, ...(position !== null && { position }) };
   }

@@ -2,14 +2,14 @@ import type { ChangeText } from '../change-text.js';
 import { passesFields, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchChannel } from './watch-channel.js';
 
-/** Which of namespace, kind and id a filter names: eight shapes, each with a table of its own. */
+/** Bit flags for the fields that a filter specifies. Each of the eight combinations has a map. */
 const NAMESPACE = 4;
 const KIND = 2;
 const ID = 1;
 
 /**
- * Finds the channels that a change is for without asking each: a thousand watchers of single
- * records cost a change one look-up for every shape of filter that is in use.
+ * Finds the channels that match a change without testing each one. A change costs one lookup per
+ * combination of filter fields in use, even with a thousand watchers of single records.
  */
 export class ChannelIndex {
   private readonly byShape: Map<string, Set<WatchChannel>>[] = Array.from(
@@ -38,7 +38,7 @@ export class ChannelIndex {
     if (channels.size === 0) table.delete(key);
   }
 
-  /** Calls `visit` for every channel whose filter the change passes. */
+  /** Calls `visit` for every channel whose filter matches the change. */
   forEachPassed(text: ChangeText, visit: (channel: WatchChannel) => void): void {
     const { change } = text;
     for (let shape = 0; shape < this.byShape.length; shape += 1) {
@@ -59,7 +59,7 @@ export class ChannelIndex {
   }
 }
 
-/** Neither namespaces nor kinds hold a space, so the parts cannot run into each other. */
+/** Joins the parts of a lookup key with spaces, which namespaces and kinds cannot contain. */
 function keyOf(shape: number, namespace: string, kind: string, id: string): string {
   const first = (shape & NAMESPACE) === 0 ? '' : namespace;
   const second = (shape & KIND) === 0 ? '' : kind;

@@ -11,14 +11,14 @@ import { LiveEventSource } from '../../events/live-event-source.js';
 import { WatchMessages } from '../watch-message.js';
 
 /**
- * Every committed event as a plain message on `evt.<namespace>.<kind>.<id>`, published by the
- * leader: at most once. Around a change of leader an event can be missing, or come twice with the
- * same `Metad-Position`; who needs all of them opens a watch, or asks `Catchup`.
+ * Publishes every committed event from the leader, as a plain NATS message on
+ * `evt.<namespace>.<kind>.<id>`. Delivery is not guaranteed: around a leader change, an event can
+ * be lost or arrive twice with the same `Metad-Position`. A client that needs every event must open
+ * a watch or use `Catchup`.
  *
- * Nobody knows here whether anybody listens, so this must cost next to nothing. Events hold less
- * than what watchers get: not the record before. And they are made in the turn that applies their
- * entry: its texts have just been written for the outcome or will be for the answer, which leaves
- * in the same write to the broker.
+ * The node cannot know whether there are subscribers, so publishing must be cheap. Feed events omit
+ * the record's previous state. They are also encoded in the event-loop turn that applies their
+ * entry, so they share JSON text with the command's reply and leave in the same write to NATS.
  */
 @Injectable()
 export class EventFeed {
@@ -42,13 +42,13 @@ export class EventFeed {
     this.stopListening = null;
   }
 
-  /** Never throws: the caller is the node that has just applied the entry. */
+  /** Publishes an entry's events if this node leads. Never throws, as the apply loop calls it. */
   private take(entry: AppliedEntry): void {
     if (entry.changes.length === 0 || !this.consensus.serves(entry.partition)) return;
     try {
       this.publish(entry);
     } catch (error) {
-      this.logger.error({ err: error }, 'an event could not be published');
+      this.logger.error({ err: error }, 'failed to publish an event to the event feed');
     }
   }
 

@@ -5,13 +5,13 @@ import type { ChangeText } from '../change-text.js';
 import type { WatchMessages } from '../watch-message.js';
 import type { Watcher } from '../session/watcher.js';
 
-/** All watchers with equal filters: what passes is encoded once for all of them. */
+/** A group of watchers with equal filters. Each matching event is encoded once for all of them. */
 export class WatchChannel {
   readonly members = new Set<Watcher>();
-  /** Index of the last entry with an event that passed, by partition. */
+  /** The index of the last entry that had a matching event, by partition. */
   private readonly passed: Map<PartitionId, number>;
 
-  /** `cursors`: where the hub stands when the channel is opened. */
+  /** Creates a channel. `cursors` holds the hub's current index in each partition. */
   constructor(
     readonly filter: WatchFilter,
     cursors: ReadonlyMap<PartitionId, number>,
@@ -21,7 +21,7 @@ export class WatchChannel {
     this.passed = new Map(cursors);
   }
 
-  /** Hands the events of one entry that pass the filter to every live member. */
+  /** Sends the matching events of one entry to every live watcher in the channel. */
   offer(entry: AppliedEntry, texts: readonly ChangeText[]): void {
     const { partition, index } = entry;
     const previous = this.passed.get(partition) ?? 0;
@@ -35,7 +35,7 @@ export class WatchChannel {
     }
   }
 
-  /** What follows `index` in a partition could not be read: everybody goes back to their cursor. */
+  /** Switches all watchers to catch-up after the hub failed to read the entries after `index`. */
   loseTrack(partition: PartitionId, index: number): void {
     const previous = this.passed.get(partition) ?? 0;
     for (const watcher of this.members) {
@@ -47,7 +47,7 @@ export class WatchChannel {
   }
 }
 
-/** The messages of one entry's events, chained to `previous` and to each other. */
+/** Encodes an entry's events as messages, each linked to the one before by its `previous` field. */
 export function encodeEntry(
   messages: WatchMessages,
   { partition, index }: AppliedEntry,

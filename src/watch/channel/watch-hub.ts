@@ -17,8 +17,8 @@ import type { Watcher } from '../session/watcher.js';
 const entriesPerRead = 256;
 
 /**
- * Follows the head of every partition and hands each event to the channels that it passes. One
- * cursor per partition serves all live watchers; without watchers it moves on without reading.
+ * Reads each partition's new entries and passes every event to the channels that match it. One
+ * cursor per partition serves all live watchers. Without watchers, it advances without reading.
  */
 @Injectable()
 export class WatchHub {
@@ -28,7 +28,7 @@ export class WatchHub {
   private readonly index = new ChannelIndex();
   private stopListening: (() => void) | null = null;
   private history = 0;
-  /** Set by the catch-up: a watcher has fallen behind. */
+  /** Called when a watcher has fallen behind. The catch-up reader sets this callback. */
   onBehind: (watcher: Watcher) => void = () => {};
 
   constructor(
@@ -49,8 +49,8 @@ export class WatchHub {
   }
 
   /**
-   * How far all live watchers have been served. A partition that appears while somebody watches is
-   * new to them, so they get it from its first entry.
+   * Returns the index up to which live watchers have been served in a partition. A partition that
+   * is added while watches are open starts from its first entry.
    */
   cursorOf(partition: PartitionId): number {
     let cursor = this.cursors.get(partition);
@@ -61,12 +61,12 @@ export class WatchHub {
     return cursor;
   }
 
-  /** True once a watcher gets live events: its snapshot, if it asked for one, is complete. */
+  /** Returns true once a watcher has joined the hub, which it does after any initial snapshot. */
   follows(watcher: Watcher): boolean {
     return this.channels.get(watcher.filter.key)?.members.has(watcher) ?? false;
   }
 
-  /** Where a watcher stands in the partitions that its filter leaves possible. */
+  /** Returns a watcher's position in all partitions that its filter can match. */
   positionOf(watcher: Watcher): string {
     const partitions = partitionsOf(watcher.filter, this.partitions);
     return this.messages.positions(
@@ -85,14 +85,14 @@ export class WatchHub {
     this.index.remove(channel);
   }
 
-  /** Begins to follow partitions that have appeared. */
+  /** Starts to follow any partitions that have been added. */
   trackAll(): void {
     for (const partition of this.partitions.partitions()) {
       if (!this.cursors.has(partition)) this.advance(partition);
     }
   }
 
-  /** The history was replaced: cursors into the old one mean nothing. */
+  /** Resets all cursors after the cluster's incarnation has changed, which invalidates them. */
   restart(): void {
     this.history += 1;
     this.cursors.clear();
@@ -122,7 +122,7 @@ export class WatchHub {
     this.pumping.add(partition);
     void this.pump(partition).finally(() => {
       this.pumping.delete(partition);
-      // What was announced after the pump's last look would else wait for the next announcement.
+      // Check again, or entries applied after the last read would wait for the next notification.
       if (this.isBehind(partition)) this.advance(partition);
     });
   }
@@ -132,14 +132,14 @@ export class WatchHub {
     return running && this.cursorOf(partition) < this.source.head(partition);
   }
 
-  /** Reads to the head. Never rejects: what cannot be read sends its watchers to catch up. */
+  /** Reads and dispatches entries up to the head. Never rejects: on failure, watchers catch up. */
   private async pump(partition: PartitionId): Promise<void> {
     const { history } = this;
     while (this.isBehind(partition)) {
       const after = logIndex(this.cursorOf(partition));
       try {
         const entries = await this.source.read(partition, after, entriesPerRead);
-        if (entries.length === 0) throw new Error('no entries below the head');
+        if (entries.length === 0) throw new Error('the event source returned no entries although the cursor is behind the head');
         if (history !== this.history) return;
         for (const entry of entries) this.dispatch(entry);
       } catch (error) {
@@ -161,7 +161,7 @@ export class WatchHub {
   private deliver(entry: AppliedEntry, texts: readonly ChangeText[]): void {
     const [first] = texts;
     if (texts.length === 1 && first !== undefined) {
-      // Nearly always: no channel gets two events of this entry.
+      // Fast path for the usual entry with a single event, which needs no grouping by channel.
       this.index.forEachPassed(first, (channel) => channel.offer(entry, texts));
       return;
     }
@@ -182,7 +182,7 @@ export class WatchHub {
 
   private loseTrack(partition: PartitionId, after: LogIndex, error: unknown): void {
     if (!(error instanceof PositionCompacted)) {
-      this.logger.error({ err: error, partition }, 'watches could not read applied entries');
+      this.logger.error({ err: error, partition }, 'failed to read applied log entries for watches');
     }
     for (const channel of this.channels.values()) {
       const followed = partitionsOf(channel.filter, this.partitions);

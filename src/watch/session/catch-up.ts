@@ -11,20 +11,20 @@ import { ReplayTurns } from './replay-turns.js';
 import type { Behind, Watcher } from './watcher.js';
 
 const entriesPerRead = 128;
-/** Catch-ups that read at the same time; the others wait their turn. */
+/** Maximum number of lagging watchers that read the log at the same time. The others wait. */
 const readersMax = 16;
 
-/** Reads for watchers that are behind, each from its own cursor, until the hub can take over. */
+/** Reads the log for each lagging watcher, from its own cursor, until the hub can take over. */
 export class CatchUp {
   private reading = 0;
-  /** Watchers that are being served. */
+  /** Number of watchers that are currently catching up. */
   private served = 0;
   private readonly queue: (() => void)[] = [];
   private readonly turns: ReplayTurns;
 
   /**
-   * `now`: monotonic milliseconds. `onFailed` ends the watch: what follows its cursor cannot be
-   * read.
+   * Creates the catch-up reader. `now` returns monotonic milliseconds. `onFailed` ends a watch
+   * whose missed entries cannot be read.
    */
   constructor(
     private readonly hub: WatchHub,
@@ -38,7 +38,7 @@ export class CatchUp {
     hub.onBehind = (watcher) => this.begin(watcher);
   }
 
-  /** Returns at once; does nothing when the watcher is already being served. */
+  /** Starts to catch a watcher up in the background, unless it is already catching up. */
   begin(watcher: Watcher): void {
     if (watcher.catchingUp || watcher.ended) return;
     watcher.catchingUp = true;
@@ -53,7 +53,7 @@ export class CatchUp {
       });
   }
 
-  /** Called about once a second: who holds up others that replay steps back. */
+  /** Takes replay slots from idle watchers that block others. Call it about once per second. */
   sweep(): void {
     this.turns.sweep();
   }
@@ -75,7 +75,9 @@ export class CatchUp {
     }
   }
 
-  /** Waits for a turn to replay where nothing can be read without one. */
+  /**
+   * Requests a replay slot if needed, and waits for it if every lagging partition needs a replay.
+   */
   private async untilReadable(watcher: Watcher): Promise<void> {
     const behind = [...watcher.behind.keys()];
     const replayed = behind.filter((partition) => this.replays(watcher, partition));
@@ -84,7 +86,10 @@ export class CatchUp {
     if (replayed.length === behind.length) await this.turns.until(watcher);
   }
 
-  /** Stays with a partition that is replayed: a replay that is left is begun again. */
+  /**
+   * Reads one partition for a watcher. Continues while it is replayed, so as not to restart the
+   * replay.
+   */
   private async follow(watcher: Watcher, partition: PartitionId): Promise<void> {
     let replays = this.replays(watcher, partition);
     do {

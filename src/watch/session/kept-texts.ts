@@ -3,11 +3,11 @@ import type { ChangeText } from '../change-text.js';
 
 export interface KeptTextsLimits {
   readonly textsMax: number;
-  /** Of the messages made from the texts. What each change holds is about half as much again. */
+  /** Maximum total size of the encoded messages. The changes themselves add about 50%. */
   readonly bytesMax: number;
 }
 
-/** A change can have three records of 64 KiB in it, and be there as made and as sent. */
+/** Bytes are limited too: a change can hold three 64 KiB records, and is cached in two forms. */
 const defaultLimits: KeptTextsLimits = { textsMax: 4_096, bytesMax: 16 * 1024 * 1024 };
 
 interface Kept {
@@ -16,8 +16,8 @@ interface Kept {
 }
 
 /**
- * Texts that catch-ups have asked for, so that many watchers that have fallen behind do not have
- * each made again. Beyond a limit the oldest go, and are made again if need be.
+ * Caches the encoded changes that lagging watchers need, so that each is encoded only once. At the
+ * size limit the oldest are evicted, and they are encoded again on demand.
  */
 export class KeptTexts {
   private readonly kept = new Map<RecordChange, Kept>();
@@ -36,7 +36,7 @@ export class KeptTexts {
     this.shrink();
   }
 
-  /** A message was made from a text, which may be kept. */
+  /** Updates the cache's byte count after a message was encoded from a text that may be cached. */
   madeFrom(text: ChangeText): void {
     const kept = this.kept.get(text.change);
     if (kept?.text !== text) return;

@@ -1,7 +1,7 @@
 import type { Shares } from '../../limits/shares.js';
 import type { Watcher } from './watcher.js';
 
-/** Whoever takes nothing for so long gives its turn to the next, and begins a new replay later. */
+/** A watcher that accepts no messages for this long loses its replay slot if others are waiting. */
 const idleMsMax = 3_000;
 
 interface Waiting {
@@ -10,17 +10,17 @@ interface Waiting {
 }
 
 /**
- * Which watchers may replay: a few at a time, the others in the order in which they asked, and one
- * namespace after the other. A turn lasts as long as the replay, also while its watcher has no room
- * for a moment; if more had one than replays are kept, each would find its own gone and begin it
- * anew.
+ * Decides which watchers may replay the log. Only a few hold a slot at a time; the others wait in
+ * order of arrival, with namespaces taking turns. A watcher keeps its slot for the whole replay,
+ * even if its window is briefly full. With more slots than cached replays, the watchers would keep
+ * evicting and restarting each other's replays.
  */
 export class ReplayTurns {
-  /** Those who have a turn, and when they last went on. */
+  /** The watchers that hold a replay slot, each with the time of its last progress. */
   private readonly holders = new Map<Watcher, number>();
   private readonly waiting = new Map<Watcher, Waiting>();
 
-  /** `now`: monotonic milliseconds. */
+  /** Creates the replay scheduler. `now` returns monotonic milliseconds. */
   constructor(
     private readonly now: () => number,
     private readonly replays: Shares,
@@ -30,7 +30,7 @@ export class ReplayTurns {
     return this.holders.has(watcher);
   }
 
-  /** Queues the watcher, or tells that the one which has a turn goes on. */
+  /** Queues a watcher for a replay slot, or records its progress if it already holds one. */
   ask(watcher: Watcher): void {
     if (this.holders.has(watcher)) this.holders.set(watcher, this.now());
     if (this.holders.has(watcher) || this.waiting.has(watcher)) return;
@@ -43,7 +43,7 @@ export class ReplayTurns {
     });
   }
 
-  /** Resolves when the watcher, which has asked, has its turn, or has ended. */
+  /** Resolves when a queued watcher has received its replay slot or has ended. */
   until(watcher: Watcher): Promise<void> {
     const waiting = this.waiting.get(watcher);
     if (waiting === undefined) return Promise.resolve();
@@ -56,7 +56,7 @@ export class ReplayTurns {
     this.waiting.delete(watcher);
   }
 
-  /** Called about once a second. */
+  /** Removes ended watchers from the queue and frees idle slots. Call it about once per second. */
   sweep(): void {
     for (const [watcher, { resume }] of this.waiting) {
       if (!watcher.ended) continue;

@@ -1,13 +1,13 @@
 import type { Readings } from '../../telemetry/metrics.js';
 
-/** Open watches, and why others were ended. */
+/** Defines the metrics for the number of open watches and for watch resets by reason. */
 export const watchReadings = (
   open: () => number,
   resets: ReadonlyMap<string, number>,
 ): Readings => ({
   metad_watches: ['Watches open on this node.', open],
   'metad_watch_resets_total{reason}': [
-    'Watches ended by this node, by the reason that their consumers were told.',
+    'Watches that this node has reset, by the reason sent to the consumer.',
     () => resets,
   ],
 });

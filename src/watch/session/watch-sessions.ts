@@ -18,19 +18,19 @@ import { Watcher } from './watcher.js';
 import { defaultWindowLimits } from './watch-window.js';
 
 export const defaultSessionLimits = {
-  /** Looked at once a second: what clients are promised is 5 s. */
+  /** Interval between progress messages. Checked every second, it meets the promised 5 s. */
   progressMs: 3_500,
-  /** A mark that waits for its answer as long as this ends the watch. */
+  /** A watch is reset if an acknowledgement is outstanding for this long. */
   silenceMs: 15_000,
   window: defaultWindowLimits,
 };
 
 export type SessionLimits = Readonly<typeof defaultSessionLimits>;
 
-/** All open watches of this node: begins them, keeps them alive, and ends them. */
+/** Manages this node's open watches: starts them, sends progress messages, and ends them. */
 @Injectable()
 export class WatchSessions {
-  /** How many watches were ended, by the reason that they were told. */
+  /** Number of watches that were reset, by reason. */
   readonly resets = new Map<ResetReason, number>();
   private readonly watchers = new Set<Watcher>();
   private readonly catchUp: CatchUp;
@@ -59,8 +59,8 @@ export class WatchSessions {
   }
 
   /**
-   * Throws OVERLOADED when the namespace or the node has no more watches, NO_LEADER while this node
-   * does not hold what is to be watched.
+   * Opens a watch. Throws OVERLOADED if the namespace or the node has reached its limit of watches,
+   * or NO_LEADER if this node does not hold the partitions yet.
    */
   open(filter: WatchFilter, from: WatchStart, sink: WatchSink): Watcher {
     const { partitions, shares, clock, limits } = this;
@@ -77,14 +77,14 @@ export class WatchSessions {
     return watcher;
   }
 
-  /** Ends a watch quietly, as its consumer asked for or because it is gone. */
+  /** Ends a watch without a reset message, because its consumer has closed it or disappeared. */
   close(watcher: Watcher): void {
     this.finish(watcher, null);
   }
 
   /**
-   * Called about once a second: progress for all, an end for the silent. Also whoever gets events
-   * all the time needs it: they tell nothing of the partitions in which nothing happens.
+   * Sends due progress messages and resets unresponsive watchers. Call it about once per second.
+   * Busy watchers also need progress messages, because events say nothing about idle partitions.
    */
   sweep(): void {
     const { hub, messages } = this;
@@ -95,7 +95,8 @@ export class WatchSessions {
       if (watcher.silenceMs() >= this.limits.silenceMs) this.reset(watcher, 'SLOW_CONSUMER');
       else if (now - watcher.progressAt >= this.limits.progressMs && watcher.hasRoom) {
         if (!hub.follows(watcher)) continue;
-        // Nearly all stand where the hub does, and it can have thousands of partitions.
+        // Most watchers share the hub's position. Format it once: it may have thousands of
+        // partitions.
         const isLevel = watcher.isLiveEverywhere && watcher.filter.partitionKeys === null;
         const position = isLevel ? (shared ??= hub.positionOf(watcher)) : hub.positionOf(watcher);
         watcher.progressAt = now;
@@ -104,12 +105,14 @@ export class WatchSessions {
     }
   }
 
-  /** Where a watch stands; null while its snapshot is being sent. */
+  /** Returns a watch's current position, or null while its snapshot is being sent. */
   positionOf(watcher: Watcher): string | null {
     return this.hub.follows(watcher) ? this.hub.positionOf(watcher) : null;
   }
 
-  /** Sends every watcher to another node; nothing is lost, since each is told where to go on. */
+  /**
+   * Resets all watches at shutdown. Each consumer gets a position to resume from on another node.
+   */
   stop(): void {
     for (const watcher of [...this.watchers]) this.reset(watcher, 'NODE_STOPPING');
   }
@@ -147,10 +150,10 @@ export class WatchSessions {
     this.reset(watcher, reason);
   }
 
-  /** Ends a watch and tells its consumer why. */
+  /** Ends a watch with a reset message that tells its consumer the reason. */
   reset(watcher: Watcher, reason: ResetReason): void {
-    // After a loss of the link nobody here knows which of the last messages arrived.
     this.resets.set(reason, (this.resets.get(reason) ?? 0) + 1);
+    // After a lost connection, this node cannot know which messages arrived.
     const resumable = reason === 'SLOW_CONSUMER' || reason === 'NODE_STOPPING';
     const available = resumable ? this.positionOf(watcher) : null;
     this.finish(watcher, this.messages.reset(reason, available));
@@ -177,6 +180,6 @@ export class WatchSessions {
 }
 
 const starting = (): MetadError =>
-  new MetadError('NO_LEADER', 'this node does not hold that partition yet; retry', {
+  new MetadError('this node does not hold the watched partition yet; retry shortly', 'this node does not hold that partition yet; retry', {
     retryAfterMs: 250,
   });

@@ -3,10 +3,10 @@ import type { Shares } from '../../limits/shares.js';
 import { replaysKeptMax } from '../../events/event-source.js';
 import { NodeShares } from '../../limits/node-shares.js';
 
-/** Open watches of a node, and those of them that are being sent all records. */
+/** Maximum number of open watches per node, and of watches that are receiving a snapshot. */
 const watchesMax = 4_096;
 const snapshotsMax = 8;
-/** Fewer than the replays that are kept: projections read old entries, too. */
+/** Watches may use all cached replays but one, because projections also read old entries. */
 const replaysMax = replaysKeptMax - 1;
 
 /** The concurrency limits of watches. A snapshot reads all records, so the `lists` quota applies. */

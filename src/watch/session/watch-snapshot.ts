@@ -7,8 +7,8 @@ import type { Watcher } from './watcher.js';
 const recordsPerSlice = 500;
 
 /**
- * Sends every record that passes the filter, partition by partition, each as of one index, and
- * then where the watch goes on. Captured references are held until the partition has been sent.
+ * Sends every record that matches the filter, and then the position from which the watch continues.
+ * Each partition is captured at one index, and its records stay in memory until they are sent.
  */
 export async function sendSnapshot(
   watcher: Watcher,
@@ -36,5 +36,5 @@ export async function sendSnapshot(
   watcher.send(messages.snapshotEnd(messages.positions(reached)), true);
 }
 
-/** Lets the event loop serve others between slices. */
+/** Yields the event loop, so that other work can run while a snapshot is sent. */
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

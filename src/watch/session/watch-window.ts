@@ -1,13 +1,14 @@
-/** Messages sent and not yet known to be taken. */
+/** Default limits on the messages and bytes that a watcher has not yet acknowledged. */
 export const defaultWindowLimits = { messagesMax: 256, bytesMax: 256 * 1024 };
 export type WindowLimits = Readonly<typeof defaultWindowLimits>;
 
-/** A mark asks for an answer every so much of the window, so that it never runs dry in passing. */
+/** Acknowledgements requested per window, so that a responsive consumer's window never fills. */
 const marksPerWindow = 4;
 
 /**
- * Flow control of one watcher: how much is under way, and since when an answer is outstanding. The
- * window may be overrun by the events of one entry, and by control messages.
+ * Flow control for one watcher. It tracks unacknowledged messages and bytes, and how long an
+ * acknowledgement has been outstanding. A mark is a message that the consumer must acknowledge. The
+ * events of one entry, and control messages, may exceed the window.
  */
 export class WatchWindow {
   private sentMessages = 0;
@@ -16,7 +17,7 @@ export class WatchWindow {
   private takenBytes = 0;
   private markedMessages = 0;
   private markedBytes = 0;
-  /** What had been sent at each mark that waits for its answer, oldest first. */
+  /** The totals sent up to each unacknowledged mark, oldest first. */
   private marks: { readonly messages: number; readonly bytes: number; readonly at: number }[] = [];
 
   constructor(private readonly limits: WindowLimits = defaultWindowLimits) {}
@@ -28,13 +29,13 @@ export class WatchWindow {
     );
   }
 
-  /** Milliseconds for which the oldest mark has waited; 0 when none does. */
+  /** Returns how many milliseconds the oldest acknowledgement has been outstanding, or 0. */
   silenceMs(now: number): number {
     const oldest = this.marks[0];
     return oldest === undefined ? 0 : now - oldest.at;
   }
 
-  /** Counts a message; returns its mark when it must be answered, else null. */
+  /** Counts a sent message. Returns its mark if it needs an acknowledgement, and otherwise null. */
   sent(bytes: number, now: number, mustMark: boolean): number | null {
     this.sentMessages += 1;
     this.sentBytes += bytes;
@@ -49,7 +50,7 @@ export class WatchWindow {
     return this.sentMessages;
   }
 
-  /** The message with this mark was answered. An unknown or old mark changes nothing. */
+  /** Records that all messages up to `mark` were acknowledged. Ignores unknown or old marks. */
   answered(mark: number): void {
     const at = this.marks.findIndex(({ messages }) => messages === mark);
     const found = this.marks[at];

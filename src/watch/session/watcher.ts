@@ -4,33 +4,33 @@ import type { WatchFilter } from '@metad/kinds/queries';
 import type { WatchSink } from '../watch-ports.js';
 import { WatchWindow, type WindowLimits } from './watch-window.js';
 
-/** Where a watcher stands in a partition that it does not follow live. */
+/** A watcher's position in a partition in which it is still catching up. */
 export interface Behind {
-  /** Everything up to here has been sent, as far as it passes the filter. */
+  /** The log index up to which all matching events have been sent. */
   readonly cursor: number;
-  /** Index of the last event that passed, or where the watch began. */
+  /** The index of the last matching event, or the index at which the watch started. */
   readonly previous: number;
 }
 
 /**
- * One open watch. In each partition it is either live (the hub hands it what passes, as it is
- * applied) or behind (a catch-up reads for it from its own cursor). It holds no messages: when its
- * window is full it falls behind, and what it missed is read again from the log.
+ * One open watch. In each partition it is either live, receiving events from the hub as they are
+ * applied, or behind, catching up from its own cursor. It buffers no messages: when its window is
+ * full it falls behind, and the missed events are later read from the log.
  */
 export class Watcher {
   readonly behind = new Map<PartitionId, Behind>();
-  /** Live partitions in which it has read further than the hub: what it must not get again. */
+  /** The watcher's index in live partitions where it is ahead of the hub, to avoid duplicates. */
   private readonly ahead = new Map<PartitionId, number>();
   private readonly window: WatchWindow;
   private wake: (() => void) | null = null;
   private hasEnded = false;
-  /** A catch-up works for it at the moment. */
+  /** True while a catch-up is running for this watcher. */
   catchingUp = false;
-  /** Ends its wait for a snapshot. */
+  /** Removes the watcher from the queue of those waiting for a snapshot. */
   leaveQueue: () => void = () => undefined;
-  /** When it was last told how far it has come in every partition, or began. */
+  /** The time of the watcher's last progress message, or of its start. */
   progressAt: number;
-  /** Messages sent. */
+  /** Number of messages sent to this watcher. */
   messages = 0;
 
   constructor(
@@ -43,7 +43,7 @@ export class Watcher {
     this.progressAt = now();
   }
 
-  /** Whose shares it takes. */
+  /** The namespace whose concurrency limits the watch counts against. */
   get namespace(): string {
     return this.filter.namespace ?? ALL_NAMESPACES;
   }
@@ -56,7 +56,7 @@ export class Watcher {
     return this.window.isOpen;
   }
 
-  /** True when the hub alone moves it: its position is the hub's. */
+  /** True if the watcher is at the hub's position in every partition. */
   get isLiveEverywhere(): boolean {
     return this.behind.size === 0 && this.ahead.size === 0;
   }
@@ -65,7 +65,9 @@ export class Watcher {
     return this.window.silenceMs(this.now());
   }
 
-  /** Whether the hub shall hand it the events of a live entry; falls behind when it has no room. */
+  /**
+   * Returns true if the hub should send this entry. With a full window, the watcher falls behind.
+   */
   takes(partition: PartitionId, index: number, previous: number): boolean {
     if (this.behind.has(partition)) return false;
     const skipped = this.ahead.get(partition);
@@ -78,14 +80,14 @@ export class Watcher {
     return false;
   }
 
-  /** The catch-up has reached the hub, or passed it: from here on the hub delivers. */
+  /** Switches a partition to live delivery, once the catch-up has reached or passed the hub. */
   becomeLive(partition: PartitionId, hubCursor: number): void {
     const { cursor = hubCursor } = this.behind.get(partition) ?? {};
     this.behind.delete(partition);
     if (cursor > hubCursor) this.ahead.set(partition, cursor);
   }
 
-  /** How far it has come in a partition in which the hub stands at `hubCursor`. */
+  /** Returns the watcher's index in a partition in which the hub is at `hubCursor`. */
   positionIn(partition: PartitionId, hubCursor: number): number {
     return (
       this.behind.get(partition)?.cursor ?? Math.max(this.ahead.get(partition) ?? 0, hubCursor)
@@ -103,7 +105,7 @@ export class Watcher {
     if (this.window.isOpen) this.resume();
   }
 
-  /** Resolves when there is room again, or the watch has ended. */
+  /** Resolves when the flow-control window has room again or the watch has ended. */
   untilRoom(): Promise<void> {
     if (this.hasEnded || this.window.isOpen) return Promise.resolve();
     return new Promise((resolve) => {

@@ -8,17 +8,17 @@ import type { WatchedPartitions, WatchedRecords } from '../watch-ports.js';
 
 const PLAIN = { kind: 'command', data: new Uint8Array(), change: null } as const;
 
-/** What happened to one record, in words: enough to make an entry of it. */
+/** A test's description of a change to one record, from which a log entry is built. */
 interface Happening {
   readonly type?: string;
   readonly kind?: string;
   readonly namespace?: string;
   readonly key: string;
-  /** Null removes the record. */
+  /** The record's new value, or null to remove the record. */
   readonly value: Readonly<Record<string, unknown>> | null;
 }
 
-/** A node's partitions, records and applied entries, written by a test. */
+/** An in-memory fake of a node's partitions, records and applied entries, for watch tests. */
 export class WatchedLog implements EventSource, WatchedPartitions, WatchedRecords {
   private readonly logs = new Map<PartitionId, AppliedEntry[]>();
   private readonly stored = new Map<string, StoredRecord & { partition: PartitionId }>();
@@ -31,17 +31,17 @@ export class WatchedLog implements EventSource, WatchedPartitions, WatchedRecord
     this.replayPorts(),
     (id, at) => !this.isReplayed(id, at),
   );
-  /** Replays begun. */
+  /** Number of replays that have been started. */
   replays = 0;
   history = 'aa';
-  /** Reads served, to tell who caught up. */
+  /** Number of reads served. Tests use it to detect catch-up reads. */
   reads = 0;
 
   constructor(count: number) {
     for (let id = 1; id <= count; id += 1) this.logs.set(partitionId(id), []);
   }
 
-  /** One entry with all that happened in it; without anything, a no-op. Returns its index. */
+  /** Appends one entry with the given changes, or a no-op if there are none. Returns its index. */
   append(partition: number, ...happenings: readonly Happening[]): number {
     const id = partitionId(partition);
     const log = this.logs.get(id) as AppliedEntry[];
@@ -78,7 +78,7 @@ export class WatchedLog implements EventSource, WatchedPartitions, WatchedRecord
     for (const listener of this.changed) listener();
   }
 
-  /** Entries up to `index` are gone. */
+  /** Simulates the compaction of all entries up to `index`. */
   compact(partition: number, index: number): void {
     this.compacted.set(partitionId(partition), index);
   }
@@ -97,7 +97,7 @@ export class WatchedLog implements EventSource, WatchedPartitions, WatchedRecord
     return (this.logs.get(partition) ?? []).slice(after, after + entriesMax);
   }
 
-  /** Entries up to `index` are no longer in memory. */
+  /** Simulates that the entries up to `index` have left memory and must be replayed. */
   replayUpTo(partition: number, index: number): void {
     this.replayed.set(partitionId(partition), index);
   }
@@ -130,7 +130,7 @@ export class WatchedLog implements EventSource, WatchedPartitions, WatchedRecord
     return [...this.logs.keys()];
   }
 
-  /** Keys are all of the first partition, whatever a test writes where. */
+  /** Maps every key to partition 1, regardless of where the test wrote it. */
   partitionOf(): PartitionId {
     return partitionId(1);
   }

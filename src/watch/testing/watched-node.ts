@@ -26,7 +26,7 @@ interface Received {
   readonly [field: string]: unknown;
 }
 
-/** A consumer that keeps what it gets, and answers marks unless told not to. */
+/** A test consumer that stores its messages and acknowledges marks unless `answers` is false. */
 export class Consumer implements WatchSink {
   readonly received: Received[] = [];
   readonly marks: number[] = [];
@@ -45,20 +45,20 @@ export class Consumer implements WatchSink {
     this.closed = true;
   }
 
-  /** The given field of every message of one sort. */
+  /** Returns the given field of every received message of type `event`. */
   all(event: string, field: string): unknown[] {
     return this.received.filter((one) => one.event === event).map((one) => one[field]);
   }
 }
 
-/** The watch stage of one node over a log that a test writes; time stands still unless moved. */
+/** One node's watch components over a fake log. Its clock advances only when a test sets it. */
 export class WatchedNode {
   now = 0;
   readonly published: { subject: string; body: Received; position: string }[] = [];
   readonly unexpected: unknown[] = [];
   readonly kinds = new KnownKinds();
   leads = false;
-  /** Nothing can be published. */
+  /** If true, publishing to NATS throws. */
   isCutOff = false;
   readonly sessions: WatchSessions;
   readonly hub: WatchHub;
@@ -109,13 +109,13 @@ export class WatchedNode {
     return consumer;
   }
 
-  /** A watch whose messages go to a sink of the test's own. */
+  /** Opens a watch that delivers its messages to the test's own sink. */
   watchOn(from: string, filter: object, namespace: string, sink: WatchSink): Watcher {
     const start = parseStart(from, this.log.incarnation());
     return this.sessions.open(parseFilter(namespace, filter, this.kinds), start, sink);
   }
 
-  /** Lets everything that is under way come to rest. */
+  /** Runs the event loop until pending watch work has finished. */
   async settle(): Promise<void> {
     for (let turn = 0; turn < 20; turn += 1) await new Promise((resolve) => setImmediate(resolve));
   }
