@@ -2,19 +2,19 @@ import { createHash } from 'node:crypto';
 import { canonicalJson } from '@metad/foundation';
 import type { AuditEvent, AuditKind, ChainedAuditEvent } from './audit-event.js';
 
-/** A row's place in its chain, from 1 on without a gap, and its hash. */
+/** An audit row's sequence number in its hash chain, counted from 1 without gaps, and its hash. */
 export interface Link {
   readonly place: number;
   readonly hash: string;
 }
 
 /**
- * SHA-256 in hexadecimal of what the row says and of the hash of the row before it, as JSON:
+ * Returns an audit row's hash: the hexadecimal SHA-256 of this JSON array.
  *
- *     [hash before, node, place, at, kind, via, actor, provedBy, action, namespace, commandId,
+ *     [previous hash, node, place, at, kind, via, actor, provedBy, action, namespace, commandId,
  *      outcome, details with sorted keys]
  *
- * The first row of a chain has an empty text before it.
+ * For the first row of a chain, the previous hash is the empty string.
  */
 export function hashOf(node: string, place: number, before: string, event: AuditEvent): string {
   const { at, kind, via, actor, provedBy, action, namespace, commandId, outcome, details } = event;
@@ -24,15 +24,15 @@ export function hashOf(node: string, place: number, before: string, event: Audit
 }
 
 /**
- * Chains the events of one node, each kind by itself: so each can lose its oldest rows without a
- * gap in another, and nodes that write to one table need not wait for each other.
+ * Links one node's audit events into hash chains, one per kind of event. Each kind can therefore be
+ * trimmed without leaving gaps in another, and nodes that share a table never wait for each other.
  */
 export class AuditChain {
   private readonly newest: Map<AuditKind, Link>;
 
   constructor(
     private readonly node: string,
-    /** The newest stored row of each kind. */
+    /** The last stored link of each kind's chain. */
     newest: Iterable<readonly [AuditKind, Link]>,
   ) {
     this.newest = new Map(newest);
@@ -49,7 +49,7 @@ export class AuditChain {
 
 const TRIMMED = 'audit.trim';
 
-/** Written before the oldest rows of a kind go: what is kept begins behind `last`. */
+/** Creates the marker event that records the last link deleted when a chain is trimmed. */
 export const trimmed = (kind: AuditKind, { place, hash }: Link, at: number): AuditEvent => ({
   at,
   kind,
@@ -63,7 +63,10 @@ export const trimmed = (kind: AuditKind, { place, hash }: Link, at: number): Aud
   details: { place, hash },
 });
 
-/** The last row that went, if `event` tells of that. No caller can make one: those are refusals. */
+/**
+ * Returns the last deleted link if `event` is a trim marker, and otherwise null. A client cannot
+ * forge a marker, because its request would be recorded as a rejection.
+ */
 export function trimmedUpTo({ action, outcome, details }: AuditEvent): Link | null {
   if (action !== TRIMMED || outcome !== 'done') return null;
   return { place: Number(details['place']), hash: String(details['hash']) };

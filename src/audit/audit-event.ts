@@ -1,46 +1,50 @@
 import { isObject } from '@metad/foundation';
 
 /**
- * `administration`: acts that change something, done or refused. `command`: commands that were
- * refused. `access`: HTTP requests that were turned away at the door.
+ * The kinds of audit event.
+ * - `administration`: admin operations that change something, whether they succeeded or not.
+ * - `command`: commands that were rejected.
+ * - `access`: HTTP requests that failed authentication or authorization.
  */
 export const AUDIT_KINDS = ['administration', 'command', 'access'] as const;
 export type AuditKind = (typeof AUDIT_KINDS)[number];
 
 export interface AuditEvent {
-  /** Milliseconds since the epoch, by this node's clock. */
+  /** The time of the event in milliseconds since the epoch, by this node's clock. */
   readonly at: number;
   readonly kind: AuditKind;
   readonly via: 'nats' | 'http' | 'node';
-  /** What the caller calls itself. */
+  /** The name that the caller gave for itself. It is not authenticated. */
   readonly actor: string | null;
-  /** Who the caller was proved to be: `token:billing`. */
+  /** The caller's authenticated identity, such as `token:billing`. */
   readonly provedBy: string | null;
-  /** `projection.rebuild`, `AssignResource`, `POST /api/v1/…`. */
+  /**
+   * The attempted operation, such as `projection.rebuild`, `AssignResource` or `POST /api/v1/…`.
+   */
   readonly action: string;
   readonly namespace: string | null;
   readonly commandId: string | null;
-  /** `done`, or the code of the error. */
+  /** The result: `done` on success, and otherwise the error code. */
   readonly outcome: string;
   readonly details: Readonly<Record<string, unknown>>;
 }
 
 export interface ChainedAuditEvent extends AuditEvent {
-  /** In the chain of its node and kind: from 1 on, without a gap. */
+  /** The row's sequence number in the chain of its node and kind, from 1 and without gaps. */
   readonly place: number;
-  /** Of what it says and of the row before it. */
+  /** The hash of the row's contents and of the previous row's hash. */
   readonly hash: string;
 }
 
 export interface StoredAuditEvent extends AuditEvent {
-  /** Rises with every row of one node. */
+  /** The row's ID, which increases with every row that a node stores. */
   readonly id: number;
-  /** Null, like `hash`, where a release before wrote the row. */
+  /** The row's sequence number in its chain. Null, like `hash`, in rows from older releases. */
   readonly place: number | null;
   readonly hash: string | null;
 }
 
-/** As it is told: with the time in ISO 8601. */
+/** Formats an audit event for clients, with its time in ISO 8601. */
 export const shown = (event: StoredAuditEvent) => ({
   ...event,
   at: new Date(event.at).toISOString(),
@@ -48,15 +52,15 @@ export const shown = (event: StoredAuditEvent) => ({
 
 const textCharsMax = 256;
 const detailsCharsMax = 4_096;
-// What neither a line of text nor a JSON column can hold.
+// Matches control characters and lone surrogates, which log lines and JSON columns cannot hold.
 const unstorable = /[\p{Cc}\p{Cs}]/gu;
 
 const storable = (text: string): string => text.replace(unstorable, '\u{fffd}');
 
-/** Text from outside as it may be kept: bounded, without control characters. */
+/** Truncates a client's string and replaces its control characters, so that it can be stored. */
 const auditText = (text: string): string => storable(text.slice(0, textCharsMax));
 
-/** The event with everything in it bounded and storable, however it was sent. */
+/** Returns the event with all client-supplied fields truncated and made safe to store. */
 export function bounded(event: AuditEvent): AuditEvent {
   return {
     ...event,

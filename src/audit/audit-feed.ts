@@ -6,10 +6,10 @@ import { NatsHealth } from '../transport/nats/nats-connection.js';
 import { shown, type StoredAuditEvent } from './audit-event.js';
 
 /**
- * Publishes each row as JSON as soon as it is stored. One batch is under way at a time,
- * so a slow broker costs no memory: rows that are stored meanwhile, or while the broker is
- * unreachable, are not sent. They are counted, and the gap in their places tells the receiver which
- * rows to read from the node.
+ * Publishes each audit row to NATS as JSON once it is stored. Only one batch is in flight, so a
+ * slow broker costs no memory. Rows stored meanwhile, or while the broker is unreachable, are
+ * skipped and counted. The gap in their `place` numbers tells a subscriber which rows to read from
+ * the node.
  */
 @Injectable()
 export class AuditFeed {
@@ -27,7 +27,7 @@ export class AuditFeed {
     return this.counted;
   }
 
-  /** Never throws and never waits. */
+  /** Publishes stored audit rows in the background, or skips them. Never throws or blocks. */
   take(rows: readonly StoredAuditEvent[]): void {
     if (rows.length === 0) return;
     if (this.isSending || !this.nats.connected) {

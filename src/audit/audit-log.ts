@@ -7,16 +7,19 @@ import { AuditQueue, type DropCounts } from './audit-queue.js';
 import { AUDIT_STORE, Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
 
 const defaultQueueMax = 4_096;
-/** One batch at a time and a pause after each: at most a thousand rows a second reach the store. */
+/** Maximum rows per batch. With the pause between batches, at most 1,000 are stored per second. */
 const batchMax = 500;
 const pauseMs = 500;
 const pauseMsMax = 10_000;
-/** Failures in a row that are not told of: at a first start the tables are not there at once. */
+/** Consecutive store failures that are not logged, since the tables do not exist at first start. */
 const quietFailures = 2;
 
 /**
- * Who did what, when, with which outcome. Recording never waits and never fails; storing happens
- * behind, and what the queue cannot hold meanwhile is dropped, oldest first, and counted.
+ * Records who did what, when, and with which outcome.
+ *
+ * Invariants:
+ * - Recording never blocks and never fails. Events are queued and stored in the background.
+ * - If the queue overflows, the oldest events are dropped and counted.
  */
 @Injectable()
 export class AuditLog {
@@ -52,7 +55,7 @@ export class AuditLog {
     this.storeLater(pauseMs);
   }
 
-  /** What was recorded before is in it. Rejects when the store cannot be read now. */
+  /** Stores a batch of queued events and then lists events. Rejects if the store is unavailable. */
   async list(query: AuditQuery): Promise<readonly StoredAuditEvent[]> {
     await this.storeOnce();
     return this.store.list(query);
@@ -70,7 +73,7 @@ export class AuditLog {
     return this.queue.size;
   }
 
-  /** Stores what waits, as far as the store takes it, and closes. */
+  /** Stores the queued events for as long as the store accepts them, and then closes it. */
   async stop(): Promise<void> {
     this.stopped = true;
     let before = Number.POSITIVE_INFINITY;
@@ -96,7 +99,7 @@ export class AuditLog {
     return Math.min(pauseMs * 2 ** this.failures, pauseMsMax);
   }
 
-  /** One batch, or the one under way. Never rejects. */
+  /** Stores one batch, or waits for the batch already in progress. Never rejects. */
   private storeOnce(): Promise<void> {
     this.storing ??= this.storeBatch().finally(() => (this.storing = null));
     return this.storing;
@@ -113,7 +116,7 @@ export class AuditLog {
       if (error instanceof Unstorable) this.queue.countDropped(batch);
       else this.queue.putBack(batch);
       if (this.failures === quietFailures) {
-        this.logger.warn({ stage: 'audit', err: error }, 'audited events cannot be stored');
+        this.logger.warn({ stage: 'failed to store audit events', err: error }, 'audited events cannot be stored');
       }
       this.failures += 1;
     }

@@ -3,9 +3,9 @@ import type { AuditEvent, AuditKind } from './audit-event.js';
 export type DropCounts = Readonly<Record<AuditKind, number>>;
 
 /**
- * What waits to be stored. When it is full the oldest goes and is counted: first of refused
- * commands and access, which anybody can make many of, and of administrative acts only when there
- * is nothing else. So no flood can push out what an operator did.
+ * The audit events that are waiting to be stored. When the queue is full, the oldest event is
+ * dropped and counted. Rejected commands and requests, which any client can cause in bulk, are
+ * dropped before admin operations, so a flood cannot erase what an operator did.
  */
 export class AuditQueue {
   private acts: AuditEvent[] = [];
@@ -31,13 +31,13 @@ export class AuditQueue {
     this.shrink();
   }
 
-  /** Up to `max` events, acts first, each sort in its order. */
+  /** Removes and returns up to `max` events: admin operations first, each group oldest first. */
   take(max: number): AuditEvent[] {
     const acts = this.acts.splice(0, max);
     return [...acts, ...this.refusals.splice(0, max - acts.length)];
   }
 
-  /** What could not be stored goes back to the front. */
+  /** Returns events that could not be stored to the front of the queue. */
   putBack(events: readonly AuditEvent[]): void {
     this.acts.unshift(...events.filter(({ kind }) => kind === 'administration'));
     this.refusals.unshift(...events.filter(({ kind }) => kind !== 'administration'));

@@ -10,7 +10,7 @@ import { AuditLog } from './audit-log.js';
 import { auditReadings } from './audit-readings.js';
 import { ofAct, ofRejection } from './audited.js';
 
-/** Records administrative changes and rejected rejections, and passes stored rows to the feed. */
+/** Records admin operations and rejected commands, and passes stored rows to the audit feed. */
 @Injectable()
 export class AuditRecorder implements OnModuleInit {
   constructor(

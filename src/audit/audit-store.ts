@@ -1,22 +1,22 @@
 import type { AuditEvent, AuditKind, StoredAuditEvent } from './audit-event.js';
 
 export interface AuditQuery {
-  /** Rows older than this id; null: from the newest. */
+  /** Selects rows with a lower ID than this one. Null starts at the newest row. */
   readonly before: number | null;
   readonly limit: number;
   readonly kind: AuditKind | null;
-  /** As claimed, or as proved. */
+  /** Selects rows whose claimed actor or authenticated identity has this name. */
   readonly actor: string | null;
 }
 
-/** Where audited events are kept, boundedly. */
+/** Persistent storage of limited size for audit events. */
 export interface AuditStore {
   /**
-   * Stores them at the end of their chains, all or none, and returns all rows that it wrote: where
-   * old ones went, one tells of that. Rejects when they cannot be stored now.
+   * Appends events to their hash chains, all or none. Returns all rows written, including the
+   * marker rows added when old rows were deleted. Rejects if the events cannot be stored now.
    */
   append(events: readonly AuditEvent[]): Promise<readonly StoredAuditEvent[]>;
-  /** Newest first. */
+  /** Returns the audit events that match the query, newest first. */
   list(query: AuditQuery): Promise<readonly StoredAuditEvent[]>;
   close(): Promise<void>;
 }
@@ -24,7 +24,7 @@ export interface AuditStore {
 /** Injection token for the `AuditStore`. */
 export const AUDIT_STORE = Symbol('AuditStore');
 
-/** They can never be stored: trying again would hold up everything behind them. */
+/** Thrown for audit events that can never be stored. Retrying would block all later events. */
 export class Unstorable extends Error {
   override readonly name = 'Unstorable';
 }

@@ -17,7 +17,11 @@ const statementTimeoutMs = 10_000;
 const fileBytesMax = 8 * 1024 * 1024;
 const filesMax = 4;
 
-/** Every administrative act and every refused command, in a table or a file of bounded size. */
+/**
+ * The audit log. It records admin operations, rejected commands and rejected HTTP requests in a
+ * table, or in files on a node without a database. Storage is limited in size, and rows form hash
+ * chains so that tampering can be detected.
+ */
 @Global()
 @Module({
   imports: [CommandModule],

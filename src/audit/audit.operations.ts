@@ -5,7 +5,7 @@ import { AuditLog } from './audit-log.js';
 import { MetadError } from '@metad/contract';
 import { ReadOperation } from '../admin/admin-operation.js';
 
-/** A reply stays under the broker's usual payload of 1 MiB. */
+/** Maximum characters per page, which keeps a reply below NATS's default payload limit of 1 MiB. */
 const pageCharsMax = 256 * 1024;
 
 const listBody = z.strictObject({
@@ -51,7 +51,7 @@ async function read<Result>(list: () => Promise<Result>): Promise<Result> {
   try {
     return await list();
   } catch (cause) {
-    const message = 'the audit cannot be read now: its database is away';
+    const message = 'cannot read the audit log: its database is unreachable';
     const error = new MetadError('RESTORING', message, { retryAfterMs: 1_000 });
     error.cause = cause;
     throw error;

@@ -30,7 +30,10 @@ export function ofAct({
   };
 }
 
-/** What was to be changed is not kept: it may be what the rules keep out. */
+/**
+ * Builds the audit event for a rejected command. It omits the command's data, which may be the very
+ * content that the rules keep out.
+ */
 export function ofRejection(rejection: CommandRejection): Audited {
   const { namespace, command, body, error, via, provedBy } = rejection;
   const meta = (body?.['meta'] ?? {}) as Readonly<Record<string, unknown>>;

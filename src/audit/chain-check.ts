@@ -4,28 +4,30 @@ import { hashOf, trimmedUpTo, type Link } from './audit-chain.js';
 export interface ChainVerdict {
   readonly kind: AuditKind;
   readonly rows: number;
-  /** Of the newest row: who keeps them elsewhere can prove later that nothing was written anew. */
+  /**
+   * The newest row's `place` and `hash`. A copy kept elsewhere can later reveal a rewritten chain.
+   */
   readonly place: number;
   readonly hash: string;
-  /** The first row that is not as it was written. */
+  /** Describes the oldest row that was tampered with, or null if the chain is intact. */
   readonly fault: string | null;
 }
 
 /**
- * Reads one chain, newest row first. It finds what was changed, removed or put in by anybody who
- * did not write all later hashes anew. A chain that was written anew, or whose end was cut off, is
- * found out only by hashes that were kept elsewhere (`known`).
+ * Verifies one audit hash chain, reading from the newest row to the oldest. It detects changed,
+ * removed and inserted rows unless all later hashes were recomputed. A rewritten or truncated chain
+ * can be detected only with hashes that were kept elsewhere (`known`).
  */
 export class ChainCheck {
   private rows = 0;
   private newest: Link | null = null;
-  /** The row above, whose hash also holds that of the next. */
+  /** The next newer row, whose hash covers the hash of the row about to be read. */
   private above: (StoredAuditEvent & Link) | null = null;
-  /** The last row that was read if it has no hash. */
+  /** The most recently read row, if it has no hash. */
   private bare: StoredAuditEvent | null = null;
-  /** Of each time that the oldest rows went: the last of them. */
+  /** The hash of the last deleted row of each trim, by sequence number. */
   private readonly gone = new Map<number, string>([[0, '']]);
-  /** Rows are read backwards: the last that is found is the first of the chain. */
+  /** The latest error found. Rows are read backward, so it is the oldest one in the chain. */
   private fault: string | null = null;
 
   constructor(
@@ -34,7 +36,7 @@ export class ChainCheck {
     private readonly known: ReadonlyMap<number, string> = new Map(),
   ) {}
 
-  /** Rows of other kinds are passed over. */
+  /** Checks the next older audit row. Rows of other kinds are ignored. */
   take(row: StoredAuditEvent): void {
     if (row.kind !== this.kind) return;
     this.rows += 1;
@@ -48,22 +50,24 @@ export class ChainCheck {
     if (last !== null) this.gone.set(last.place, last.hash);
     this.newest ??= { place, hash };
     this.above = { ...row, place, hash };
-    if ((this.known.get(place) ?? hash) !== hash) this.fault = `${at(row)} is not the one known`;
+    if ((this.known.get(place) ?? hash) !== hash) this.fault = `${at(row)} does not match its known hash`;
   }
 
-  /** Releases before wrote rows without a hash: they are older than the chain's first row. */
+  /** Checks a row without a hash. Only older releases wrote these, so it must precede the chain. */
   private takeBare(row: StoredAuditEvent): void {
     if ((this.above?.place ?? 1) > 1) this.fault = `row ${row.id} ${PUT_IN}`;
     else this.bare = row;
   }
 
-  /** Whether the next row, or else the last that went, is the one that `row` was written behind. */
+  /**
+   * Checks that `row` directly follows `before`, which is the previous row or the last trimmed one.
+   */
   private compare(row: StoredAuditEvent & Link, before: Link): void {
     const missing = row.place - before.place - 1;
     if (missing > 0) {
-      this.fault = `${missing} removed before ${at(row)}`;
+      this.fault = `${missing} row(s) removed before ${at(row)}`;
     } else if (missing < 0 || hashOf(this.node, row.place, before.hash, row) !== row.hash) {
-      this.fault = `${at(row)} was changed or put in`;
+      this.fault = `${at(row)} was changed or inserted`;
     }
   }
 
@@ -75,7 +79,7 @@ export class ChainCheck {
       this.compare(above, { place: last, hash: gone.get(last) ?? '' });
     }
     const knownLast = highest([...this.known.keys()]);
-    if (knownLast > place) this.fault ??= `${knownLast - place} removed behind place ${place}`;
+    if (knownLast > place) this.fault ??= `${knownLast - place} row(s) removed after place ${place}`;
     return { kind, rows, place, hash, fault: this.fault };
   }
 }
@@ -83,6 +87,6 @@ export class ChainCheck {
 const highest = (places: readonly number[]): number =>
   places.reduce((last, each) => Math.max(last, each), 0);
 
-const PUT_IN = 'has no hash: put in, or written by a release before';
+const PUT_IN = 'has no hash: it was inserted, or written by an older release';
 
 const at = ({ id, place }: StoredAuditEvent): string => `row ${id} (place ${place})`;

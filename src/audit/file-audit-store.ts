@@ -5,18 +5,18 @@ import { AUDIT_KINDS, type AuditEvent, type AuditKind } from './audit-event.js';
 import type { StoredAuditEvent } from './audit-event.js';
 import type { AuditQuery, AuditStore } from './audit-store.js';
 
-/** Where the next rows go on. */
+/** The end of the audit log: its hash chains and the last row ID. */
 interface End {
   readonly chain: AuditChain;
   id: number;
 }
 
 /**
- * JSON lines, for a node without a database: `audit.jsonl`, and when that has reached its size
- * `audit.jsonl.1` and on; the oldest is deleted.
+ * Stores audit events as JSON lines on a node without a database. When `audit.jsonl` reaches its
+ * size limit, it is rotated to `audit.jsonl.1` and so on, and the oldest file is deleted.
  */
 export class FileAuditStore implements AuditStore {
-  /** Null until it is read, and after a failure: nobody knows what was written. */
+  /** The end of the log. Null until loaded, and after a failed write, whose outcome is unknown. */
   private end: End | null = null;
 
   constructor(
@@ -44,11 +44,11 @@ export class FileAuditStore implements AuditStore {
   }
 
   async close(): Promise<void> {
-    // Nothing is held open between two appends.
+    // There is nothing to close, because each append opens and closes the file.
   }
 
   private async write(events: readonly AuditEvent[]): Promise<StoredAuditEvent[]> {
-    // A line that was cut short must not take the next one with it.
+    // Start on a new line, in case the file ends with a partially written line.
     const start = this.end === null ? '\n' : '';
     const end = this.end ?? (await this.storedEnd());
     this.end = null;
@@ -59,7 +59,9 @@ export class FileAuditStore implements AuditStore {
     return rows;
   }
 
-  /** The last row of each kind that goes is written down before it does. */
+  /**
+   * Rotates the files if the current one is full. First writes trim markers for the deleted rows.
+   */
   private async rotateIfFull(at: number): Promise<StoredAuditEvent[]> {
     const size = await stat(this.file).then(
       (found) => found.size,
@@ -81,7 +83,7 @@ export class FileAuditStore implements AuditStore {
     return { id, chain: new AuditChain(this.node, ends) };
   }
 
-  /** A line that a crash cut short is left out, and those that nobody wants are not parsed. */
+  /** Yields the rows with IDs below `before`, newest first. Skips lines that a crash truncated. */
   private async *newestFirst(
     from = 0,
     before = Number.POSITIVE_INFINITY,
@@ -100,7 +102,7 @@ export class FileAuditStore implements AuditStore {
   }
 }
 
-/** The newest id, and the newest row of each kind. */
+/** Returns the highest row ID and the last link of each kind's chain. */
 async function endsOf(newestFirst: AsyncIterable<StoredAuditEvent>) {
   const ends = new Map<AuditKind, Link>();
   let newest = 0;
@@ -112,7 +114,7 @@ async function endsOf(newestFirst: AsyncIterable<StoredAuditEvent>) {
   return { id: newest, ends };
 }
 
-/** Releases before wrote lines without these fields. */
+/** Defaults for the fields that older releases did not write. */
 const UNKNOWN = { provedBy: null, place: null, hash: null };
 
 function parsed(line: string): StoredAuditEvent[] {

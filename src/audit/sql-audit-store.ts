@@ -101,7 +101,7 @@ export class SqlAuditStore implements AuditStore {
     const values = [JSON.stringify(chained), this.node, this.incarnation()];
     const { rows } = await session.run<{ id: number }>({ text: INSERT, values });
     if (rows.length < events.length) {
-      throw new Error('the schema is not known to belong to this cluster');
+      throw new Error('cannot store audit events: the schema is not known to belong to this cluster');
     }
     return chained.map((event, at) => ({ id: rows[at]?.id ?? 0, ...event }));
   }
