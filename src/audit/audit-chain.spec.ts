@@ -17,7 +17,7 @@ const event = (action: string): AuditEvent => ({
   details: { message: 'it is 8', deep: { b: [1, null], a: 0.5 } },
 });
 
-/** Oldest first, as a store holds them. */
+/** Returns the events as chained rows, oldest first, as a store would hold them. */
 function rowsOf(events: readonly AuditEvent[], chain = new AuditChain('n1', [])) {
   return events.map((each, at): StoredAuditEvent => ({ id: 11 + at, ...chain.add(each) }));
 }
@@ -34,7 +34,7 @@ const faultIn = (...args: Parameters<typeof verdictOf>) => verdictOf(...args).fa
 const changedAt = (at: number, change: Partial<StoredAuditEvent>) =>
   ROWS.map((row, place) => (place === at ? { ...row, ...change } : row));
 
-it('the hash of a row is that of a text that anybody can write', () => {
+it("a row's hash is the SHA-256 of the documented JSON text", () => {
   const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
   const said = (before: string, place: number, action: string) =>
     `["${before}","n1",${place},1764000000000,"command","nats","ann","nats:ann","${action}",` +
@@ -43,8 +43,8 @@ it('the hash of a row is that of a text that anybody can write', () => {
   expect(ROWS.slice(0, 2).map(({ hash }) => hash)).toEqual([first, sha256(said(first, 2, 'b'))]);
 });
 
-describe('a chain of audited events', () => {
-  it('is sound as it was written, whatever the order of keys', () => {
+describe('an audit hash chain', () => {
+  it('verifies when unmodified, regardless of the order of keys', () => {
     const details = { deep: { a: 0.5, b: [1, null] }, message: 'it is 8' };
     expect(verdictOf(changedAt(2, { details }))).toEqual({
       kind: 'command',
@@ -69,21 +69,21 @@ describe('a chain of audited events', () => {
     { hash: 'f'.repeat(64) },
   ] as const)('names the row that was changed: %j', (change) => {
     for (const at of ROWS.keys()) {
-      const named = `row ${11 + at} (place ${at + 1}) was changed or put in`;
+      const named = `row ${11 + at} (place ${at + 1}) was changed or inserted`;
       expect(faultIn(changedAt(at, change))).toBe(named);
     }
   });
 
-  it('names the place where rows were removed', () => {
-    expect(faultIn(ROWS.slice(1))).toBe('1 removed before row 12 (place 2)');
-    expect(faultIn(ROWS.toSpliced(1, 2))).toBe('2 removed before row 14 (place 4)');
+  it('reports where rows were removed', () => {
+    expect(faultIn(ROWS.slice(1))).toBe('1 row(s) removed before row 12 (place 2)');
+    expect(faultIn(ROWS.toSpliced(1, 2))).toBe('2 row(s) removed before row 14 (place 4)');
     expect(faultIn(ROWS.toSpliced(3, 1).toSpliced(0, 1))).toMatch(/before row 12/);
   });
 
-  it('names what was put in, with a hash or without', () => {
+  it('reports an inserted row, with or without a hash', () => {
     const [, , third] = ROWS as [StoredAuditEvent, StoredAuditEvent, StoredAuditEvent];
     const forged = { ...third, id: 13.5, action: 'x' };
-    expect(faultIn(ROWS.toSpliced(3, 0, forged))).toMatch(/^row 13.5 .* put in$/);
+    expect(faultIn(ROWS.toSpliced(3, 0, forged))).toMatch(/^row 13.5 .* inserted$/);
     for (const at of [1, 3, 4]) {
       expect(faultIn(ROWS.toSpliced(at, 0, { ...forged, ...BARE }))).toMatch(
         /^row 13.5 has no hash/,
@@ -91,32 +91,32 @@ describe('a chain of audited events', () => {
     }
   });
 
-  it('begins behind rows that a release before wrote', () => {
+  it('may start after rows that an older release wrote', () => {
     const old = { ...event('old'), id: 1, ...BARE };
     expect(verdictOf([old, old, ...ROWS])).toMatchObject({ rows: 7, fault: null });
     expect(verdictOf([old])).toMatchObject({ rows: 1, fault: null });
     expect(faultIn([old, ...ROWS.slice(1)])).toMatch(/removed before row 12/);
   });
 
-  it('stays provable when its oldest rows go, and no others', () => {
+  it('still verifies after a trim, but not after other rows are removed', () => {
     const chain = new AuditChain('n1', []);
     const kept = rowsOf([event('a'), event('b'), event('c')], chain);
     const [, last] = kept as [StoredAuditEvent, StoredAuditEvent];
     const note = trimmed('command', { place: last.place ?? 0, hash: last.hash ?? '' }, 5);
     const rows = [...kept.slice(2), ...rowsOf([note, event('d')], chain)];
     expect(verdictOf(rows)).toMatchObject({ rows: 3, place: 5, fault: null });
-    expect(faultIn(rows.slice(1))).toBe('1 removed before row 11 (place 4)');
+    expect(faultIn(rows.slice(1))).toBe('1 row(s) removed before row 11 (place 4)');
     expect(faultIn([{ ...(rows[0] as StoredAuditEvent), action: 'x' }, ...rows.slice(1)])).toMatch(
       /^row 13 \(place 3\) was changed/,
     );
   });
 
-  it('that was written anew or cut off differs from what was kept elsewhere', () => {
+  it('is detected as rewritten or truncated by comparison with known hashes', () => {
     const anew = rowsOf(['a', 'b', 'x', 'd', 'e'].map(event));
     expect(faultIn(anew)).toBeNull();
-    expect(faultIn(anew, ROWS)).toBe('row 13 (place 3) is not the one known');
+    expect(faultIn(anew, ROWS)).toBe('row 13 (place 3) does not match its known hash');
     expect(faultIn(ROWS.slice(0, 3))).toBeNull();
-    expect(faultIn(ROWS.slice(0, 3), ROWS.slice(4))).toBe('2 removed behind place 3');
+    expect(faultIn(ROWS.slice(0, 3), ROWS.slice(4))).toBe('2 row(s) removed after place 3');
     expect(faultIn(ROWS, ROWS)).toBeNull();
   });
 });

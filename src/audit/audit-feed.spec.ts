@@ -21,7 +21,7 @@ const row = (place: number): StoredAuditEvent => ({
   hash: 'h',
 });
 
-/** Takes what is published, and has it all when it is told so. */
+/** A fake NATS connection that records published messages and flushes when the test says so. */
 class SlowBroker {
   isAway = false;
   readonly places: unknown[] = [];
@@ -42,7 +42,7 @@ class SlowBroker {
   flush = () => new Promise<void>((resolve) => (this.confirm = resolve));
 }
 
-it('what a slow or unreachable broker cannot take is skipped and counted, never kept', async () => {
+it('skips and counts rows instead of buffering them while the broker is slow or unreachable', async () => {
   const broker = new SlowBroker();
   const feed = new AuditFeed('n1', broker, broker, subjects);
   const settled = () => new Promise((resolve) => setImmediate(resolve));

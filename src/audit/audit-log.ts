@@ -116,7 +116,7 @@ export class AuditLog {
       if (error instanceof Unstorable) this.queue.countDropped(batch);
       else this.queue.putBack(batch);
       if (this.failures === quietFailures) {
-        this.logger.warn({ stage: 'failed to store audit events', err: error }, 'audited events cannot be stored');
+        this.logger.warn({ stage: 'audit', err: error }, 'failed to store audit events');
       }
       this.failures += 1;
     }

@@ -34,7 +34,7 @@ describeAuditStore('file', async () => {
   return () => fileStore(path);
 });
 
-it('audit files rotate, and the oldest goes; ids rise over a restart and a torn line', async () => {
+it('audit files rotate, the oldest is deleted, and IDs keep rising after a restart and a torn line', async () => {
   const path = fileOf('rotating');
   for (let round = 0; round < 100; round += 1) {
     await fileStore(path).append([event(`${round}`)]);
@@ -52,8 +52,8 @@ it('audit files rotate, and the oldest goes; ids rise over a restart and a torn 
   expect(ids).toEqual([...ids].sort((a, b) => b - a));
 });
 
-describe('what waits to be stored', () => {
-  it('gives way oldest first, refusals before acts, and is counted', () => {
+describe('the audit queue', () => {
+  it('drops and counts the oldest events, rejections before admin operations', () => {
     const queue = new AuditQueue(4);
     for (const name of ['a1', 'a2']) queue.push(act(name));
     for (const name of ['c1', 'c2', 'c3']) queue.push(event(name));
@@ -65,7 +65,9 @@ describe('what waits to be stored', () => {
 });
 
 describe('the audit log', () => {
-  /** Away until told otherwise; `poisoned` events can never be stored. */
+  /**
+   * A fake store that is unreachable until a test enables it. It always rejects `poisoned` events.
+   */
   class FragileStore implements AuditStore {
     isAway = true;
     readonly stored: AuditEvent[] = [];
@@ -90,23 +92,23 @@ describe('the audit log', () => {
     return { log: new AuditLog(store, clock, { warn } as unknown as Logger, queueMax), troubles };
   };
 
-  it('never waits for its store: it drops what is oldest and counts it', async () => {
+  it('never waits for its store, but drops and counts the oldest events', async () => {
     const store = new FragileStore();
     const { log, troubles } = logOn(store);
     for (let at = 0; at < 25; at += 1) log.record(event(`${at}`));
     for (let attempt = 0; attempt < 4; attempt += 1) {
-      // At a first start the tables are not there at once: that is nobody's trouble.
+      // The first failures are not logged, because the tables do not exist yet at a first start.
       if (attempt < 3) expect(troubles).toEqual([]);
       await expect(log.list(ALL)).rejects.toThrow('away');
     }
-    expect(troubles).toEqual(['audited events cannot be stored']);
+    expect(troubles).toEqual(['failed to store audit events']);
     expect([log.waiting, log.drops.command, log.counts.command]).toEqual([10, 15, 25]);
     store.isAway = false;
     expect(await log.list(ALL)).toHaveLength(10);
     expect(log.waiting).toBe(0);
   });
 
-  it('gives up on what can never be stored instead of standing still', async () => {
+  it('drops events that can never be stored instead of blocking later ones', async () => {
     const store = new FragileStore();
     store.isAway = false;
     const { log } = logOn(store);
@@ -117,7 +119,7 @@ describe('the audit log', () => {
     expect(log.drops.command).toBe(1);
   });
 
-  it('stores what waits before it stops, and does not hang when it cannot', async () => {
+  it('stores queued events before it stops, and does not hang if the store fails', async () => {
     const store = new FragileStore();
     const { log } = logOn(store);
     log.record(event('a'));
@@ -148,8 +150,8 @@ describe('the audit log', () => {
   });
 });
 
-describe('acts of the administration', () => {
-  it('are told with who asked and how they ended; reads and what nodes ask are not', async () => {
+describe('admin operations', () => {
+  it('are reported with their caller and outcome, except for reads and requests from nodes', async () => {
     const { z } = await import('zod');
     const router = new AdminRouter();
     const acts: unknown[] = [];

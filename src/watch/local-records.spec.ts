@@ -5,7 +5,7 @@ import { KINDS } from '@metad/kinds/rules';
 import { LocalRecords } from './local-records.js';
 
 describe('a record that is older than a field of its kind', () => {
-  it('is shown to watchers as to everybody, with empty labels', () => {
+  it('is sent to watchers with empty labels, as it is to other clients', () => {
     const log = new MachineLog(KINDS);
     const written = { kind: 'pool', about: 'Pools', key: ['pool'] };
     log.kinds({ type: 'ApplyKind', written });

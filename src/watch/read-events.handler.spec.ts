@@ -26,7 +26,7 @@ const ask = async (request: object, namespace = 'prod') => {
 };
 
 describe('Catchup', () => {
-  it('gives what came after a position, and where to go on', async () => {
+  it('returns the events after a position, and the position to resume from', async () => {
     expect(await ask({ params: { after: 'm1.aa.1.4,2.6' } })).toEqual({
       ids: ['a5', 'a6'],
       position: 'm1.aa.1.6,2.6',
@@ -34,7 +34,7 @@ describe('Catchup', () => {
     });
   });
 
-  it('comes in pages that leave nothing out', async () => {
+  it('returns pages without gaps', async () => {
     const ids: unknown[] = [];
     let cursor: string | undefined = 'm1.aa.1.0,2.0';
     while (cursor !== undefined) {
@@ -80,14 +80,14 @@ describe('Catchup', () => {
     [{ params: { after: 'yesterday' } }, 'INVALID_ARGUMENT'],
     [{ params: { after: 'm1.bb.1.1' } }, 'INCARNATION_CHANGED'],
     [{ params: { after: 'm1.aa.1.1' } }, 'POSITION_COMPACTED'],
-  ])('refuses %j with %s', async (request, code) => {
+  ])('rejects %j with %s', async (request, code) => {
     log.compact(1, 3);
     await expect(node.catchup.execute(new ReadEventsQuery('prod', request))).rejects.toMatchObject({
       code,
     });
   });
 
-  it('names the first position that can still be read', async () => {
+  it('reports the first position that can still be read', async () => {
     log.compact(1, 3);
     const refused = node.catchup.execute(
       new ReadEventsQuery('prod', { params: { after: 'm1.aa.1.1,2.6' } }),

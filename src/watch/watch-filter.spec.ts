@@ -21,14 +21,14 @@ async function seenBy(consumer: Consumer): Promise<unknown[]> {
 }
 
 describe('a watch that was open when a kind was applied', () => {
-  it('gets its events, if it names no kind', async () => {
+  it('receives events of the new kind if its filter names no kind', async () => {
     const all = node.watch('now');
     apply(node.kinds, GPU_POOL);
     pool(1, 'a', {});
     expect(await seenBy(all)).toEqual(['eu/a']);
   });
 
-  it('gets those that pass its fields', async () => {
+  it('receives the events of the new kind that match its field filters', async () => {
     const ofNode = node.watch('now', { node: 'n1' });
     apply(node.kinds, GPU_POOL);
     pool(1, 'a', { node: 'n1' });
@@ -37,7 +37,7 @@ describe('a watch that was open when a kind was applied', () => {
     expect(await seenBy(ofNode)).toEqual(['eu/a', 'eu/b']);
   });
 
-  it('follows the partitions in which the new kind can lie', async () => {
+  it('follows the partitions in which the new kind can be stored', async () => {
     const ofTenant = node.watch('now', { tenantId: 'acme' });
     const positions = () => ofTenant.watcher && node.sessions.positionOf(ofTenant.watcher);
     expect(positions()).toBe('m1.aa.1.0');
@@ -47,7 +47,7 @@ describe('a watch that was open when a kind was applied', () => {
     expect(await seenBy(ofTenant)).toEqual(['eu/a']);
   });
 
-  it('sees the last of a kind that has gone', async () => {
+  it('receives the last events of a kind that has been removed', async () => {
     apply(node.kinds, GPU_POOL);
     const ofNode = node.watch('now', { kind: 'gpu-pool', node: 'n1' });
     pool(1, 'a', { node: 'n1' });
@@ -58,8 +58,8 @@ describe('a watch that was open when a kind was applied', () => {
   });
 });
 
-describe('a watch of an applied kind', () => {
-  it('can be filtered by every field of it', async () => {
+describe('a watch of a dynamic kind', () => {
+  it('can be filtered by any field of the kind', async () => {
     apply(node.kinds, GPU_POOL);
     const value = { region: 'eu', size: 8, state: 'ready', labels: { tier: 'hot' } };
     pool(1, 'a', value);
@@ -73,7 +73,7 @@ describe('a watch of an applied kind', () => {
     expect(items.map(({ id }) => id)).toEqual(['eu/b']);
   });
 
-  it('is refused while the kind is not known', () => {
+  it('is rejected while the kind is unknown', () => {
     expect(() => node.watch('now', { kind: 'gpu-pool' })).toThrow(/kind must be one of tenant/);
     apply(node.kinds, GPU_POOL);
     expect(() => node.watch('now', { kind: 'gpu-pool', colour: 'red' })).toThrow(/of gpu-pool/);

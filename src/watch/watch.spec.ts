@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 
 describe('a watch from now', () => {
-  it('sees what happens from here on, chained by the position before', async () => {
+  it('receives later events, each linked to the previous position', async () => {
     log.append(1, assign('a'));
     const consumer = node.watch('now');
     log.append(1, assign('b'));
@@ -47,7 +47,7 @@ describe('a watch from now', () => {
     ]);
   });
 
-  it('sees a removal as a record that is no more', async () => {
+  it('receives a removal as an event with a null record', async () => {
     log.append(1, assign('a'));
     const consumer = node.watch('now');
     log.append(1, { key: 'a', value: null });
@@ -74,13 +74,14 @@ describe('a filter', () => {
     [{ label: 'tier=gold' }, ['t']],
     [{ kind: 'resource', node: 'n9' }, []],
     [{}, ['a', 'b', 't', 'a']],
-  ])('%j passes %j', async (filter, passed) => {
+  ])('%j matches %j', async (filter, passed) => {
     const consumer = node.watch('now', filter);
     log.append(1, assign('a'));
     log.append(1, assign('b', 'n2'));
     log.append(1, { kind: 'tenant', key: 't', value: { labels: { tier: 'gold' } } });
     log.append(1, { namespace: 'test', key: 'x', value: on('n7') });
-    log.append(1, assign('a', 'n2')); // It leaves n1: both nodes' watchers see that.
+    // The resource leaves n1, so the watchers of both nodes see the event.
+    log.append(1, assign('a', 'n2'));
     await node.settle();
     expect(keys(consumer)).toEqual(passed);
   });
@@ -93,7 +94,7 @@ describe('a filter', () => {
     expect(consumer.all('change', 'namespace')).toEqual(['test', 'prod']);
   });
 
-  it('links only what passed it', async () => {
+  it('links only the events that match it', async () => {
     const consumer = node.watch('now', { id: 'a' });
     for (const key of ['a', 'b', 'b', 'a']) log.append(1, assign(key));
     await node.settle();
@@ -101,7 +102,7 @@ describe('a filter', () => {
     expect(consumer.all('change', 'previous')).toEqual(['m1.aa.1.0', 'm1.aa.1.1']);
   });
 
-  it.each([[7], [{ kind: 7 }], [{ colour: 'red' }]])('%j is refused', (filter) => {
+  it.each([[7], [{ kind: 7 }], [{ colour: 'red' }]])('%j is rejected', (filter) => {
     expect(() => node.watch('now', filter as object)).toThrow(
       expect.objectContaining({ code: 'INVALID_ARGUMENT' }),
     );
@@ -109,7 +110,7 @@ describe('a filter', () => {
 });
 
 describe('a watch from a snapshot', () => {
-  it('gets every record, then where it ends, then what comes after', async () => {
+  it("receives every record, then the snapshot's end position, then later events", async () => {
     log.append(1, assign('a'));
     log.append(2, assign('b'));
     log.append(2, { kind: 'tenant', key: 't', value: {} });
@@ -144,7 +145,7 @@ describe('a watch from a snapshot', () => {
 });
 
 describe('a watch from a position', () => {
-  it('catches up, then is live, without a hole or a repetition', async () => {
+  it('catches up and then goes live, without gaps or duplicates', async () => {
     for (let at = 0; at < 300; at += 1) log.append(1 + (at % 2), assign(`r${at}`));
     const consumer = node.watch('m1.aa.1.100,2.100');
     for (let at = 300; at < 320; at += 1) log.append(1 + (at % 2), assign(`r${at}`));
@@ -161,10 +162,11 @@ describe('a watch from a position', () => {
       );
       expect(seen).toEqual(Array.from({ length: 70 }, (_, at) => `r${first + at * 2}`));
     }
-    expect(log.reads - reads).toBeLessThan(6); // The hub read for it, not a catch-up of its own.
+    // The hub served the watcher, so it needed no catch-up reads of its own.
+    expect(log.reads - reads).toBeLessThan(6);
   });
 
-  it('of a single write begins now in the other partitions', async () => {
+  it('starts now in the other partitions if the position is that of a single write', async () => {
     log.append(1, assign('a'));
     log.append(1, assign('b'));
     log.append(2, assign('c'));
@@ -174,7 +176,7 @@ describe('a watch from a position', () => {
     expect(keys(consumer).sort()).toEqual(['b', 'd']);
   });
 
-  it('waits for a node that has not come that far', async () => {
+  it('waits until the node has reached the position', async () => {
     log.append(1, assign('a'));
     const consumer = node.watch('m1.aa.1.3,2.0');
     for (const key of ['b', 'c', 'd']) log.append(1, assign(key));
@@ -182,7 +184,7 @@ describe('a watch from a position', () => {
     expect(keys(consumer)).toEqual(['d']);
   });
 
-  it('is told when what follows it is gone', async () => {
+  it('is reset if the entries after the position have been compacted', async () => {
     for (const key of ['a', 'b', 'c']) log.append(1, assign(key));
     log.compact(1, 2);
     const consumer = node.watch('m1.aa.1.1,2.0');
@@ -193,7 +195,7 @@ describe('a watch from a position', () => {
     expect(consumer.closed).toBe(true);
   });
 
-  it('of another history is refused', () => {
+  it('is rejected if the position is from another incarnation', () => {
     expect(() => node.watch('m1.bb.1.1')).toThrow(
       expect.objectContaining({ code: 'INCARNATION_CHANGED' }),
     );
@@ -203,7 +205,7 @@ describe('a watch from a position', () => {
 describe('flow control', () => {
   const narrow = { window: { messagesMax: 4, bytesMax: 1e6 } };
 
-  it('keeps nothing for a consumer without room, and reads it again when there is', async () => {
+  it('buffers nothing for a consumer with a full window, and rereads the log when there is room', async () => {
     node = new WatchedNode(log, narrow);
     const consumer = node.watch('now');
     consumer.answers = false;
@@ -232,7 +234,7 @@ describe('flow control', () => {
     expect(keys(slow)).toHaveLength(4);
   });
 
-  it('resets the silent, telling where they may go on', async () => {
+  it('resets unresponsive consumers and tells them where to resume', async () => {
     node = new WatchedNode(log, narrow);
     const consumer = node.watch('now');
     consumer.answers = false;
@@ -251,7 +253,7 @@ describe('flow control', () => {
 });
 
 describe('a watch', () => {
-  it('hears how far it has come in all partitions, also while events of one flow', async () => {
+  it('receives progress for all partitions, even while one partition has events', async () => {
     const consumer = node.watch('now', { node: 'n1' });
     for (let second = 1; second <= 8; second += 1) {
       log.append(1, assign(`r${second}`));
@@ -271,7 +273,7 @@ describe('a watch', () => {
 });
 
 describe('a quiet watch', () => {
-  it('hears how far it has come in the partitions that it can hear of', async () => {
+  it('receives progress for the partitions that its filter can match', async () => {
     const consumer = node.watch('now', { id: 'nobody' });
     log.append(1, assign('a'));
     await node.settle();
@@ -280,7 +282,7 @@ describe('a quiet watch', () => {
     expect(consumer.received).toEqual([{ event: 'progress', position: 'm1.aa.1.1', messages: 0 }]);
   });
 
-  it('ends when it does not answer', async () => {
+  it('ends if its consumer does not acknowledge', async () => {
     const consumer = node.watch('now');
     consumer.answers = false;
     for (let beat = 0; beat < 6; beat += 1) {
@@ -291,7 +293,7 @@ describe('a quiet watch', () => {
   });
 });
 
-describe('what happens to the node', () => {
+describe('changes to the node', () => {
   it('a new partition is watched from its first entry', async () => {
     const consumer = node.watch('now');
     log.addPartition(3);
@@ -301,7 +303,7 @@ describe('what happens to the node', () => {
     expect(consumer.all('change', 'previous')).toEqual(['m1.aa.3.0']);
   });
 
-  it('another history resets every watch', async () => {
+  it('a new incarnation resets every watch', async () => {
     log.append(1, assign('a'));
     const consumer = node.watch('now');
     log.replaceHistory('bb');
@@ -314,7 +316,7 @@ describe('what happens to the node', () => {
     expect(next.all('change', 'position')).toEqual(['m1.bb.1.1']);
   });
 
-  it('a stop sends every watch elsewhere, from where it stands', async () => {
+  it('a shutdown resets every watch with a position to resume from', async () => {
     const consumer = node.watch('now');
     log.append(2, assign('a'));
     await node.settle();
@@ -344,7 +346,7 @@ describe('what happens to the node', () => {
 });
 
 describe('the event feed', () => {
-  it('publishes in the turn that applies an entry, whatever became of the event before', () => {
+  it('publishes in the turn that applies an entry, even if the previous event failed', () => {
     node.leads = true;
     node.isCutOff = true;
     log.append(1, assign('a'));
@@ -359,7 +361,7 @@ describe('the event feed', () => {
 });
 
 describe('many watchers', () => {
-  it('of one filter share every encoded message', async () => {
+  it('with the same filter share every encoded message', async () => {
     const consumers = Array.from({ length: 1_000 }, () => node.watch('now'));
     for (let at = 0; at < 5; at += 1) log.append(1, assign(`r${at}`));
     await node.settle();
@@ -367,7 +369,7 @@ describe('many watchers', () => {
     expect(log.reads).toBeLessThanOrEqual(2);
   });
 
-  it('of single records get their own only', async () => {
+  it('of single records receive only their own events', async () => {
     const consumers = Array.from({ length: 200 }, (_, at) => node.watch('now', { id: `r${at}` }));
     for (let at = 0; at < 200; at += 1) log.append(1, assign(`r${at}`));
     await node.settle();

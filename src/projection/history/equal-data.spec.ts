@@ -21,8 +21,8 @@ const values: readonly unknown[] = [
   { 0: 1 },
 ];
 
-describe('equal data', () => {
-  it('has the same canonical text, and nothing else has', () => {
+describe('JSON equality', () => {
+  it('holds exactly for values with the same canonical text', () => {
     for (const one of values) {
       for (const other of values) {
         const expected = canonicalJson(one) === canonicalJson(other);

@@ -157,7 +157,7 @@ export class ProjectionJobs {
       const ready = (await this.list()).find(
         (job) => job.projection === projection && job.state === 'ready',
       );
-      if (!ready) throw new MetadError(`no rebuilt version of ${projection} is ready to be activated`, `no version of ${projection} is ready`);
+      if (!ready) throw new MetadError('NOT_FOUND', `no version of ${projection} is ready to be activated`);
       const options = { ...ready.options, activate: true };
       const job: Job = { ...ready, node: this.ports.node, state: 'running', options };
       return this.writeAlone(projection, (session) => saveJob(session, job));
@@ -172,7 +172,7 @@ export class ProjectionJobs {
         (found) => found.projection === projection && found.state === 'previous',
       );
       if (!previous)
-        throw new MetadError(`projection ${projection} has no previous version to roll back to`, `no previous version of ${projection} is kept`);
+        throw new MetadError('NOT_FOUND', `no previous version of ${projection} is kept, so it cannot be rolled back`);
       const options = { ...fromLog, activate: true };
       const job = newJob(this.ports.node, 'rollback', projection, previous.version, options);
       return this.writeAlone(projection, (session) => insertJob(session, job));
@@ -256,7 +256,7 @@ export class ProjectionJobs {
     const definition = this.definition(projection);
     if (this.isBusy(projection)) {
       const details = { rule: 'one-job-per-projection' };
-      throw new MetadError(`a job is already running for projection ${projection}`, `a job of ${projection} is at work already`, details);
+      throw new MetadError('RULE_VIOLATED', `a job is already running for projection ${projection}`, details);
     }
     this.beginning.add(projection);
     try {
@@ -385,7 +385,7 @@ export class ProjectionJobs {
   private mustRun(jobId: string): JobRun {
     const run = this.runs.get(jobId);
     if (run) return run;
-    throw new MetadError(`job ${jobId.slice(0, 64)} is not running on this node`, `job ${jobId.slice(0, 64)} is not at work on this node`);
+    throw new MetadError('NOT_FOUND', `job ${jobId.slice(0, 64)} is not running on this node`);
   }
 
   private definition(projection: string): ProjectionDefinition {

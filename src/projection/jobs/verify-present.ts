@@ -40,7 +40,7 @@ export async function verifyPresent(
     while (source.head(partition) < index) {
       // This log will never reach rows from a different log. They are rebuilt after this job ends.
       const { fault } = version;
-      if (fault?.kind === `cannot verify the projection: ${fault.reason}`) throw new Error(`of another history: ${fault.reason}`);
+      if (fault?.kind === 'foreign') throw new Error(`cannot verify the projection: ${fault.reason}`);
       await pace.turn().then(() => backOffDelay(clock, 0));
     }
     if (source.head(partition) === index) {

@@ -27,14 +27,14 @@ async function settleUntil(isDone: () => boolean): Promise<void> {
 const watchFrom = (index: number, answers = true): Consumer =>
   node.watch(`m1.aa.1.${String(index)},2.0`, {}, 'prod', answers);
 
-/** The consumer takes all that it has got, and from now on whatever comes. */
+/** Makes the consumer acknowledge all messages so far, and every later one. */
 function take(consumer: Consumer): void {
   consumer.answers = true;
   consumer.watcher?.answered(consumer.marks.at(-1) as number);
 }
 
-describe('watchers that are behind what memory holds', () => {
-  it('replay a few at a time, and none of them twice', async () => {
+describe('watchers whose missed entries are no longer in memory', () => {
+  it('replay a few at a time, and only once each', async () => {
     const starts = Array.from({ length: 12 }, (_, at) => at * 7);
     const consumers = starts.map((index) => watchFrom(index));
     await settleUntil(() => consumers.every((one) => keys(one).at(-1) === keyOf(entries)));
@@ -44,7 +44,7 @@ describe('watchers that are behind what memory holds', () => {
     expect(log.replays).toBeLessThanOrEqual(starts.length);
   });
 
-  it('follow their other partitions while they wait for their turn', async () => {
+  it('follow their other partitions while they wait for a replay slot', async () => {
     const slow = [0, 1, 2].map((index) => watchFrom(index, false));
     await node.settle();
     const waiting = watchFrom(3);
@@ -59,7 +59,7 @@ describe('watchers that are behind what memory holds', () => {
     expect(log.replays).toBeLessThanOrEqual(4);
   });
 
-  it('lose their turn when they take nothing while others wait, and go on later', async () => {
+  it('lose their replay slot if they are idle while others wait, and resume later', async () => {
     const slow = [0, 1, 2].map((index) => watchFrom(index, false));
     await node.settle();
     const waiting = watchFrom(3);
@@ -74,7 +74,7 @@ describe('watchers that are behind what memory holds', () => {
     expect(slow.map((one) => keys(one))).toEqual([after(0), after(1), after(2)]);
   });
 
-  it('give their place up when they end', async () => {
+  it('release their replay slot when they end', async () => {
     const slow = [0, 1, 2].map((index) => watchFrom(index, false));
     await node.settle();
     const [gone, waiting] = [watchFrom(3), watchFrom(4)];

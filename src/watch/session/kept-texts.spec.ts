@@ -8,7 +8,7 @@ import { WatchMessages } from '../watch-message.js';
 const one = partitionId(1);
 const limits = { textsMax: 8, bytesMax: 40_000 };
 
-/** Messages over a log in which one record is changed again and again. */
+/** Sets up a message encoder over a log in which one record changes repeatedly. */
 async function messagesOver(changes: number, valueBytes: number) {
   const log = new WatchedLog(1);
   const note = 'x'.repeat(valueBytes);
@@ -28,15 +28,15 @@ async function messagesOver(changes: number, valueBytes: number) {
   return { texts, messages, make, isKept: (at: number) => texts[at] === keptText(at) };
 }
 
-describe('the texts that watchers who are behind share', () => {
-  it('are kept up to their number, the newest', async () => {
+describe('the cache of encoded changes for lagging watchers', () => {
+  it('keeps the newest changes up to its count limit', async () => {
     const { isKept } = await messagesOver(20, 1);
     expect(isKept(19)).toBe(true);
     expect(isKept(12)).toBe(true);
     expect(isKept(11)).toBe(false);
   });
 
-  it('are kept up to their bytes, as made and as sent', async () => {
+  it('counts both the encoded change and the sent message against its byte limit', async () => {
     const { texts, isKept } = await messagesOver(7, 3_000);
     const kept = texts.filter((_, at) => at >= 5);
     const bytes = kept.reduce(
@@ -50,12 +50,12 @@ describe('the texts that watchers who are behind share', () => {
     expect(isKept(4)).toBe(false);
   });
 
-  it('do not keep one that is too large by itself', async () => {
+  it('does not keep a change that alone exceeds the byte limit', async () => {
     const { isKept } = await messagesOver(2, 30_000);
     expect(isKept(1)).toBe(false);
   });
 
-  it('are gone when nobody is behind any more, and count from nothing again', async () => {
+  it('is cleared, with its byte count, when no watcher lags', async () => {
     const { messages, isKept, make } = await messagesOver(7, 3_000);
     messages.forgetKept();
     expect(isKept(6)).toBe(false);

@@ -180,6 +180,6 @@ export class WatchSessions {
 }
 
 const starting = (): MetadError =>
-  new MetadError('this node does not hold the watched partition yet; retry shortly', 'this node does not hold that partition yet; retry', {
+  new MetadError('NO_LEADER', 'this node does not hold that partition yet; retry', {
     retryAfterMs: 250,
   });

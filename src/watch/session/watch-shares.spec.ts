@@ -9,7 +9,7 @@ beforeEach(() => {
 });
 
 describe('a namespace', () => {
-  it('has a limit of watches, and an ended one makes room', () => {
+  it('has a limit on open watches, and a closed watch frees its slot', () => {
     const node = new WatchedNode(log, {}, { watches: 2 });
     const [first] = [node.watch('now'), node.watch('now')];
     const details = expect.objectContaining({ limit: 'watches', max: 2, namespace: 'prod' });
@@ -21,7 +21,7 @@ describe('a namespace', () => {
     expect(() => node.watch('now')).toThrow(expect.objectContaining(refused));
   });
 
-  it('is sent some snapshots at once, and the others after them', async () => {
+  it('receives a limited number of snapshots concurrently, and the others afterwards', async () => {
     const node = new WatchedNode(log, { window: { messagesMax: 1, bytesMax: 1e6 } }, { lists: 1 });
     for (const namespace of ['prod', 'test']) log.append(1, { key: 'a', value: {}, namespace });
     log.append(1, { key: 'b', value: {} });

@@ -4,7 +4,7 @@ import { StatementNames } from './statement-names.js';
 const ask = (names: StatementNames, text: string, times: number): (string | undefined)[] =>
   Array.from({ length: times }, () => names.nameOf(text));
 
-it('names a statement that comes again and again, always alike', () => {
+it('gives a frequently used statement a stable name', () => {
   const names = new StatementNames();
   const found = ask(names, 'SELECT 1', 10);
   expect(found.slice(0, 7)).toEqual(Array(7).fill(undefined));
@@ -13,11 +13,11 @@ it('names a statement that comes again and again, always alike', () => {
   expect(ask(names, 'SELECT 2', 9).at(-1)).not.toBe(found.at(-1));
 });
 
-it('names no more than connections can keep, whatever is asked', () => {
+it('limits the number of names, however many distinct statements there are', () => {
   const names = new StatementNames();
   const found = new Set<string | undefined>();
   for (let at = 0; at < 5_000; at += 1) {
     for (const name of ask(names, `SELECT ${at}`, 8)) found.add(name);
   }
-  expect(found.size).toBe(129); // And undefined.
+  expect(found.size).toBe(129); // 128 names, plus undefined.
 });

@@ -5,7 +5,7 @@ import { Watermark } from './watermark.js';
 
 const one = partitionId(1);
 
-/** A partition and its tables in virtual time, with the true lag beside the measured one. */
+/** Simulates a partition and its tables in virtual time, and tracks the true and measured lag. */
 class Tables {
   now = 0;
   private readonly appliedAt: number[] = [];
@@ -26,7 +26,7 @@ class Tables {
     this.load(0);
   }
 
-  /** They hold this many entries, the last of which is `ageMs` old. */
+  /** Loads tables that hold the given number of entries, the last of which is `ageMs` old. */
   load(entries: number, ageMs = 0): void {
     this.watermark.set(one, logIndex(entries));
     this.meter.absorbed(one);
@@ -57,8 +57,8 @@ class Tables {
   }
 }
 
-describe('the lag of tables', () => {
-  it('counts from their last entry when they turn out to hold less than they did', () => {
+describe('LagMeter', () => {
+  it('measures from the last stored entry after the tables have lost data', () => {
     const tables = new Tables();
     tables.append(10);
     tables.absorb(10);
@@ -73,7 +73,7 @@ describe('the lag of tables', () => {
     expect(tables.lagMs()).toBe(0);
   });
 
-  it('counts from the oldest entry that they lack, also once a batch was written', () => {
+  it('measures from the oldest missing entry, also after a batch was written', () => {
     const tables = new Tables();
     tables.append();
     tables.now = 10;
@@ -85,7 +85,7 @@ describe('the lag of tables', () => {
     expect(tables.lagMs()).toBe(0);
   });
 
-  it('is never less than the truth, and not much more, whatever is written when', () => {
+  it('never underestimates the lag and overestimates it only slightly, for any write schedule', () => {
     const wrong: unknown[] = [];
     for (let seed = 1; seed <= 200; seed += 1) {
       const random = seededRandom(seed);
@@ -105,7 +105,7 @@ describe('the lag of tables', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('stays close to the truth under steady load that is written every 100 ms', () => {
+  it('stays close to the true lag under steady load with a batch every 100 ms', () => {
     const tables = new Tables();
     let most = 0;
     for (tables.now = 1; tables.now < 20_000; tables.now += 1) {
@@ -116,7 +116,7 @@ describe('the lag of tables', () => {
     expect(most).toBeLessThanOrEqual(10);
   });
 
-  it('follows tables that catch up after an hour, in steps of a few minutes', () => {
+  it('tracks tables that catch up on an hour of lag in steps of a few minutes', () => {
     const tables = new Tables();
     for (; tables.now < 3_600_000; tables.now += 50) tables.append();
     while (tables.missing > 0) {

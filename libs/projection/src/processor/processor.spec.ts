@@ -11,7 +11,7 @@ import { ProjectionVersion } from './projection-version.js';
 const one = partitionId(1);
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-/** Time that moves only when a test says so, one millisecond at a time. */
+/** A fake clock that a test advances one millisecond at a time. */
 class ManualClock implements Clock {
   private time = 0;
   private readonly timers = new Map<object, { readonly at: number; readonly fire: () => void }>();
@@ -50,7 +50,7 @@ const entry = (index: number): AppliedEntry => ({
   reason: null,
 });
 
-/** A log of one partition that tells whoever listens when it moves. */
+/** A fake log of one partition, which notifies its listeners when it grows. */
 class Log implements EntrySource {
   private length = 1;
   private advanced: () => void = () => undefined;
@@ -77,12 +77,12 @@ const refused = (): never => {
   throw Object.assign(new Error('a column refuses it'), { code: '23514' });
 };
 
-/** One checkpoint, and a server that does with every batch what `answer` says. */
+/** A fake database with one checkpoint. `answer` decides the outcome of each batch. */
 class Database implements SqlDatabase {
   readonly writtenAt: number[] = [];
   answer: () => number = () => 1;
   index = '0';
-  /** Holds up what is asked while the processor reads its checkpoints. */
+  /** Delays queries while the processor loads its checkpoints. */
   isSlow = false;
 
   constructor(private readonly clock: Clock) {}
@@ -90,7 +90,7 @@ class Database implements SqlDatabase {
   run: SqlSession['run'] = async ({ name, text, values }) => {
     if (this.isSlow) {
       for (let left = 20; left > 0; left -= 1) await turn();
-      // Asked before there was any checkpoint, and answered when there is.
+      // Simulates a query that starts before any checkpoint exists and returns after one does.
       if (name === 'read cursors') return { rows: [], count: 0 };
     }
     if (name === 'move checkpoints') {
@@ -165,7 +165,7 @@ afterEach(async () => {
   await stopped;
 });
 
-/** Time passes, and an entry is applied every 10 ms. */
+/** Advances the clock and applies an entry every 10 ms. */
 async function underLoad(ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= 10) {
     log.append();
@@ -177,7 +177,7 @@ const waits = (): number[] =>
   database.writtenAt.slice(1).map((at, place) => at - (database.writtenAt[place] ?? 0));
 
 describe('a processor under load', () => {
-  it('tries a batch that always fails ever less often, and reports it once', async () => {
+  it('retries a failing batch with increasing delays, and reports the failure once', async () => {
     begin(refused);
     await underLoad(10_500);
     const expected = [50, 100, 200, 400, 800, 1_600, 2_000, 2_000, 2_000];
@@ -186,7 +186,7 @@ describe('a processor under load', () => {
     expect(troubles).toEqual(['23514: a column refuses it']);
   });
 
-  it('begins with a short wait again once a batch was written', async () => {
+  it('resets the retry delay after a batch was written', async () => {
     begin(refused);
     await underLoad(4_000);
     database.answer = () => 1;
@@ -200,7 +200,7 @@ describe('a processor under load', () => {
 });
 
 describe('a processor that writes', () => {
-  it('lets changes gather while nobody waits for them, and hurries for a reader', async () => {
+  it('batches changes while no reader waits, and writes sooner for a waiting reader', async () => {
     begin(() => 1);
     await underLoad(1_000);
     expect(waits()).toEqual(Array.from({ length: 9 }, () => 100));
@@ -213,8 +213,8 @@ describe('a processor that writes', () => {
   });
 });
 
-describe('a reader that waits before the checkpoints are read', () => {
-  it('gets its rows, though others are asked for them meanwhile', async () => {
+describe('a reader that starts to wait before the checkpoints are loaded', () => {
+  it('gets its rows although the checkpoints are polled at the same time', async () => {
     begin(() => 1, true);
     const reached = processor.watermark('thing')?.wait(one, logIndex(1), 1_000);
     await clock.advance(50);
@@ -224,8 +224,8 @@ describe('a reader that waits before the checkpoints are read', () => {
   });
 });
 
-describe('a database that holds less than was written', () => {
-  it('is found out within a second, while nothing is applied, and filled again', async () => {
+describe('a database that has lost commits', () => {
+  it('is detected within a second, even when idle, and is filled again', async () => {
     begin(() => 1);
     await clock.advance(100);
     expect(database.index).toBe('1');
@@ -239,15 +239,15 @@ describe('a database that holds less than was written', () => {
   });
 });
 
-describe('a processor that waits after a failure', () => {
+describe('a processor that backs off after a failure', () => {
   const untilItWaits = async (): Promise<void> => {
     begin(refused);
-    // 50 ms, and then twice as long each time: the next wait is of 1,600 ms.
+    // The delay starts at 50 ms and doubles each time, so the next delay is 1,600 ms.
     await clock.advance(1_600);
     expect([processor.state, database.writtenAt.length]).toEqual(['waiting', 6]);
   };
 
-  it('is not hurried by a reader', async () => {
+  it('is not woken by a waiting reader', async () => {
     await untilItWaits();
     const reached = processor.watermark('thing')?.wait(one, logIndex(1), 100);
     await clock.advance(1_000);
@@ -255,7 +255,7 @@ describe('a processor that waits after a failure', () => {
     expect(database.writtenAt).toHaveLength(6);
   });
 
-  it('lets exclusive work begin at once', async () => {
+  it('starts exclusive work immediately', async () => {
     await untilItWaits();
     let isDone = false;
     const work = processor.exclusive(async () => void (isDone = true));
@@ -265,7 +265,7 @@ describe('a processor that waits after a failure', () => {
     await work;
   });
 
-  it('stops at once', async () => {
+  it('stops immediately', async () => {
     await untilItWaits();
     let isStopped = false;
     const stopped = processor.stop().then(() => (isStopped = true));

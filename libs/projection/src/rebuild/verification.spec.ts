@@ -20,7 +20,7 @@ const shape: TableShape = {
 const ids = (count: number): string[] => Array.from({ length: count }, (_, at) => `thing-${at}`);
 const record = (key: string): StoredRecord => recordOf({ kind: 'thing', key });
 
-/** One partition whose table holds the rows of `stored`, and whose checkpoint says so. */
+/** A fake database with one partition, whose table and checkpoint both match `stored`. */
 function tableOf(stored: readonly string[]): SqlDatabase {
   const digest = new RowDigest();
   for (const id of stored) digest.add(seedOf(shape.name), [id]);
@@ -48,7 +48,7 @@ function tableOf(stored: readonly string[]): SqlDatabase {
   return { ...session, transaction: (work) => work(session), close: async () => undefined };
 }
 
-/** A projection whose handler needs a millisecond of `time` for the rows of every record. */
+/** A projection whose handler advances `time` by one millisecond per record. */
 function slowVersion(time: { now: number }): ProjectionVersion {
   const rowsOf = ({ key }: StoredRecord) => {
     time.now += 1;
@@ -99,18 +99,18 @@ async function verified(stored: readonly string[], held: readonly string[]) {
 }
 
 describe('a verification', () => {
-  it('lets the event loop turn every few milliseconds, with however many records', async () => {
+  it('yields the event loop every few milliseconds, however many records there are', async () => {
     const { report, longestSlice } = await verified(ids(3_000), ids(3_000));
     expect(report.partitions).toMatchObject([{ partition: partitionId(1), rows: 3_000 }]);
     expect(report.equal).toBe(true);
     expect(longestSlice).toBeLessThanOrEqual(10);
   });
 
-  it('goes through the records once where the digests agree', async () => {
+  it('reads the records only once if the digests match', async () => {
     expect(await verified(ids(10), ids(10))).toMatchObject({ asked: 1, report: { equal: true } });
   });
 
-  it('goes through them again where they differ, in slices too, and names the keys', async () => {
+  it('reads the records again in time slices if the digests differ, and reports the keys', async () => {
     const { report, asked, longestSlice } = await verified(
       [...ids(900), 'ghost'],
       [...ids(900), 'lost'],
@@ -123,7 +123,7 @@ describe('a verification', () => {
     expect(longestSlice).toBeLessThanOrEqual(10);
   });
 
-  it('waits for the one before it, however that ends', async () => {
+  it('waits for the previous verification, whether that succeeds or fails', async () => {
     const tables = tableOf(ids(10));
     let [open, openMax] = [0, 0];
     const transaction: SqlDatabase['transaction'] = async (work) => {

@@ -28,7 +28,7 @@ beforeEach(() => {
 });
 afterEach(() => followed.stop());
 
-/** Looks within so many milliseconds, with a hint in each of them. */
+/** Counts the polls during the given time while a hint arrives every millisecond. */
 async function flooded(ms: number): Promise<number> {
   const before = looks;
   for (let at = 0; at < ms; at += 1) {
@@ -38,14 +38,14 @@ async function flooded(ms: number): Promise<number> {
   return looks - before;
 }
 
-describe('tables that others write', () => {
-  it('are looked at now and then, where nobody waits and nobody says anything', async () => {
+describe('checkpoints that other nodes write', () => {
+  it('are polled periodically when there are no readers and no hints', async () => {
     await clock.advance(1_000);
     expect(looks).toBeLessThanOrEqual(5);
     expect(told).toEqual([]);
   });
 
-  it('are looked at once a reader waits, who says so to the writer', async () => {
+  it('are polled as soon as a reader waits, and the writer gets a hint', async () => {
     await clock.advance(20);
     const before = looks;
     awaited = [partitionId(1)];
@@ -55,7 +55,7 @@ describe('tables that others write', () => {
     expect(told).toEqual([{ what: 'awaited', partitions: awaited }]);
   });
 
-  it('cost no more looks than a reader does, however many hints are forged', async () => {
+  it('are polled no more often for forged hints than for a waiting reader', async () => {
     expect(await flooded(1_000)).toBeLessThanOrEqual(11);
     awaited = [partitionId(1)];
     expect(await flooded(1_000)).toBeLessThanOrEqual(201);

@@ -14,7 +14,7 @@ const rows: readonly Row[] = [
 ];
 
 describe('a digest of rows', () => {
-  it('does not depend on their order, and forgets what is taken away', () => {
+  it('does not depend on row order, and is restored when a row is subtracted', () => {
     const [one, other] = [new RowDigest(), new RowDigest()];
     for (const row of rows) one.add(seed, row);
     for (const row of [...rows].reverse()) other.add(seed, row);
@@ -25,13 +25,13 @@ describe('a digest of rows', () => {
     expect(one.toString()).toBe(alone.toString());
   });
 
-  it('tells every two rows apart, and one table from another', () => {
+  it('distinguishes different rows and different tables', () => {
     const hashes = rows.map((row) => rowHash(seed, row));
     expect(new Set(hashes).size).toBe(rows.length);
     expect(rowHash(seedOf('tenant'), rows[0]!)).not.toBe(hashes[0]);
   });
 
-  it('changes with any one character of a long cell', () => {
+  it('changes if any one character of a long cell changes', () => {
     const text = 'x'.repeat(64);
     const hashes = Array.from(text, (_, at) =>
       rowHash(seed, [`${text.slice(0, at)}y${text.slice(at + 1)}`]),
@@ -39,7 +39,7 @@ describe('a digest of rows', () => {
     expect(new Set([...hashes, rowHash(seed, [text])]).size).toBe(65);
   });
 
-  it('is read back from its text, but not from that of another rule', () => {
+  it('is parsed from its text, unless another algorithm version produced it', () => {
     const digest = new RowDigest();
     digest.add(seed, rows[0]!);
     expect(RowDigest.parse(digest.toString(), 1)?.equals(digest)).toBe(true);
@@ -77,7 +77,7 @@ describe('a digest of sums', () => {
   const sums = new Sums(shape);
   for (const row of given) sums.add(row, 1n);
 
-  it('is the same of the rows that were added up, and of their sums', () => {
+  it('is the same for the individual rows and for their totals', () => {
     expect(sums.rows()).toEqual([
       ['n1', '3', String(2n * BigInt(most))],
       ['n2', '2', '0'],
@@ -85,7 +85,7 @@ describe('a digest of sums', () => {
     expect(digestOf(sums.rows()).equals(digestOf(given))).toBe(true);
   });
 
-  it('changes with any sum, by however much', () => {
+  it('changes if any sum changes by any amount', () => {
     const digest = digestOf([['n1', 1, 5]]).toString();
     for (const weight of [4, 6, -5, 5 + 2 ** 32, String(5n + 2n ** 63n)]) {
       expect(digestOf([['n1', 1, weight]]).toString()).not.toBe(digest);
@@ -93,7 +93,7 @@ describe('a digest of sums', () => {
     expect(digestOf([['n1', 5, 1]]).toString()).not.toBe(digest);
   });
 
-  it('forgets what is taken away, and adds nothing for a row that comes to nothing', () => {
+  it('is restored when a row is subtracted, and is unchanged by a row of zeros', () => {
     const digest = digestOf(given);
     for (const row of given) {
       digest.addSums(seed, shape, row, -1n);
@@ -105,13 +105,13 @@ describe('a digest of sums', () => {
 });
 
 describe('the text of a row', () => {
-  it('is a line of COPY: tabs between cells, \\N for null, what is special escaped', () => {
+  it('is a COPY line: tabs between cells, \\N for null, and special characters escaped', () => {
     expect(rowText(['a\tb', null, 1, false, 'c\\d\n'])).toBe('a\\tb\t\\N\t1\tfalse\tc\\\\d\\n');
   });
 });
 
 describe('canonical JSON', () => {
-  it('is the same whatever the order of keys', () => {
+  it('does not depend on the order of keys', () => {
     const one = { b: [{ d: 1, c: undefined, a: null }], a: { '10': 1, '9': 2, x: 'é' } };
     const other = { a: { x: 'é', '9': 2, '10': 1 }, b: [{ a: null, d: 1 }] };
     expect(canonicalJson(one)).toBe(canonicalJson(other));
