@@ -4,7 +4,7 @@ import { isObject } from '@metad/foundation';
  * The kinds of audit event.
  * - `administration`: admin operations that change something, whether they succeeded or not.
  * - `command`: commands that were rejected.
- * - `access`: HTTP requests that failed authentication or authorization.
+ * - `access`: HTTP requests that the access checks rejected.
  */
 export const AUDIT_KINDS = ['administration', 'command', 'access'] as const;
 export type AuditKind = (typeof AUDIT_KINDS)[number];
