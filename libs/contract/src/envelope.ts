@@ -1,4 +1,4 @@
-/** Who asks and why: kept with the command in the log and in history. */
+/** Records who sent a command and why. It is stored with the command in the log and in history. */
 export interface CommandMeta {
   readonly actor?: string;
   readonly reason?: string;
@@ -7,8 +7,8 @@ export interface CommandMeta {
 }
 
 /**
- * A precondition, decided when the command is applied. Named fields compare with the record's
- * value.
+ * A precondition that is checked when the command is applied. Fields other than `version`, `absent`
+ * and `exists` are compared with the record's value.
  */
 export type Expectation =
   | { readonly version: number }
@@ -16,12 +16,15 @@ export type Expectation =
   | { readonly exists: true }
   | Readonly<Record<string, unknown>>;
 
-/** A command request. On a leader's own subject `namespace` and `command` are in the body. */
+/**
+ * A command request. A request sent directly to a partition leader's subject carries `namespace`
+ * and `command` in the body.
+ */
 export interface CommandRequest<Data = Record<string, unknown>> {
   readonly commandId: string;
   readonly data: Data;
   readonly expect?: Expectation;
-  /** ISO 8601. A command applied after it (in log time) is rejected. */
+  /** An ISO 8601 time. The command is rejected if its log entry has a later time. */
   readonly deadline?: string;
   readonly meta?: CommandMeta;
   readonly dryRun?: boolean;
@@ -34,38 +37,43 @@ export interface EventBody {
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-/** The answer to an accepted command. */
+/** The reply to an accepted command. */
 export interface CommandReply {
   readonly outcome: 'applied' | 'noop' | 'duplicate';
   readonly version: number;
   readonly fence?: number;
   readonly position: string;
   /**
-   * Of a duplicate whose first outcome is kept in brief: `events` and `record` are not known, and
-   * their being empty says nothing. Read the record.
+   * Set for a duplicate command when only a summary of the original outcome was kept. `events` and
+   * `record` are then empty regardless of what the command did, so read the record instead.
    */
   readonly brief?: true;
   readonly events: readonly EventBody[];
   readonly record: RecordBody | null;
 }
 
-/** A record as clients see it: `data` is what its kind declares, the rest is the same for all. */
+/**
+ * A record as clients see it. `data` holds the fields that the record's kind declares, and the
+ * other properties are common to all kinds.
+ */
 export interface RecordBody<Data = Readonly<Record<string, unknown>>> {
   readonly kind: string;
   readonly namespace: string;
-  /** The whole key: `acme/db-1`. */
+  /** The record's full key, such as `acme/db-1`. */
   readonly id: string;
-  /** Changes with the record, and never repeats for an id. */
+  /** The record's version. It changes with every update and never repeats for the same id. */
   readonly version: number;
   readonly createdAt: string;
   readonly updatedAt: string;
-  /** While somebody owns it. */
+  /** The record's current owner, if it has one. */
   readonly owner?: string;
-  /** Given with the ownership: the owner hands it to whatever it writes to. */
+  /**
+   * The fencing token issued with the ownership. The owner passes it to the systems it writes to.
+   */
   readonly fence?: number;
-  /** While it is owned with a time to live. */
+  /** The time at which the ownership expires, if it has a time to live. */
   readonly ownedUntil?: string;
-  /** The record's own end, where it has one. */
+  /** The time at which the record itself expires, if it has a time to live. */
   readonly expiresAt?: string;
   readonly data: Data;
 }

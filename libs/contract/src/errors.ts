@@ -1,4 +1,7 @@
-/** Every error a client can see, and what it may conclude. Source: docs/reference/errors.md. */
+/**
+ * Every error code that a client can receive, with its HTTP status and whether a retry can succeed.
+ * See docs/reference/errors.md.
+ */
 export const ERROR_CODES = {
   INVALID_ARGUMENT: { status: 400, retryable: false },
   UNAUTHENTICATED: { status: 401, retryable: false },
@@ -37,14 +40,14 @@ export interface ErrorBody {
     readonly code: ErrorCode;
     readonly status: number;
     readonly message: string;
-    /** True: the command surely did not take effect. Only OUTCOME_UNKNOWN is not definite. */
+    /** True if the command certainly did not take effect. False only for OUTCOME_UNKNOWN. */
     readonly definite: boolean;
     readonly retryable: boolean;
     readonly details: Readonly<Record<string, unknown>>;
   };
 }
 
-/** An error that a client may see. `message` says what to do next. */
+/** An error that can be returned to a client. Its `message` should say what to do next. */
 export class MetadError extends Error {
   override readonly name = 'MetadError';
 

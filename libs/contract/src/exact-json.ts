@@ -1,19 +1,20 @@
-/** Strings, so that what is in them is passed over, and numbers. */
+/** Matches JSON strings and numbers. Strings are matched so that digits inside them are skipped. */
 const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const LONG_WHOLE = /^-?\d{16,}$/;
 
 /**
- * Numbers are doubles: of 9223372036854775807, a 64-bit id elsewhere, the last digits would be
- * others. In the text returned such numbers are infinite, which whoever reads them can refuse.
+ * Rewrites JSON so that every integer that a double cannot hold exactly, such as the 64-bit id
+ * 9223372036854775807, parses as Infinity. The caller can then reject it instead of silently
+ * rounding it.
  */
 export const lostNumbersInfinite = (json: string): string =>
   json.replace(TOKENS, (token) =>
     LONG_WHOLE.test(token) && String(Number(token)) !== token ? '1e999' : token,
   );
 
-/** `JSON.parse` for what people wrote. Throws also where a number would become another. */
+/** Parses user input like `JSON.parse`, but also throws if an integer would lose precision. */
 export function parseExactly(json: string): unknown {
   const value: unknown = JSON.parse(json);
   if (lostNumbersInfinite(json) === json) return value;
-  throw new SyntaxError('a number has more digits than are kept: write it as a text');
+  throw new SyntaxError('a number is too large to be stored exactly; write it as a string');
 }

@@ -1,20 +1,20 @@
 import { nearest } from '@metad/foundation';
 import { MetadError } from './errors.js';
 
-/** One fault of an INVALID_ARGUMENT, in `details.faults`. */
+/** One invalid field of a request, as listed in `details.faults` of an INVALID_ARGUMENT error. */
 export interface FieldFault {
-  /** Path from the request's root, `data.tenantId`; empty for the request as a whole. */
+  /** Path of the field, such as `data.tenantId`. Empty if the error concerns the whole request. */
   readonly field: string;
-  /** Reads on from the field: `is required`. */
+  /** The problem, worded to follow the field name, such as `is required`. */
   readonly reason: string;
 }
 
 const faultsMax = 20;
-/** Names come from clients, and one can be as long as a request. */
+/** Field names in errors are truncated, because a client can send a name as long as a request. */
 const fieldCharsMax = 200;
 const nameCharsMax = 64;
 
-/** Tells the first 20 faults. */
+/** Creates an INVALID_ARGUMENT error that lists the first 20 invalid fields. */
 export function invalidArgument(faults: readonly FieldFault[]): MetadError {
   const told = faults.slice(0, faultsMax).map(({ field, reason }) => {
     const isLong = field.length > fieldCharsMax;
@@ -30,13 +30,13 @@ export const invalidField = (field: string, reason: string): MetadError =>
 export const didYouMean = (near: string | null): string =>
   near === null ? '' : `; did you mean ${near}?`;
 
-/** The fault of a field that does not exist; `known` are the ones that could stand there. */
+/** Creates the error entry for an unknown field, and suggests the closest of the `known` names. */
 export const unknownField = (field: string, known: Iterable<string>): FieldFault => {
   const near = nearest(field.slice(field.lastIndexOf('.') + 1), known);
   return { field, reason: `is not a known field${didYouMean(near)}` };
 };
 
-/** The error for a name that does not exist; `details` have the nearest one that does. */
+/** Creates the error for an unknown command, query or kind, and suggests the closest known name. */
 export function unknownName(
   code: 'UNKNOWN_COMMAND' | 'UNKNOWN_QUERY' | 'UNKNOWN_KIND',
   name: string,

@@ -1,3 +1,10 @@
+/**
+ * The protocol that servers and clients share: request and reply types, error codes, NATS subjects,
+ * log positions, request validation, and the mapping of keys to partitions.
+ *
+ * Released clients depend on the error codes, JSON keys, subjects and key hashes defined here, so
+ * none of them may change.
+ */
 export { ERROR_CODES, MetadError } from './errors.js';
 export type { ErrorCode, ErrorBody } from './errors.js';
 export { didYouMean, invalidArgument, invalidField, unknownField, unknownName } from './faults.js';

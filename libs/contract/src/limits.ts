@@ -1,4 +1,4 @@
-/** Default limits; each can be configured, and an error at a limit names it. */
+/** The default limits. Each can be configured, and the error for an exceeded limit names it. */
 export const LIMITS = {
   requestBytesMax: 256 * 1024,
   recordBytesMax: 64 * 1024,
@@ -8,7 +8,7 @@ export const LIMITS = {
   inFlightPerPartitionMax: 8_192,
   inFlightPerNodeMax: 16_384,
   batchCommandsMax: 128,
-  /** Requests to a leader that come in one message, and the bytes of its answer. */
+  /** Maximum number of requests in one message to a leader. The next limit bounds the reply. */
   listRequestsMax: 128,
   listReplyBytesMax: 512 * 1024,
   pageItemsMax: 1_000,

@@ -4,14 +4,16 @@ const COMMA = 0x2c;
 const [LIST, LIST_END] = [0x5b, 0x5d];
 const [OBJECT, OBJECT_END] = [0x7b, 0x7d];
 
-/** Whether the bytes begin as a JSON list does. */
+/** Returns true if the first non-whitespace byte opens a JSON array. */
 export const isList = (data: Uint8Array): boolean => data[skipBlanks(data, 0)] === LIST;
 
 /**
- * The elements of a JSON list, each as its own bytes: `[{"a":1},{"b":2}]` → `{"a":1}`, `{"b":2}`.
- * Nothing is parsed or copied. Null when the list does not end, something follows it, or an element
- * is missing. An element may still be no JSON: its reader finds that out, and the others stand.
- * Ends early with `countMax + 1` elements.
+ * Splits a JSON array into the bytes of its elements without parsing or copying them:
+ * `[{"a":1},{"b":2}]` yields `{"a":1}` and `{"b":2}`. Stops after `countMax + 1` elements.
+ *
+ * Returns null if the array is unterminated, is followed by other data, or has an empty element. An
+ * element may still be invalid JSON. Its parser detects that later, and the other elements are not
+ * affected.
  */
 export function listElements(data: Uint8Array, countMax: number): Uint8Array[] | null {
   if (!isList(data)) return null;
@@ -35,7 +37,7 @@ export function listElements(data: Uint8Array, countMax: number): Uint8Array[] |
   return null;
 }
 
-/** Where the closing quote stands; behind the data when there is none. */
+/** Returns the offset of a string's closing quote, or an offset past the data if it is missing. */
 function endOfText(data: Uint8Array, start: number): number {
   const { length } = data;
   let at = start;

@@ -2,7 +2,10 @@ import { logIndex, partitionId, type LogIndex, type PartitionId } from '@metad/f
 import { MetadError } from './errors.js';
 import { invalidField } from './faults.js';
 
-/** How far partitions had come in one history of the cluster. Clients treat the text as opaque. */
+/**
+ * A log index for each of several partitions, within one incarnation of the cluster. Clients treat
+ * its string form as opaque.
+ */
 export interface Position {
   readonly incarnation: string;
   readonly indexes: ReadonlyMap<PartitionId, LogIndex>;
@@ -13,15 +16,15 @@ const WHOLE = /^m1\.([A-Za-z0-9]{1,32})\.(.*)$/s;
 const PART = /^(0|[1-9]\d{0,9})\.(0|[1-9]\d{0,15})$/;
 const partitionsMax = 16_384;
 
-/** The most that tables hold of a partition's number; there are no more points to own either. */
+/** The largest partition number that the SQL tables can store. The hash space allows no more. */
 const partitionMax = 2 ** 31 - 1;
 
-/** Where one write landed. */
+/** Formats the log position of a single write. */
 export function formatPosition(incarnation: string, partition: number, index: number): string {
   return `m1.${incarnation}.${partition}.${index}`;
 }
 
-/** How far several partitions have come; empty for none. */
+/** Formats a position that spans several partitions. Returns an empty string if there are none. */
 export function formatPositions(
   incarnation: string,
   indexes: Iterable<readonly [partition: number, index: number]>,
@@ -30,7 +33,10 @@ export function formatPositions(
   return parts.length === 0 ? '' : `m1.${incarnation}.${parts.join(',')}`;
 }
 
-/** Throws INVALID_ARGUMENT naming `field`. The position names at least one partition. */
+/**
+ * Parses a position, which must name at least one partition. Throws INVALID_ARGUMENT for `field` if
+ * the position is malformed.
+ */
 export function parsePosition(text: string, field = 'position'): Position {
   const [, incarnation = '', list = ''] = WHOLE.exec(text) ?? [];
   const parts = list.split(',', partitionsMax + 1);
@@ -42,8 +48,8 @@ export function parsePosition(text: string, field = 'position'): Position {
     const match = PART.exec(part);
     if (!match) throw invalidField(field, `is not of the form ${form}`);
     const [partition, index] = [Number(match[1]), Number(match[2])];
-    if (partition > partitionMax) throw invalidField(field, `names partition ${partition}`);
-    if (!Number.isSafeInteger(index)) throw invalidField(field, `names index ${match[2] ?? ''}`);
+    if (partition > partitionMax) throw invalidField(field, `names partition ${partition}, which is out of range`);
+    if (!Number.isSafeInteger(index)) throw invalidField(field, `names index ${match[2] ?? ''}, which is out of range`);
     if (indexes.has(partitionId(partition))) {
       throw invalidField(field, `names partition ${partition} twice`);
     }
@@ -52,13 +58,16 @@ export function parsePosition(text: string, field = 'position'): Position {
   return { incarnation, indexes };
 }
 
-/** What positions must be of: one history of a cluster, and partitions that it has. */
+/** The cluster's current incarnation and partitions, against which positions are validated. */
 export interface History {
   readonly incarnation: string;
   readonly partitions: readonly PartitionId[];
 }
 
-/** Throws INVALID_ARGUMENT naming `field`, and INCARNATION_CHANGED. */
+/**
+ * Returns the log indexes of a position. Throws INCARNATION_CHANGED if the position is from another
+ * incarnation of the cluster, and INVALID_ARGUMENT if it names an unknown partition.
+ */
 export function indexesIn(
   { incarnation, partitions }: History,
   position: Position,
@@ -66,7 +75,7 @@ export function indexesIn(
 ): Position['indexes'] {
   const { indexes } = position;
   if (position.incarnation !== incarnation) {
-    const message = 'the position is of another history of this cluster: begin again without it';
+    const message = 'the position is from another incarnation of the cluster, for example from before a restore; retry without it';
     const [partition = 0] = indexes.keys();
     const available = formatPosition(incarnation, partition, 0);
     throw new MetadError('INCARNATION_CHANGED', message, { incarnation, available });

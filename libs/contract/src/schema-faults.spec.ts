@@ -30,7 +30,7 @@ describe('what is wrong with a request', () => {
     const wrong = { node: 7, port: 1.5, labels: [], tags: [], state: 'lost', isLive: 'yes' };
     const also = { id: 'x', since: 'now', at: true, ttlMs: null };
     expect(reasons(record, { ...wrong, ...also })).toEqual([
-      'data.node must be a text',
+      'data.node must be a string',
       'data.port must be a whole number',
       'data.labels must be an object',
       'data.tags must not be empty',
@@ -38,7 +38,7 @@ describe('what is wrong with a request', () => {
       'data.isLive must be true or false',
       'data.id must be a UUID',
       'data.since must be a time such as 2026-11-22T12:00:00Z',
-      'data.at must be a number or a text',
+      'data.at must be a number or a string',
       'data.ttlMs must be a whole number of milliseconds',
     ]);
     const limits = z.strictObject({ port: record.shape.port, tags: record.shape.tags });

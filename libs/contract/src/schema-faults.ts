@@ -1,6 +1,6 @@
 import { invalidArgument, unknownField, type FieldFault } from './faults.js';
 
-/** What a schema of zod finds wrong, as far as people are told of it. */
+/** The fields of a zod validation issue that are used to build error messages. */
 interface Issue {
   readonly code?: string;
   readonly path?: readonly PropertyKey[];
@@ -15,7 +15,7 @@ interface Issue {
   readonly keys?: readonly string[];
   readonly discriminator?: string;
   readonly errors?: readonly (readonly Issue[])[];
-  /** The schema that found it: an object's has a shape, a union's the values that tell it apart. */
+  /** The schema that raised the issue. It provides an object's keys or a union's discriminators. */
   readonly inst?: {
     readonly _zod: {
       readonly def: { readonly shape?: object };
@@ -24,7 +24,7 @@ interface Issue {
   };
 }
 
-/** A schema of zod, on which this library does not depend. */
+/** The part of a zod schema's interface that request validation uses. */
 export interface Schema<Value> {
   safeParse(
     value: unknown,
@@ -36,14 +36,14 @@ export interface Schema<Value> {
   };
 }
 
-/** What the schema reads in a request. Throws INVALID_ARGUMENT that names every fault. */
+/** Parses a request with a schema. Throws INVALID_ARGUMENT that lists every invalid field. */
 export function readWith<Value>(schema: Schema<Value>, request: unknown): Value {
   const { success, data, error } = schema.safeParse(request, IN_WORDS);
   if (!success) throw invalidArgument(toFaults(error?.issues as readonly Issue[], []));
   return data as Value;
 }
 
-/** The faults of what stands at `path` in a request. */
+/** Validates a value and returns its field errors. `path` is the value's place in the request. */
 export function faultsOf(schema: Schema<unknown>, value: unknown, path: string): FieldFault[] {
   const { error } = schema.safeParse(value, IN_WORDS);
   return error === undefined
@@ -68,7 +68,7 @@ const toFaults = (issues: readonly Issue[], root: readonly string[]): FieldFault
   });
 
 const TYPES: Readonly<Record<string, string>> = {
-  string: 'a text',
+  string: 'a string',
   number: 'a number',
   int: 'a whole number',
   boolean: 'true or false',
@@ -82,7 +82,10 @@ const FORMATS: Readonly<Record<string, string>> = {
 };
 const UNITS: Readonly<Record<string, string>> = { string: ' characters', array: ' entries' };
 
-/** Of unknown fields the message is the names that there are: the schema does not tell later. */
+/**
+ * Returns the message for a zod issue. For unknown fields it returns the valid field names instead,
+ * because the schema is no longer available when the suggestion is computed.
+ */
 function wordsOf(issue: Issue): string {
   const { code, expected = '', format = '', values, origin = '', inst, errors = [] } = issue;
   switch (code) {
@@ -91,7 +94,7 @@ function wordsOf(issue: Issue): string {
     case 'invalid_type':
       return `must be ${TYPES[expected] ?? expected}`;
     case 'invalid_format':
-      return `must be ${FORMATS[format] ?? 'of another form'}`;
+      return `must be ${FORMATS[format] ?? 'in the required format'}`;
     case 'invalid_value':
       return `must be ${listed(values)}`;
     case 'too_small': {
@@ -109,7 +112,7 @@ function wordsOf(issue: Issue): string {
       return `must be ${listed([...new Set(reasons)])}`;
     }
     default:
-      return 'is not possible here';
+      return 'has a value that is not allowed';
   }
 }
 

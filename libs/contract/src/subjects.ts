@@ -1,14 +1,12 @@
 import { invalidField } from './faults.js';
 
-/**
- * Every NATS subject of the service, made in one place. Tokens given here are already validated.
- */
+/** Returns builders for every NATS subject of the service. Callers must pass validated tokens. */
 export function subjectsUnder(prefix: string) {
   return {
     prefix,
     command: (namespace: string, command: string) => `${prefix}.cmd.${namespace}.${command}`,
     commands: `${prefix}.cmd.*.*`,
-    /** The same for a client that is to be known: the broker lets `user` alone publish there. */
+    /** Subject for authenticated commands. The broker lets only `user` publish to it. */
     commandBy: (user: string, namespace: string, command: string) =>
       `${prefix}.by.${user}.${namespace}.${command}`,
     commandsBy: `${prefix}.by.*.*.*`,
@@ -16,11 +14,14 @@ export function subjectsUnder(prefix: string) {
     queries: `${prefix}.query.*.*`,
     leaderCommand: (partition: number) => `${prefix}.p.${partition}.cmd`,
     leaderQuery: (partition: number) => `${prefix}.p.${partition}.query`,
-    /** From the node that knows who sent the command. For nodes alone: clients get `p.*.cmd`. */
+    /**
+     * Subject on which a node forwards a command with its sender's authenticated identity. Only
+     * nodes may publish to it; clients are permitted `p.*.cmd`.
+     */
     provedCommand: (partition: number, provedBy: string) =>
       `${prefix}.p.${partition}.cmd.by.${subjectToken(provedBy)}`,
     provedCommands: (partition: number) => `${prefix}.p.${partition}.cmd.by.*`,
-    /** Rows of the audit of one node as they are stored: for operators. */
+    /** Subject on which a node publishes its stored audit rows for operators. */
     audit: (node: string, kind: string) => `${prefix}.audit.${node}.${kind}`,
     watch: (namespace: string) => `${prefix}.watch.${namespace}`,
     watches: `${prefix}.watch.*`,
@@ -28,7 +29,7 @@ export function subjectsUnder(prefix: string) {
       `${prefix}.evt.${namespace}.${kind}.${tokensOf(id)}`,
     admin: (node: string, noun: string, verb: string) => `${prefix}.admin.${node}.${noun}.${verb}`,
     adminOf: (node: string) => `${prefix}.admin.${node}.*.*`,
-    /** Administration that nodes ask of one another; operators have no permission for it. */
+    /** Subject for administrative requests between nodes. Operators have no permission for it. */
     peer: (node: string, noun: string, verb: string) => `${prefix}.p.${node}.${noun}.${verb}`,
     peerOf: (node: string) => `${prefix}.p.${node}.*.*`,
     raft: (cluster: string, node: string) => `${prefix}.raft.${cluster}.${node}`,
@@ -38,29 +39,34 @@ export function subjectsUnder(prefix: string) {
 
 export type Subjects = ReturnType<typeof subjectsUnder>;
 
-/** Matches what may stand as a namespace, node or cluster name. */
+/** Matches a valid namespace, node or cluster name. */
 export const NAME_TOKEN = /^[A-Za-z0-9_-]{1,64}$/;
 
-export const NAME_RULE = 'must be 1 to 64 of A-Z a-z 0-9 _ -';
+export const NAME_RULE = 'must be 1 to 64 of the characters A-Z a-z 0-9 _ -';
 
-/** Throws INVALID_ARGUMENT for what is none. */
+/** Returns a namespace, node or cluster name if it is valid. Throws INVALID_ARGUMENT otherwise. */
 export function mustBeName(field: string, text: string): string {
   if (NAME_TOKEN.test(text)) return text;
   throw invalidField(field, NAME_RULE);
 }
 
-/** Where a query or a watch names its namespace: all of them. No record can lie there. */
+/** The namespace with which a query or watch selects all namespaces. It cannot hold records. */
 export const ALL_NAMESPACES = '_all';
 
 const BY_NAMESPACE = '.{namespace}';
 
-/** Where clients are answered if nothing else is said: a node may insist on it, and none minds. */
+/**
+ * The default prefix of clients' reply subjects. Every node accepts it, and a node may require it.
+ */
 export const INBOX_PREFIX = `_INBOX${BY_NAMESPACE}`;
 
-/** Whether a prefix of inboxes, as settings give it, ends with a place for the namespace. */
+/** Returns true if a configured inbox prefix ends with the `{namespace}` placeholder. */
 export const isByNamespace = (prefix: string): boolean => prefix.endsWith(BY_NAMESPACE);
 
-/** Where the inboxes lie of those who ask about a namespace; null: what all have in common. */
+/**
+ * Returns the prefix of reply subjects for requests to a namespace. For a null namespace, returns
+ * the part of the prefix that all namespaces share.
+ */
 export function inboxPrefixOf(prefix: string, namespace: string | null): string {
   if (!isByNamespace(prefix)) return prefix;
   const common = prefix.slice(0, -BY_NAMESPACE.length);
@@ -68,8 +74,9 @@ export function inboxPrefixOf(prefix: string, namespace: string | null): string 
 }
 
 /**
- * Percent-encodes what a NATS subject token cannot hold (dots, wildcards, white space, `%`) and
- * what `encodeURIComponent` does, in upper case as RFC 3986 has it: `decodeURIComponent` reads it.
+ * Percent-encodes a string for use as a NATS subject token. It escapes dots, wildcards and
+ * everything that `encodeURIComponent` escapes, with upper-case hex digits as in RFC 3986, so that
+ * `decodeURIComponent` reverses it.
  */
 export function subjectToken(text: string): string {
   if (NAME_TOKEN.test(text)) return text;
@@ -77,11 +84,13 @@ export function subjectToken(text: string): string {
   return encodeURIComponent(text).replace(/[.*>!'()~]/g, (char) => `%${hexOf(char)}`);
 }
 
-/** The parts of an id as tokens; most need no escapes. */
+/** Converts the `/`-separated parts of a record id to subject tokens. Most ids need no escaping. */
 const tokensOf = (id: string): string =>
   /[^\w/-]/.test(id) ? id.split('/').map(subjectToken).join('.') : id.replaceAll('/', '.');
 
-/** What `subjectToken` made a token of; any other token as it is. */
+/**
+ * Decodes a percent-encoded subject token. A token that cannot be decoded is returned unchanged.
+ */
 export function subjectText(token: string): string {
   try {
     return decodeURIComponent(token);

@@ -1,22 +1,25 @@
 /** A nominal type over a primitive: a Term is not a LogIndex although both are integers. */
 export type Brand<T, Name extends string> = T & { readonly __brand: Name };
 
-/** Raft term: a positive integer that only grows; 0 before the first election. */
+/** A Raft term. It only increases, and is 0 before the first election. */
 export type Term = Brand<number, 'Term'>;
-/** Position in one partition's log, from 1; 0 means "before the first entry". */
+/**
+ * Index of an entry in a partition's log, starting at 1. Index 0 means "before the first entry".
+ */
 export type LogIndex = Brand<number, 'LogIndex'>;
 /** Raft group number: 0 is the system partition, user partitions start at 1. */
 export type PartitionId = Brand<number, 'PartitionId'>;
-/** Name of a running process, unique in its cluster, one NATS subject token. */
+/** Name of a node. It is unique in the cluster and is a valid NATS subject token. */
 export type NodeName = Brand<string, 'NodeName'>;
 /**
- * Log time: milliseconds since the epoch by the wall clock of the leader that proposed an entry.
- * For people and deadlines: it may be wrong, and the next entry's may be earlier.
+ * The time of a log entry, in milliseconds since the epoch by the wall clock of the leader that
+ * proposed it. It is used for display and for deadlines. It may be wrong, and a later entry may
+ * have an earlier time.
  */
 export type LogTime = Brand<number, 'LogTime'>;
 /**
- * Age of a partition: milliseconds that have really passed while it was led, by the monotonic
- * clocks of its leaders. Leases, times to live and deduplication run on it; no wall clock moves it.
+ * Milliseconds that a partition has spent with a leader, measured by its leaders' monotonic clocks.
+ * Leases, times to live and deduplication use this age, so wall clock changes do not affect them.
  */
 export type LogAge = Brand<number, 'LogAge'>;
 

@@ -1,12 +1,14 @@
 /**
- * JSON with sorted keys, so that the same data always has the same text: `jsonb` keeps neither the
- * order of keys nor spacing, and a row read back must hash as it did when it was written.
+ * Serializes a value as JSON with sorted keys, so that equal data always yields the same string.
+ * PostgreSQL's `jsonb` preserves neither key order nor spacing, and a row must have the same hash
+ * when it is read back.
  */
 export const canonicalJson = (value: unknown): string => JSON.stringify(sorted(value) ?? null);
 
 /**
- * The same data with the keys of every object inserted in ascending order; what is in order is not
- * copied. (Keys that are array indexes come first whatever is done: always in the same order too.)
+ * Returns the value with the keys of every object in ascending order. Objects that are already
+ * sorted are not copied. JavaScript always lists integer keys first, but their order is
+ * deterministic too.
  */
 function sorted(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || isInOrder(value)) return value;

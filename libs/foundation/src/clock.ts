@@ -1,8 +1,11 @@
-/** Time as an input. Adapters: `systemClock` of `@metad/client`, virtual time in the simulation. */
+/**
+ * The source of time and timers. `systemClock` in `@metad/client` uses real time, and the
+ * simulation uses virtual time.
+ */
 export interface Clock {
-  /** Wall clock, milliseconds since the epoch; may jump. */
+  /** Returns the wall clock time in milliseconds since the epoch. The value may jump. */
   now(): number;
-  /** Monotonic milliseconds from an arbitrary origin; never goes back. */
+  /** Returns monotonic time in milliseconds from an arbitrary origin. The value never decreases. */
   monotonic(): number;
   /** Calls `callback` once after `delayMs`; returns a function that cancels it. */
   after(delayMs: number, callback: () => void): () => void;

@@ -1,19 +1,20 @@
-/** One sample of a metric, in the words of prom-client. */
+/** One sample of a metric, in the format that prom-client expects. */
 interface Sample {
   readonly metricName: string;
   readonly labels: Record<string, string>;
   readonly value: number;
 }
 
-/** Seconds: from what a look-up in memory takes to what only a lost leader explains. */
+/** Upper bounds of the buckets in seconds, from an in-memory lookup to a leader failover. */
 const BOUNDS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10];
 
 /**
- * A histogram of durations without labels: an observation is a short search and two additions in
- * arrays made once. prom-client's own hashes labels each time, which a command would pay for.
+ * A histogram of durations without labels. An observation costs a short search and two additions,
+ * and allocates nothing. The histogram of prom-client hashes its labels on every observation, which
+ * would slow down every command.
  */
 export class FixedHistogram {
-  /** The last one is for what is above all bounds. */
+  /** Number of observations per bucket. The last bucket counts values above all bounds. */
   private readonly counts = new Float64Array(BOUNDS.length + 1);
   private sum = 0;
 
@@ -29,7 +30,7 @@ export class FixedHistogram {
     this.sum += seconds;
   }
 
-  /** What a registry asks of its metrics. */
+  /** Returns the histogram's samples. A prom-client registry calls this method on every scrape. */
   get(): Promise<{ name: string; help: string; type: 'histogram'; values: Sample[] }> {
     const { name, help, sum } = this;
     const values: Sample[] = [];

@@ -1,3 +1,7 @@
+/**
+ * Small utilities that every other library uses: branded types, assertions, the clock and random
+ * number ports, and formatting helpers. Nothing here performs I/O or reads the system time.
+ */
 export { canonicalJson } from './canonical-json.js';
 export { isObject } from './is-object.js';
 export { invariant, unreachable } from './invariant.js';

@@ -1,11 +1,14 @@
-/** A broken invariant: this program is wrong, and must stop before it says something false. */
+/**
+ * Thrown when an invariant does not hold. This indicates a bug, and the affected code must stop
+ * before it returns a wrong result.
+ */
 export class InvariantViolation extends Error {
   override readonly name = 'InvariantViolation';
 }
 
 /**
- * Asserts, in production too. `message` states what should have held, in words an operator can
- * report. Keep the message a constant: it is evaluated on hot paths.
+ * Asserts a condition, in production too. `message` states the expected condition in words that an
+ * operator can report. Pass a constant message, because it is evaluated on hot paths.
  */
 export function invariant(condition: boolean, message: string): asserts condition {
   if (!condition) throw new InvariantViolation(`invariant broken: ${message}`);

@@ -1,6 +1,6 @@
-/** One line of a node's log, as far as a reader understands it. */
+/** One parsed line of a node's log output. */
 export interface LogLine {
-  /** 10 trace, 20 debug, 30 info, 40 warn, 50 error, 60 fatal. */
+  /** The log level: 10 trace, 20 debug, 30 info, 40 warn, 50 error, 60 fatal. */
   readonly level: number;
   readonly message: string;
   readonly fields: Readonly<Record<string, unknown>>;
@@ -16,10 +16,10 @@ const LEVELS: Readonly<Record<string, number>> = {
 };
 const NAMES = new Map(Object.entries(LEVELS).map(([name, level]) => [level, name.toUpperCase()]));
 const levelNameCharsMax = 5;
-/** What is not JSON comes from outside the logger: a crash, a warning of Node's. */
+/** Level for output that is not JSON, such as a crash report or a Node.js warning. */
 const unstructuredLevel = LEVELS['error'] ?? 50;
 
-/** The same in every line of a node, or what the reader knows already. */
+/** Log fields that are not displayed, because they are constant for a node or shown elsewhere. */
 const HIDDEN = new Set(['time', 'pid', 'hostname', 'node', 'cluster', 'name', 'v']);
 const detailCharsMax = 400;
 const stackLinesMax = 12;
@@ -37,12 +37,15 @@ export function parseLogLine(text: string): LogLine {
       };
     }
   } catch {
-    // Falls through: plain text.
+    // The line is not JSON, so it is treated as plain text below.
   }
   return { level: unstructuredLevel, message: text, fields: {} };
 }
 
-/** `slow  ms=7 partition=3`; the stack of an error follows on lines of its own. */
+/**
+ * Formats a log message with its fields, such as `slow ms=7 partition=3`. The stack trace of an
+ * error follows on separate lines.
+ */
 export function sentenceOf({ message, fields }: LogLine): string {
   const shown = Object.entries(fields).filter(([key]) => !HIDDEN.has(key));
   const details = shown.map(([key, value]) => `${key}=${textOf(value)}`).join(' ');
@@ -50,7 +53,7 @@ export function sentenceOf({ message, fields }: LogLine): string {
   return [sentence, ...shown.flatMap(([, value]) => stackOf(value))].join('\n');
 }
 
-/** A JSON line of the logger as a person reads it: `12:00:05.123  WARN slow  ms=7`. */
+/** Formats a JSON log line for a terminal, such as `12:00:05.123  WARN slow  ms=7`. */
 export function readableLine(text: string, isColourful: boolean): string {
   const line = parseLogLine(text);
   const { time } = line.fields;
@@ -64,7 +67,7 @@ function coloured(text: string, level: number): string {
   return `\u001b[${colour}m${text}\u001b[0m`;
 }
 
-/** What others have sent may stand in a line: it shall not command the terminal. */
+/** Replaces control characters, so that client input in a log line cannot control the terminal. */
 const printable = (text: string): string => text.replace(/\p{Cc}/gu, ' ');
 
 function textOf(value: unknown): string {
@@ -78,7 +81,7 @@ function stackOf(value: unknown): string[] {
   return calls.slice(0, stackLinesMax).map((line) => `    ${printable(line).trim()}`);
 }
 
-/** An error as the logger writes it. */
+/** Returns true if the value is an error object as the logger serializes it. */
 function isError(value: unknown): value is { readonly message: string; readonly stack: string } {
   if (typeof value !== 'object' || value === null) return false;
   const { message, stack } = value as Record<string, unknown>;

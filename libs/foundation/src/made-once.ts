@@ -1,4 +1,7 @@
-/** Makes something of each object when it is first asked for, and keeps it with the object. */
+/**
+ * Wraps a function so that its result is computed once per argument object, and cached for as long
+ * as that object lives.
+ */
 export function madeOnce<Source extends object, Made extends object>(
   make: (source: Source) => Made,
 ): (source: Source) => Made {
@@ -12,7 +15,7 @@ export function madeOnce<Source extends object, Made extends object>(
   };
 }
 
-/** Makes something when it is first asked for. */
+/** Wraps a factory so that it runs on the first call, and later calls return the same object. */
 export function once<Made extends object>(make: () => Made): () => Made {
   let made: Made | null = null;
   return () => (made ??= make());

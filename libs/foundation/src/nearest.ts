@@ -1,10 +1,10 @@
 const editsMax = 3;
-/** One edit for so many letters: `HOST` is no misspelt `NODE`. */
+/** One edit is allowed per this many letters, so that `NODE` is not suggested for `HOST`. */
 const lettersPerEdit = 3;
-/** No name that people choose is longer; a stranger's is not compared. */
+/** Longer names get no suggestion, which bounds the CPU time spent on untrusted input. */
 const lettersMax = 64;
 
-/** The known name that the fewest edits lead to, or null when none is near. */
+/** Returns the known name with the smallest edit distance to `name`, or null if none is close. */
 export function nearest(name: string, known: Iterable<string>): string | null {
   if (name.length > lettersMax) return null;
   const allowed = Math.min(editsMax, Math.max(1, Math.floor(name.length / lettersPerEdit)));
@@ -20,8 +20,8 @@ export function nearest(name: string, known: Iterable<string>): string | null {
 }
 
 /**
- * Levenshtein's distance, where two neighbours that changed places are one edit, too. Gives up at
- * `tooMany`.
+ * Returns the Levenshtein distance, counting a swap of two adjacent letters as one edit. Returns
+ * `tooMany` as soon as the distance is known to reach that limit.
  */
 function editsBetween(from: string, to: string, tooMany: number): number {
   if (Math.abs(from.length - to.length) >= tooMany) return tooMany;

@@ -1,8 +1,8 @@
-/** Chance as an input: a seeded generator (xoshiro128**), so that every run can be repeated. */
+/** A seeded random number generator (xoshiro128**), so that every run can be reproduced. */
 export interface Random {
-  /** Uniform integer in [0, bound). `bound` is 1 … 2³². */
+  /** Returns a uniformly distributed integer in [0, bound). `bound` must be between 1 and 2³². */
   below(bound: number): number;
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   fraction(): number;
 }
 
@@ -22,7 +22,7 @@ function spread(seed: number): [number, number, number, number] {
 
 const rotateLeft = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits));
 
-/** A generator whose whole sequence is determined by `seed` (any integer). */
+/** Creates a random number generator whose sequence is determined by `seed`, any integer. */
 export function seededRandom(seed: number): Random {
   let [a, b, c, d] = spread(seed);
   const word = (): number => {

@@ -1,6 +1,6 @@
 import type { Clock } from './clock.js';
 
-/** Work that is done again and again: a round begins `everyMs` after the one before has ended. */
+/** Runs a task repeatedly. Each run starts `everyMs` after the previous run has ended. */
 export class Rounds {
   private cancel: () => void = () => undefined;
   private atWork: Promise<void> | null = null;
@@ -10,7 +10,10 @@ export class Rounds {
     private readonly clock: Clock,
     private readonly everyMs: number,
     private readonly round: () => Promise<void> | void,
-    /** Hears of rounds that failed; the next one comes. Without it a failure ends the process. */
+    /**
+     * Receives the error of a failed run, and the next run is still scheduled. Without this
+     * handler, a failed run ends the process.
+     */
     private readonly onTrouble?: (error: unknown) => void,
   ) {}
 
@@ -18,7 +21,7 @@ export class Rounds {
     if (!this.isOver) this.cancel = this.clock.after(firstAfterMs, this.run);
   }
 
-  /** For good. Resolves when the round under way has ended. */
+  /** Stops the task permanently. Resolves when the current run has ended. */
   async stop(): Promise<void> {
     this.isOver = true;
     this.cancel();

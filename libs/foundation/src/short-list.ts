@@ -1,10 +1,10 @@
-/** Nothing, shared: a list that is mostly empty costs nothing while it is. */
+/** A shared empty array, which avoids an allocation for lists that are usually empty. */
 export const NONE: readonly never[] = [];
 
 /**
- * `list` with `item` behind it, for lists that are made anew all the time and seldom hold more than
- * two items: `push` gives a new list room for seventeen. Start from `NONE`, and put the result in
- * the place of `list`: a longer one is the same, grown.
+ * Appends an item to a short-lived list that rarely holds more than two items. `push` would
+ * allocate room for 17 items. Start with `EMPTY_LIST`, and always replace `list` with the result: a
+ * list of two or more items is modified in place.
  */
 export function withItem<T>(list: readonly T[], item: T): readonly T[] {
   if (list.length === 0) return [item];

@@ -1,19 +1,22 @@
 import type { NodeName, PartitionId } from '@metad/foundation';
 
-/** A node that could vote. */
+/** A node that can be chosen as a voter of a partition. */
 export interface Place {
   readonly node: NodeName;
-  /** What fails together with it: a rack, a data centre. */
+  /** The node's failure domain, such as a rack or a data centre. */
   readonly zone?: string | undefined;
 }
 
-/** More voters would slow every commit and add little safety; an even number adds none at all. */
+/**
+ * Returns the number of voters for a cluster size. More than five would slow every commit for
+ * little extra safety, and four tolerate no more failures than three.
+ */
 const votersFor = (nodes: number): number => (nodes >= 5 ? 5 : Math.min(nodes, 3));
 
 /**
- * Who should vote in a partition, sorted: spread over the zones first, then at random, but always
- * the same for the same nodes. So each votes in about as many partitions as the others, and one
- * that comes or goes changes the voters of few.
+ * Returns the sorted voters for a partition. Voters are spread across zones first and then ranked
+ * by a hash, so the same nodes always give the same result. Each node votes in about the same
+ * number of partitions, and adding or removing a node changes few of them.
  */
 export function chooseVoters(partition: PartitionId, places: readonly Place[]): NodeName[] {
   const rest = places
@@ -33,7 +36,7 @@ export function chooseVoters(partition: PartitionId, places: readonly Place[]): 
   return chosen.sort();
 }
 
-/** A number that looks random, of the partition and the name (FNV-1a, then mixed). */
+/** Hashes a partition number and node name to a pseudo-random rank (FNV-1a with a final mix). */
 function rankOf(partition: PartitionId, node: NodeName): number {
   let hash = 0x811c9dc5 ^ partition;
   for (const letter of node) hash = Math.imul(hash ^ letter.charCodeAt(0), 0x01000193);

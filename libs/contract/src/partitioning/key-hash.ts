@@ -3,14 +3,14 @@ import xxhash from 'xxhash-wasm';
 import type { XXHashAPI } from 'xxhash-wasm';
 
 /**
- * xxHash64 of keys, in the two foldings the contract knows. The hash is WebAssembly, whose
- * instantiation is asynchronous: `await loadHasher()` once at start, after which every function
- * here is synchronous and pure. A call costs about 0.1 µs.
+ * Hashes keys with xxHash64 and reduces the result to 32 bits. The hash is implemented in
+ * WebAssembly, which loads asynchronously, so call `await loadHasher()` once at startup. After
+ * that, every function here is synchronous and pure. A call costs about 0.1 µs.
  */
 let hasher: XXHashAPI | null = null;
 let loading: Promise<void> | null = null;
 
-/** One 64-bit word seen as two signed and two unsigned halves: cheaper than BigInt arithmetic. */
+/** Typed array views split a 64-bit hash into 32-bit halves faster than BigInt arithmetic does. */
 const word = new BigUint64Array(1);
 const signedHalves = new Int32Array(word.buffer);
 const unsignedHalves = new Uint32Array(word.buffer);
@@ -27,17 +27,17 @@ export function loadHasher(): Promise<void> {
 }
 
 function hash(text: string): void {
-  invariant(hasher !== null, 'loadHasher() is awaited before a key is hashed');
+  invariant(hasher !== null, 'loadHasher() must be awaited before a key is hashed');
   word[0] = hasher.h64(text);
 }
 
-/** The low half as a signed integer (an `int` cast, as the contract's routing rule has it). */
+/** Returns the low 32 bits of a key's hash as a signed integer. Partition routing uses them. */
 export function hashLowSigned(text: string): number {
   hash(text);
   return signedHalves[LOW] as number;
 }
 
-/** The high half, 0 … 2³²−1: where a hash shard map puts a key (contract, "Queries"). */
+/** Returns the high 32 bits of a key's hash, unsigned. Hash shard maps use them to place a key. */
 export function hashHigh(text: string): number {
   hash(text);
   return unsignedHalves[HIGH] as number;

@@ -1,18 +1,18 @@
 import type { PartitionId } from '@metad/foundation';
 
-/** Points [start, end) belong to `partition`. */
+/** A range [start, end) of the hash space that belongs to one partition. */
 export interface PointRange {
   readonly start: number;
   readonly end: number;
   readonly partition: PartitionId;
 }
 
-/** What a client routes by: plain JSON. */
+/** The partition map as plain JSON. Clients use it to route requests to partitions. */
 export interface PartitionMapData {
-  /** Version of this layout. */
+  /** Version of this JSON format. */
   readonly format: 1;
-  /** +1 on every change of the map. */
+  /** Incremented on every change of the partition map. */
   readonly generation: number;
-  /** Cover [0, 2³¹) without gap or overlap, in order. */
+  /** Sorted hash ranges that cover [0, 2³¹) without gaps or overlaps. */
   readonly ranges: readonly PointRange[];
 }

@@ -43,6 +43,6 @@ describe('partition map', () => {
   it('refuses a map with a gap', () => {
     const { data } = mapOf(2);
     const broken = { ...data, ranges: data.ranges.slice(1) };
-    expect(() => PartitionMap.from(broken)).toThrow('ranges follow without gap');
+    expect(() => PartitionMap.from(broken)).toThrow('ranges must be contiguous');
   });
 });

@@ -4,9 +4,9 @@ import type { PartitionMapData, PointRange } from './partition-map-data.js';
 import { POINTS } from './routing-key.js';
 import type { Point } from './routing-key.js';
 
-/** Which partition owns a point. Immutable. */
+/** An immutable map from points in the hash space to the partitions that own them. */
 export class PartitionMap {
-  /** First points of the ranges, for the binary search. */
+  /** The start of each hash range, for binary search. */
   private readonly starts: Float64Array;
   private readonly ids: readonly PartitionId[];
 
@@ -15,20 +15,20 @@ export class PartitionMap {
     this.ids = [...new Set(data.ranges.map(({ partition }) => partition))].sort((a, b) => a - b);
   }
 
-  /** Checks the data's shape; throws `InvariantViolation` on a gap or overlap. */
+  /** Creates a partition map. Throws `InvariantViolation` if the ranges have a gap or overlap. */
   static from(data: PartitionMapData): PartitionMap {
     let end = 0;
     for (const range of data.ranges) {
-      invariant(range.start === end && range.end > range.start, 'ranges follow without gap');
+      invariant(range.start === end && range.end > range.start, 'partition ranges must be contiguous');
       end = range.end;
     }
-    invariant(end === POINTS, 'ranges cover every point');
+    invariant(end === POINTS, 'partition ranges must cover the whole hash space');
     return new PartitionMap(data);
   }
 
   /**
-   * The points in equal shares; the first (2³¹ mod n) ranges are one point longer. Every node
-   * computes the same map from the number of partitions that the cluster began with.
+   * Divides the hash space into `n` equal ranges, of which the first (2³¹ mod n) are one point
+   * longer. Every node computes the same map from the cluster's initial number of partitions.
    */
   static ofEqualShares(partitions: number): PartitionMap {
     invariant(partitions >= 1, 'a cluster has at least one user partition');
@@ -48,7 +48,7 @@ export class PartitionMap {
     return this.data.generation;
   }
 
-  /** The owner of a point. */
+  /** Returns the partition that owns a point of the hash space. */
   ownerOf(point: Point): PartitionId {
     return this.rangeOf(point).partition;
   }
@@ -64,7 +64,7 @@ export class PartitionMap {
     return this.data.ranges[low] as PointRange;
   }
 
-  /** User partitions in order. */
+  /** Returns the ids of the user partitions in ascending order. */
   partitions(): readonly PartitionId[] {
     return this.ids;
   }

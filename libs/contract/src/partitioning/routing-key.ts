@@ -1,23 +1,24 @@
 import type { Brand } from '@metad/foundation';
 import { hashLowSigned } from './key-hash.js';
 
-/** Where a routing key lies: an integer in 0 … 2³¹−1. */
+/** The position of a routing key in the hash space, an integer from 0 to 2³¹−1. */
 export type Point = Brand<number, 'Point'>;
 
-/** Number of points; ranges are cut out of [0, POINTS). */
+/** Size of the hash space that the partitions divide among themselves. */
 export const POINTS = 0x8000_0000;
 
 /**
- * Point of the part before the last `/`, or of the whole key when there is none: records that
- * share a prefix share a partition. Source: contract, "Routing"; the rule is Kommander's.
+ * Hashes the part of a key before its last `/`, or the whole key if it has none, so that records
+ * with the same prefix are in the same partition. This is the routing rule of Kommander.
  */
 export function getPartitionKey(key: string): Point {
   const slash = key.lastIndexOf('/');
   return getPrefixPartitionKey(slash < 0 ? key : key.slice(0, slash));
 }
 
-/** Point of the whole string. */
+/** Hashes a whole string to a point in the hash space. */
 export function getPrefixPartitionKey(prefix: string): Point {
   const magnitude = Math.abs(hashLowSigned(prefix));
-  return (magnitude === POINTS ? 0 : magnitude) as Point; // −2³¹ has no absolute value in int.
+  // The absolute value of −2³¹ does not fit in 31 bits, so it maps to 0.
+  return (magnitude === POINTS ? 0 : magnitude) as Point;
 }

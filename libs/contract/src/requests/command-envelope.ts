@@ -11,16 +11,18 @@ const plainText = (charsMax: number) =>
     .max(charsMax)
     .regex(/^[^\p{Cc}\p{Cs}]*$/u, 'must not contain control characters or half a surrogate pair');
 
-/** What a caller calls itself. */
+/** The actor name that a caller supplies. It must not look like an authenticated identity. */
 const claimedActor = plainText(256).refine((name) => !looksProved(name), CLAIM_RULE);
 
-/** The envelope around every command; `data` and `expect` are checked by the command's kind. */
+/**
+ * Schema of the fields common to all commands. The command's kind validates `data` and `expect`.
+ */
 export const commandEnvelope = z.strictObject({
-  commandId: z.uuid().describe('Repeat it in every retry.'),
+  commandId: z.uuid().describe('Unique id of the command. Send the same id in every retry.'),
   data: z.record(z.string(), z.unknown()),
   expect: z
     .record(z.string(), z.unknown())
-    .describe('{version}, {absent}, {exists} or named fields')
+    .describe('Precondition: {version}, {absent}, {exists}, or field values that the record must have.')
     .optional(),
   deadline: z.iso.datetime({ offset: true }).optional(),
   meta: z
@@ -37,12 +39,12 @@ export const commandEnvelope = z.strictObject({
   command: z.string().optional(),
 });
 
-/** `SetRecord` in the envelope that every command has. */
+/** Schema of a `SetRecord` request, which uses the common command envelope. */
 export const settingEnvelope = commandEnvelope.omit({ command: true }).extend({
   namespace: z
     .string()
     .regex(NAME_TOKEN, NAME_RULE)
-    .refine((name) => name !== ALL_NAMESPACES, 'must be that of the record'),
+    .refine((name) => name !== ALL_NAMESPACES, `must be the record's own namespace, not ${ALL_NAMESPACES}`),
   data: z.looseObject({ kind: z.string() }),
 }) as unknown as z.ZodType<Setting>;
 
@@ -50,7 +52,7 @@ export interface Setting extends CommandRequest {
   readonly namespace: string;
 }
 
-/** The same from another node, which knows who asked for it. */
+/** Schema of a `SetRecord` request that another node forwards with the caller's identity. */
 export const passedSetting = z
   .looseObject({ provedBy: z.string().optional() })
   .transform(({ provedBy = null, ...setting }) => {
@@ -60,9 +62,9 @@ export const passedSetting = z
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[1-8][0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
 
 /**
- * An id, an object and two names, which were read already, are all that most commands hold: those
- * pass without the schema, which costs ten times as much. What is not plainly right is for the
- * schema to judge.
+ * Fast path for the common envelope that has only a command id, a data object, and the namespace
+ * and command names, which were validated earlier. The schema costs ten times as much, so it runs
+ * only if this check returns false.
  */
 function isPlainlyRight(value: Readonly<Record<string, unknown>>): boolean {
   const { commandId, data } = value;
@@ -75,7 +77,7 @@ function isPlainlyRight(value: Readonly<Record<string, unknown>>): boolean {
   return true;
 }
 
-/** Throws INVALID_ARGUMENT naming every field at fault. */
+/** Validates a command envelope. Throws INVALID_ARGUMENT that lists every invalid field. */
 export function parseEnvelope(value: Readonly<Record<string, unknown>>): CommandRequest {
   if (!isPlainlyRight(value)) readWith(commandEnvelope, value);
   return value as unknown as CommandRequest;

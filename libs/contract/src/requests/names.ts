@@ -4,31 +4,32 @@ import { invalidField } from '../faults.js';
 const nameCharsMax = 64;
 
 /**
- * A name may stand in the subject or path, in the body, or in both alike. `sentTo` is null where
- * the subject names none. Throws INVALID_ARGUMENT.
+ * Returns a name that a request gives in its subject or path (`sentTo`, null if absent), in its
+ * body, or in both. Throws INVALID_ARGUMENT if the name is missing or invalid, or if the two
+ * differ.
  */
 export function nameOf(field: string, sentTo: string | null, inBody: unknown): string {
   if (inBody === undefined && sentTo !== null) return sentTo;
   if (inBody === undefined) throw invalidField(field, 'is required');
   if (typeof inBody !== 'string' || inBody.length > nameCharsMax) {
-    throw invalidField(field, `must be a text of up to ${nameCharsMax} characters`);
+    throw invalidField(field, `must be a string of up to ${nameCharsMax} characters`);
   }
   if (sentTo === null || inBody === sentTo) return inBody;
-  throw invalidField(field, `differs from ${sentTo}, where the request was sent`);
+  throw invalidField(field, `differs from ${sentTo}, which the request's subject or path names`);
 }
 
 export const namespaceOf = (sentTo: string | null, inBody: unknown): string =>
   mustBeName('namespace', nameOf('namespace', sentTo, inBody));
 
-/** A command is for one namespace. Throws INVALID_ARGUMENT. */
+/** Throws INVALID_ARGUMENT if a command addresses all namespaces instead of one. */
 export function mustBeForOne(namespace: string): void {
   if (namespace !== ALL_NAMESPACES) return;
-  const reason = `${ALL_NAMESPACES} spans all namespaces: a command is for one of them`;
+  const reason = `${ALL_NAMESPACES} spans all namespaces, but a command must name a single namespace`;
   throw invalidField('namespace', reason);
 }
 
-/** And so is a query about one record. Throws INVALID_ARGUMENT. */
+/** Throws INVALID_ARGUMENT if a query for a single record addresses all namespaces. */
 export function mustBeAboutOne(namespace: string, query: string): void {
   if (namespace !== ALL_NAMESPACES) return;
-  throw invalidField('namespace', `must be one: ${query} is about one record`);
+  throw invalidField('namespace', `must be a single namespace, because ${query} reads one record`);
 }

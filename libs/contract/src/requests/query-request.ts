@@ -4,7 +4,7 @@ import { LIMITS } from '../limits.js';
 import type { Consistency, QueryRequest } from '../envelope.js';
 import { z } from 'zod';
 
-/** A request whose every field has been checked. */
+/** A query request whose fields have all been validated. */
 export interface CheckedRequest {
   readonly namespace: string;
   readonly params: Readonly<Record<string, unknown>>;
@@ -19,14 +19,14 @@ const levels = ['linearizable', 'session', 'bounded', 'any'] as const;
 
 const positionCharsMax = 1_048_576;
 
-/** What stands beside the parameters of every query. */
+/** Schema of the options that every query accepts besides its parameters. */
 export const queryEnvelope = z
   .strictObject({
-    consistency: z.enum(levels).default('linearizable').describe('linearizable unless given'),
+    consistency: z.enum(levels).default('linearizable').describe('Consistency level of the read. The default is linearizable.'),
     position: z.string().max(positionCharsMax).optional(),
     maxLagMs: z.number().min(0).max(3_600_000).optional(),
     limit: z.int().min(1).max(LIMITS.pageItemsMax).optional(),
-    // Of events it is a position.
+    // The cursor of an event query is a position, so it has the same length limit.
     cursor: z.string().max(positionCharsMax).optional(),
   })
   .refine(({ consistency, maxLagMs }) => consistency !== 'bounded' || maxLagMs !== undefined, {
@@ -35,7 +35,9 @@ export const queryEnvelope = z
     when: () => true,
   });
 
-/** Throws INVALID_ARGUMENT that names every faulty field of envelope and parameters. */
+/**
+ * Validates a query's options and parameters. Throws INVALID_ARGUMENT listing all invalid fields.
+ */
 export function parseRequest(
   namespace: string,
   schema: z.ZodType,

@@ -42,7 +42,7 @@ describe('a request body', () => {
   it('names a number that would become another', () => {
     const text = '{"data":{"id":9223372036854775807,"ids":[1,18446744073709551616],"far":1e999}}';
     expect(fields(refusal(text)).sort()).toEqual(['data.far', 'data.id', 'data.ids.1']);
-    expect(refusal(text).message).toContain('send it as a text');
+    expect(refusal(text).message).toContain('send it as a string');
   });
 
   it.each([

@@ -4,11 +4,15 @@ import { lostNumbersInfinite } from '../exact-json.js';
 import { MetadError } from '../errors.js';
 import { isObject } from '@metad/foundation';
 
-/** A request. `body` is what the log will keep, and `value` was parsed from exactly those bytes. */
+/**
+ * A parsed request body. The log stores `body`, and `value` was parsed from exactly those bytes.
+ */
 export interface RequestBody {
   readonly value: Readonly<Record<string, unknown>>;
   readonly body: Uint8Array;
-  /** Id of a Nest `ClientProxy` packet around the request, to be answered in its own form. */
+  /**
+   * Id of the Nest `ClientProxy` packet that wrapped the request. The reply uses that format too.
+   */
   readonly packetId: string | null;
 }
 
@@ -16,9 +20,9 @@ const faultsMax = 20;
 const depthMax = 32;
 
 /**
- * Bytes → JSON object. Throws TOO_LARGE beyond `bytesMax`, INVALID_ARGUMENT for what is not UTF-8,
- * not JSON, not an object, nested too deep, holds a number that would become another, or names a
- * property that would touch a prototype.
+ * Parses a request body into a JSON object. Throws TOO_LARGE if it exceeds `bytesMax`. Throws
+ * INVALID_ARGUMENT if it is not a UTF-8 JSON object, is nested too deeply, contains a number that
+ * would lose precision, or has a `__proto__` property.
  */
 export function readRequestBody(data: Uint8Array, bytesMax: number): RequestBody {
   if (data.length > bytesMax) throw tooLarge(bytesMax);
@@ -31,19 +35,22 @@ export function readRequestBody(data: Uint8Array, bytesMax: number): RequestBody
     inspect(packet === null ? seen : (seen['data'] as typeof seen));
   }
   if (packet === null) return { value, body: data, packetId: null };
-  // Written anew without the packet, and read again: the other replicas will know this text alone.
+  // Serialize the request without its packet and parse it again, because the other replicas will
+  // see only these bytes.
   const own = JSON.stringify(packet.data);
   return { value: parseObject(own), body: Buffer.from(own), packetId: packet.id };
 }
 
-/** Also for a body that is refused before all of it has come. */
+/** Creates the TOO_LARGE error, also for a body that is rejected before it has fully arrived. */
 export const tooLarge = (max: number): MetadError =>
   new MetadError('TOO_LARGE', `the request is larger than requestBytesMax, ${max} bytes`, {
     limit: 'requestBytesMax',
     max,
   });
 
-/** The broker's client hands out buffers: those need no other view. */
+/**
+ * Returns the bytes as a Buffer. Data from the NATS client already is one and needs no new view.
+ */
 const asBuffer = (data: Uint8Array): Buffer =>
   Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.length);
 
@@ -59,7 +66,10 @@ function parseObject(text: string): Record<string, unknown> {
   return value;
 }
 
-/** A quick walk that spares nearly every request `inspect`. Numbers of 15 digits are never lost. */
+/**
+ * Returns true if a request needs the slower check by `inspect`, which few do. Integers of up to 15
+ * digits never lose precision.
+ */
 function isSuspect(value: unknown, depth: number): boolean {
   if (typeof value === 'number') return Math.abs(value) >= 1e15;
   if (typeof value !== 'object' || value === null) return false;
@@ -72,7 +82,10 @@ function isSuspect(value: unknown, depth: number): boolean {
   return false;
 }
 
-/** Names every forbidden property and number, and refuses absurd nesting, without recursion. */
+/**
+ * Throws INVALID_ARGUMENT for forbidden property names, oversized numbers and excessive nesting.
+ * The walk does not use recursion.
+ */
 function inspect(root: Record<string, unknown>): void {
   const faults: FieldFault[] = [];
   const open: { value: object; path: string; depth: number }[] = [
@@ -83,7 +96,7 @@ function inspect(root: Record<string, unknown>): void {
       const field = next.path === '' ? key : `${next.path}.${key}`;
       if (key === '__proto__') faults.push({ field, reason: 'is not a permitted name' });
       if (typeof value === 'number' && !Number.isFinite(value)) {
-        faults.push({ field, reason: 'is too large a number to be kept: send it as a text' });
+        faults.push({ field, reason: 'is too large a number to be stored exactly; send it as a string' });
       }
       if (typeof value !== 'object' || value === null) continue;
       if (next.depth >= depthMax) faults.push({ field, reason: `nests deeper than ${depthMax}` });
@@ -106,8 +119,8 @@ const PACKET_TAIL = /"id":"([A-Za-z0-9_-]{1,64})"\}$/;
 const tailBytes = 96;
 
 /**
- * The id of a packet that was refused unread: it stands at the end and is found without parsing
- * what may be too large or too deep for that.
+ * Returns the id of a Nest `ClientProxy` packet that was rejected without being parsed. The id is
+ * read from the last bytes, because the packet may be too large or too deeply nested to parse.
  */
 export function packetIdIn(data: Uint8Array): string | null {
   const bytes = asBuffer(data);
