@@ -27,12 +27,12 @@ import { step } from './step.js';
 import { hasReady, takeReady } from './take-ready.js';
 import { tick } from './tick.js';
 
-/** Bytes of log read at a time when membership changes are looked for after a restart. */
+/** Number of log bytes read at a time while scanning for membership changes after a restart. */
 const recoveryBytesMax = 1 << 20;
 
 /**
- * Reads the membership changes that the log holds beyond its snapshot. Entries that the snapshot
- * covers may still be there, for late followers: their changes are in it already.
+ * Rebuilds the configuration history from the log entries after the snapshot. Earlier entries may
+ * remain for slow followers, but the snapshot already includes their changes.
  */
 function recoverConfs(options: ReplicaOptions): ConfHistory {
   const { log } = options;
@@ -86,11 +86,11 @@ function recover(options: ReplicaOptions): RaftState {
   return raft;
 }
 
-/** A replica from what its log and hard state remember; it starts as a follower. */
+/** Creates a replica from its stored log and hard state. The replica starts as a follower. */
 export const createReplica = (options: ReplicaOptions): Replica =>
   new RaftReplica(recover(options));
 
-/** The public face of a RaftState: every method is one input, `takeReady` the only output. */
+/** Implements `Replica` on a `RaftState`. The methods are inputs, and `takeReady` is the output. */
 class RaftReplica implements Replica {
   constructor(private readonly raft: RaftState) {}
 
@@ -135,7 +135,7 @@ class RaftReplica implements Replica {
   restrain(floor: LogPosition | null): void {
     const { raft } = this;
     raft.floor = floor;
-    // A campaign under way would end in a leader that the floor may forbid.
+    // Abort a running campaign, because a replica that may have lost entries must not lead.
     if (floor !== null && raft.role !== 'follower') becomeFollower(raft, raft.term, null);
   }
 
@@ -149,14 +149,14 @@ class RaftReplica implements Replica {
     const progress = leadership?.of(peer);
     if (!leadership || progress?.state !== 'replicate') return;
     progress.becomeProbe();
-    leadership.flushNeeded = true; // It is asked even if it lacks nothing, as far as is known.
+    leadership.flushNeeded = true; // Probe the peer even if it appears to be up to date.
   }
 
   reportSnapshot(peer: NodeName, _delivered: boolean): void {
     const progress = this.raft.leadership?.of(peer);
     if (progress?.state !== 'snapshot') return;
     progress.becomeProbe();
-    // Wait for its answer, or for a heartbeat's, before asking.
+    // Send no probe until the peer responds to the snapshot or to a heartbeat.
     progress.probeSent = true;
   }
 
@@ -185,7 +185,7 @@ class RaftReplica implements Replica {
 
   compacted(): void {
     const { log } = this.raft;
-    invariant(log.firstIndex() <= log.handedIndex + 1, 'only what is applied is compacted');
+    invariant(log.firstIndex() <= log.handedIndex + 1, 'only applied entries may be compacted');
   }
 
   canQuiesce(): boolean {
@@ -200,12 +200,12 @@ class RaftReplica implements Replica {
     return this.raft.log.commitIndex;
   }
 
-  /** What holds after every input, whatever it was. */
+  /** Asserts the invariants that must hold after every input. */
   private check(): void {
     const { log, leadership, role } = this.raft;
     invariant(log.appliedIndex <= log.handedIndex, 'nothing is applied before it is handed out');
     invariant(log.handedIndex <= log.commitIndex, 'nothing is handed out before it is committed');
     invariant(log.commitIndex <= log.lastIndex, 'nothing is committed beyond the log');
-    invariant((leadership !== null) === (role === 'leader'), 'leaders and only they have peers');
+    invariant((leadership !== null) === (role === 'a replica must have leader state exactly when it is the leader'), 'leaders and only they have peers');
   }
 }

@@ -1,22 +1,22 @@
 import type { LogIndex, NodeName, Term } from '@metad/foundation';
 
 /**
- * What an entry is for: a term-start no-op, a command of the application, or a membership change.
+ * The type of a log entry: a new leader's no-op, an application command, or a membership change.
  */
 export type EntryKind = 'noop' | 'command' | 'conf';
 
-/** One record of a partition's log. Immutable once made; `data` is opaque to consensus. */
+/** One immutable entry of a partition's log. Raft does not interpret its `data`. */
 export interface Entry {
   readonly index: LogIndex;
   readonly term: Term;
   readonly kind: EntryKind;
-  /** The application's bytes; empty for `noop` and `conf`. */
+  /** The application's command bytes. Empty for `noop` and `conf` entries. */
   readonly data: Uint8Array;
   /** The membership change of a `conf` entry, else null. */
   readonly change: ConfChange | null;
 }
 
-/** Bytes that an entry counts for in every limit: its data and a fixed overhead. */
+/** Returns an entry's size for all byte limits: the length of its data plus a fixed overhead. */
 export const entryBytes = (entry: Entry): number => entry.data.length + 48;
 
 export function bytesOf(entries: readonly Entry[]): number {
@@ -26,13 +26,14 @@ export function bytesOf(entries: readonly Entry[]): number {
 }
 
 /**
- * A membership change (thesis §4). One step changes the configuration directly; several go through
- * a joint configuration; an empty `steps` leaves it.
+ * A membership change (thesis §4). A single step changes the configuration directly, and several
+ * steps enter a joint configuration. An empty `steps` list leaves the joint configuration.
  */
 export interface ConfChange {
   readonly steps: readonly ConfStep[];
   /**
-   * How to leave a joint configuration: by itself once committed, or by an explicit empty change.
+   * True if the leader leaves the joint configuration automatically once it is committed. Otherwise
+   * an empty change must be proposed.
    */
   readonly autoLeave: boolean;
 }
@@ -42,10 +43,10 @@ export interface ConfStep {
   readonly node: NodeName;
 }
 
-/** Who votes and who listens, as recorded in snapshots. All lists sorted, without repetition. */
+/** The voters and learners of a partition. Every list is sorted and has no duplicates. */
 export interface ConfState {
   readonly voters: readonly NodeName[];
-  /** The voters of the configuration being left; empty unless joint. */
+  /** The voters of the old configuration during joint consensus. Empty otherwise. */
   readonly votersOutgoing: readonly NodeName[];
   readonly learners: readonly NodeName[];
   /** Voters of the outgoing configuration that become learners when the joint one is left. */

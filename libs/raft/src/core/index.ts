@@ -1,3 +1,14 @@
+/**
+ * The Raft algorithm for one replica of one partition, with PreVote, CheckQuorum, ReadIndex, joint
+ * consensus and leadership transfer. "Thesis" refers to Diego Ongaro's dissertation on Raft.
+ *
+ * Invariants:
+ * - The core is synchronous and deterministic, and performs no I/O. It returns its effects as a
+ *   `Ready`, which the driver carries out.
+ * - A vote or acknowledgement is sent only after the state that it promises is durable.
+ * - An entry is applied only after it is both committed and durable on this replica.
+ * - An invalid message from a peer is rejected and changes nothing.
+ */
 export type { Entry, EntryKind, ConfChange, ConfStep, ConfState } from './entry.js';
 export { entryBytes } from './entry.js';
 export type { Message, MessageKind, MessageOf } from './message.js';

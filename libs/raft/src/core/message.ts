@@ -6,7 +6,7 @@ import type { SnapshotMeta } from './ready.js';
 interface Envelope {
   readonly from: NodeName;
   readonly to: NodeName;
-  /** The sender's term; for `preVote` the term it would campaign in. */
+  /** The sender's term. A `preVote` carries the term in which the sender would campaign. */
   readonly term: Term;
 }
 
@@ -14,7 +14,8 @@ interface Candidacy extends Envelope {
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
   /**
-   * True when the campaign was ordered by leadership transfer: leader stickiness does not apply.
+   * True if a leadership transfer started this election. Voters then grant their vote even though
+   * they have a live leader.
    */
   readonly transfer: boolean;
 }
@@ -23,7 +24,7 @@ export interface VoteRequest extends Candidacy {
   readonly kind: 'vote';
 }
 
-/** Asks whether a vote would be granted; changes nothing at the one who is asked (thesis §9.6). */
+/** Asks whether a vote would be granted, without changing the receiver's state (thesis §9.6). */
 export interface PreVoteRequest extends Candidacy {
   readonly kind: 'preVote';
 }
@@ -33,7 +34,7 @@ interface VoteResponse extends Envelope {
   readonly granted: boolean;
 }
 
-/** `term` is that of the request when granted, the answerer's own when refused. */
+/** A pre-vote response. `term` is the requested term if granted, else the responder's own. */
 interface PreVoteResponse extends Envelope {
   readonly kind: 'preVoteResponse';
   readonly granted: boolean;
@@ -49,7 +50,7 @@ export interface AppendRequest extends Envelope {
 
 export interface AppendResponse extends Envelope {
   readonly kind: 'appendResponse';
-  /** On success the last index known to match; on rejection the `prevIndex` that was refused. */
+  /** The last index known to match on success, or the rejected `prevIndex` on rejection. */
   readonly index: LogIndex;
   readonly rejected: boolean;
   /** On rejection: the largest index that could match, and the term the follower has there. */
@@ -58,20 +59,20 @@ export interface AppendResponse extends Envelope {
 }
 
 /**
- * Tells a follower, between appends, up to where it may commit. Asks for no answer: should it be
- * lost, the next append or heartbeat says as much.
+ * Sends a follower the new commit index between appends. It has no response: if it is lost, the
+ * next append or heartbeat carries the commit index.
  */
 export interface CommitNotice extends Envelope {
   readonly kind: 'commit';
-  /** Never above what the leader knows this peer to have. */
+  /** The commit index, capped at the receiver's match index. */
   readonly commit: LogIndex;
 }
 
 export interface Heartbeat extends Envelope {
   readonly kind: 'heartbeat';
-  /** Never above what the leader knows this peer to have. */
+  /** The commit index, capped at the receiver's match index. */
   readonly commit: LogIndex;
-  /** The newest ReadIndex round that the answer confirms; 0 for none. */
+  /** The latest ReadIndex round, which the heartbeat response confirms, or 0 if there is none. */
   readonly readRound: number;
 }
 
@@ -80,7 +81,7 @@ export interface HeartbeatResponse extends Envelope {
   readonly readRound: number;
 }
 
-/** Announces a snapshot; its bytes travel beside the protocol, driven by the node driver. */
+/** Announces a snapshot to a follower. The driver transfers the snapshot's data separately. */
 export interface InstallSnapshot extends Envelope {
   readonly kind: 'installSnapshot';
   readonly snapshot: SnapshotMeta;
@@ -89,14 +90,14 @@ export interface InstallSnapshot extends Envelope {
 /** A follower asks its leader for a read index. */
 interface ReadIndexRequest extends Envelope {
   readonly kind: 'readIndex';
-  /** Chosen by the follower; comes back in the response. */
+  /** A request id that the follower chooses and the leader returns in its response. */
   readonly context: number;
 }
 
 interface ReadIndexResponse extends Envelope {
   readonly kind: 'readIndexResponse';
   readonly context: number;
-  /** 0 when refused: not leader, or nothing committed in this term yet. */
+  /** The read index, or 0 if the read was rejected, for example by a node that is not leader. */
   readonly index: LogIndex;
 }
 

@@ -4,15 +4,15 @@ import type { Message } from './message.js';
 
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
-/** What a replica must never forget: fsynced before any message that depends on it. */
+/** A replica's persistent state. It is synced to disk before any message that depends on it. */
 export interface HardState {
   readonly term: Term;
   readonly vote: NodeName | null;
-  /** A hint that shortens recovery; may lag behind, never ahead. */
+  /** The commit index, stored only to shorten recovery. It may lag behind but is never ahead. */
   readonly commit: LogIndex;
 }
 
-/** What a replica may forget. */
+/** A replica's volatile state, which is not persisted. */
 export interface SoftState {
   readonly role: Role;
   readonly leader: NodeName | null;
@@ -24,54 +24,57 @@ export interface SnapshotMeta {
   readonly conf: ConfState;
 }
 
-/** The answer to `readIndex`: serve the read once `index` is applied; `index` 0 means refused. */
+/** The result of `readIndex`. Serve the read once `index` is applied; 0 means it was rejected. */
 export interface ReadState {
   readonly context: number;
   readonly index: LogIndex;
 }
 
 /**
- * Everything the outside must do after one or more steps, as data. The driver does it in this
- * order: send `messages` (they depend on nothing unsaved) → persist `snapshot`, `hardState` and
- * `entries` in one durable write → send `messagesAfterPersist` and acknowledge with
- * `persisted(...)` → apply `committed` and acknowledge with `applied(...)`. `readStates` may be
- * answered at once. The core never waits: further Readys may be taken while writes are under way.
- * Every Ready that `awaitsPersist` is acknowledged by exactly one `persisted(...)`, in the order of
- * taking; its `messagesAfterPersist` wait for all earlier writes too, also when it has none itself.
- * `committed` never holds an entry that is not yet durable here, so it needs no waiting either.
+ * The work that the driver must do for a replica, in this order:
+ *
+ * 1. Send `messages`, which depend on no unsaved state.
+ * 2. Persist `snapshot`, `hardState` and `entries` in one durable write.
+ * 3. Send `messagesAfterPersist` and call `persisted(...)`.
+ * 4. Apply `committed` and call `applied(...)`.
+ *
+ * `readStates` may be answered at once. `committed` holds only entries that are already durable, so
+ * it need not wait for the write either. Further Readys may be taken while writes are pending. Each
+ * Ready with `awaitsPersist` needs exactly one `persisted(...)` call, in the order taken. Its
+ * `messagesAfterPersist` also wait for all earlier writes, even if it has nothing to write itself.
  */
 export interface Ready {
-  /** Set when term, vote or commit changed. */
+  /** The new hard state if the term, vote or commit index changed, or null otherwise. */
   readonly hardState: HardState | null;
   /**
-   * There is something to write. False when only `commit` moved, a hint that may be written with
-   * any later Ready, or not at all.
+   * True if this Ready needs a durable write. False if only the commit index changed, which may be
+   * written with a later Ready or not at all.
    */
   readonly mustSync: boolean;
-  /** There is something to write or to say afterwards: acknowledge it. */
+  /** True if the driver must call `persisted` for this Ready, even if it has nothing to write. */
   readonly awaitsPersist: boolean;
-  /** To append. A first index at or below the stored last index cuts the stored suffix first. */
+  /** Entries to append. They replace any stored entries at or after their first index. */
   readonly entries: readonly Entry[];
-  /** A snapshot to install in place of everything stored, or null. */
+  /** A snapshot that replaces the whole stored log, or null. */
   readonly snapshot: SnapshotMeta | null;
   readonly messages: readonly Message[];
   readonly messagesAfterPersist: readonly Message[];
-  /** Committed entries to apply, contiguous, each exactly once. */
+  /** Committed entries to apply. They are contiguous, and each is delivered exactly once. */
   readonly committed: readonly Entry[];
   readonly readStates: readonly ReadState[];
-  /** Set when role or leader changed. */
+  /** The new soft state if the role or leader changed, or null otherwise. */
   readonly softState: SoftState | null;
 }
 
-/** A replica's view of its own stored log; reads are synchronous and never see unsynced truth. */
+/** Synchronous read access to a replica's stored log. The core relies only on durable entries. */
 export interface StoredLog {
-  /** First index still present; lastIndex + 1 when the log is empty. */
+  /** Returns the first index still in the log, or lastIndex + 1 if the log is empty. */
   firstIndex(): LogIndex;
   lastIndex(): LogIndex;
-  /** Term at `index`, for firstIndex − 1 (the snapshot's) … lastIndex; null when compacted away. */
+  /** Returns the term at an index from firstIndex − 1 to lastIndex, or null if it is compacted. */
   termAt(index: LogIndex): Term | null;
-  /** Entries in [from, to), at least one, up to `bytesMax`; null when compacted away. */
+  /** Returns at least one entry of [from, to), up to `bytesMax`, or null if they are compacted. */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] | null;
-  /** The newest snapshot: what a follower gets that fell behind firstIndex. */
+  /** Returns the latest snapshot, which is sent to followers that need compacted entries. */
   snapshot(): SnapshotMeta;
 }

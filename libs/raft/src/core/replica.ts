@@ -9,13 +9,13 @@ export interface ReplicaOptions {
   readonly self: NodeName;
   readonly log: StoredLog;
   readonly hardState: HardState;
-  /** Membership as of the newest snapshot; later changes are re-read from the log. */
+  /** The configuration in the latest snapshot. Later changes are read from the log. */
   readonly conf: ConfState;
-  /** Index that the state machine has already consumed (the snapshot's, after a restart). */
+  /** The last index that the state machine has applied, such as that of a restored snapshot. */
   readonly applied: LogIndex;
   readonly electionTimeoutTicks: number;
   readonly heartbeatTicks: number;
-  /** Jitter of election timeouts comes from here and nowhere else. */
+  /** Seed for randomizing election timeouts, which is the core's only source of randomness. */
   readonly seed: number;
   readonly appendBytesMax: number;
   readonly inflightAppendsMax: number;
@@ -25,7 +25,7 @@ export interface ReplicaOptions {
   readonly committedBytesMax: number;
 }
 
-/** `index` is that of the first entry; the others follow it without a hole. */
+/** The result of a proposal. Accepted entries have consecutive indexes starting at `index`. */
 export type ProposeResult =
   | { readonly accepted: true; readonly index: LogIndex; readonly term: Term }
   | {
@@ -43,12 +43,12 @@ export interface Progress {
   readonly state: 'probe' | 'replicate' | 'snapshot';
   readonly match: LogIndex;
   readonly next: LogIndex;
-  /** Heard within the last two election timeouts. */
+  /** True if the peer responded within the last two election timeouts. */
   readonly recentActive: boolean;
   readonly learner: boolean;
 }
 
-/** Where a log ends: what elections compare (thesis §3.6.1). */
+/** Index and term of a log's last entry, by which elections compare logs (thesis §3.6.1). */
 export interface LogPosition {
   readonly index: LogIndex;
   readonly term: Term;
@@ -64,74 +64,77 @@ export interface ReplicaStatus {
   readonly applied: LogIndex;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** Membership as of `applied`: what a snapshot taken now must carry. */
+  /** The configuration at the applied index, which a snapshot taken now must include. */
   readonly conf: ConfState;
-  /** Where that was written, or a later index up to which it has not changed. */
+  /** The index at which `conf` was written, or a later index up to which it is unchanged. */
   readonly confIndex: LogIndex;
-  /** Membership in force: the newest in the log, committed or not (thesis §4.1). */
+  /** The configuration in effect: the latest in the log, committed or not (thesis §4.1). */
   readonly confInForce: ConfState;
   readonly confInForceIndex: LogIndex;
   readonly transferTarget: NodeName | null;
-  /** Empty unless leader. Keys sorted. */
+  /** Replication progress of each member, sorted by name. Empty unless this replica leads. */
   readonly progress: ReadonlyMap<NodeName, Progress>;
 }
 
 /**
- * One replica of one partition: synchronous, deterministic, without I/O. Inputs mutate it; its
- * only output is `takeReady()`.
+ * One Raft replica of one partition. It is synchronous and deterministic, and performs no I/O. Its
+ * methods change its state, and `takeReady()` returns the resulting work.
  */
 export interface Replica {
-  /** False when nothing came of it, as at most ticks: then there is no need to look for a Ready. */
+  /** Advances time by one tick. Returns false if the tick produced no work for a Ready. */
   tick(): boolean;
-  /** Null when the message was taken; else why nothing came of it. */
+  /** Processes a message from a peer. Returns null, or the reason why it was rejected. */
   step(message: Message): Refusal | null;
   /** Proposes opaque commands as consecutive entries: all are accepted, or none. */
   propose(datas: readonly Uint8Array[]): ProposeResult;
   proposeConfChange(change: ConfChange): ProposeResult;
   /**
-   * Starts a ReadIndex; answered by a `ReadState` with the same context, or refused with index 0.
+   * Starts a ReadIndex request. A later Ready holds a `ReadState` with the same context, whose
+   * index is 0 if the read was rejected.
    */
   readIndex(context: number): void;
   transferLeadership(to: NodeName): void;
   /**
-   * Campaigns at once (through preVote): the driver's word that the leader's node is gone. The
-   * others must have been told to `forgetLeader()`, or their stickiness refuses for a time-out.
+   * Starts a pre-vote immediately, when the driver knows that the leader is down. The other
+   * replicas must call `forgetLeader()`, or they ignore vote requests for an election timeout.
    */
   campaign(): void;
-  /** The driver's word that the leader's node is gone: grant others' votes at once. */
+  /** Forgets a leader that the driver knows to be down, so that votes are granted at once. */
   forgetLeader(): void;
   /**
-   * For a replica that may have forgotten promises: while `floor` is set it never campaigns, and it
-   * votes only for logs at least as complete as `floor`, as if it still had such a log itself.
+   * Restricts a replica that may have lost acknowledged entries. While `floor` is set, the replica
+   * never campaigns and votes only for logs that are at least as up to date as `floor`.
    */
   restrain(floor: LogPosition | null): void;
   /**
-   * True when this leader's last commit did not need `peer`, which follows it: the others are a
-   * quorum and were faster, so appends to this one are not urgent.
+   * Returns true if the leader's last commit reached a quorum without `peer`, although that peer is
+   * replicating normally. Appends to such a peer are not urgent.
    */
   commitsWithout(peer: NodeName): boolean;
-  /** The transport could not deliver to `peer`: go back to probing. */
+  /** Reports that a message to `peer` was not delivered, so that the leader probes it again. */
   reportUnreachable(peer: NodeName): void;
   /**
-   * The transfer of a snapshot to `peer` has ended, well or not: the leader asks the peer what it
-   * has, and announces another snapshot if that is not enough.
+   * Reports that a snapshot transfer to `peer` succeeded or failed. The leader then probes the
+   * peer, and sends another snapshot if one is needed.
    */
   reportSnapshot(peer: NodeName, delivered: boolean): void;
   hasReady(): boolean;
   takeReady(): Ready;
   /**
-   * The write of a Ready became durable: index and term of its last entry (0, 0 when it had none)
-   * and its snapshot's index (or 0). Once for every Ready that awaits it, in the order of taking.
+   * Reports that a Ready's write is durable. Pass the index and term of its last entry and the
+   * index of its snapshot, or 0 for each that is absent. Call this once for every Ready with
+   * `awaitsPersist`, in the order in which they were taken.
    */
   persisted(lastIndex: LogIndex, lastTerm: Term, snapshotIndex: LogIndex): void;
   applied(index: LogIndex): void;
-  /** The log was compacted by the driver up to its snapshot. */
+  /** Reports that the driver has compacted the log after taking a snapshot. */
   compacted(): void;
   /**
-   * True when nothing is in flight and every follower has everything: the partition may go quiet.
+   * Returns true if nothing is in flight and all followers are up to date, so that the partition
+   * may stop ticking.
    */
   canQuiesce(): boolean;
   status(): ReplicaStatus;
-  /** As in the status, which costs more to ask for. */
+  /** Returns the commit index without the cost of building a full status. */
   commitIndex(): LogIndex;
 }

@@ -5,20 +5,22 @@ import { refusalOf } from './state/refusal.js';
 import type { Refusal } from './state/refusal.js';
 import { isSticky, sendAfterTerm } from './state/raft-state.js';
 import type { RaftState } from './state/raft-state.js';
-import { candidate, preCandidate } from './roles/candidate.js';
-import { follower } from './roles/follower.js';
+import { candidateHandlers, preCandidateHandlers } from './roles/candidate.js';
+import { followerHandlers } from './roles/follower.js';
 import type { Handler, HandlerRow } from './roles/handler-row.js';
-import { leader } from './roles/leader.js';
+import { leaderHandlers } from './roles/leader.js';
 import { becomeFollower } from './roles/transitions.js';
 
 const HANDLERS: { readonly [R in Role]: HandlerRow } = {
-  follower,
-  preCandidate,
-  candidate,
-  leader,
+  follower: followerHandlers,
+  preCandidate: preCandidateHandlers,
+  candidate: candidateHandlers,
+  leader: leaderHandlers,
 };
 
-/** Advances one replica by one message. What cannot be true changes nothing and is named. */
+/**
+ * Processes one message. An invalid message changes nothing, and the rejection reason is returned.
+ */
 export function step<K extends MessageKind>(
   raft: RaftState,
   message: MessageOf<K>,
@@ -46,7 +48,7 @@ function fromLaterTerm(raft: RaftState, message: Message): Relevance {
       if (message.kind === 'vote') becomeFollower(raft, message.term, null);
       return 'current';
     case 'preVoteResponse':
-      // A grant carries the term asked for, which nobody has entered yet.
+      // A granted pre-vote carries the requested term, which has not started yet.
       if (!message.granted) becomeFollower(raft, message.term, null);
       return 'current';
     case 'append':
@@ -61,7 +63,10 @@ function fromLaterTerm(raft: RaftState, message: Message): Relevance {
   }
 }
 
-/** Whoever lives in the past and acts on it is told; mere answers from there are dropped. */
+/**
+ * Handles a message from an earlier term. Vote requests, appends and heartbeats are rejected with
+ * the current term, and other messages are dropped.
+ */
 function fromEarlierTerm(raft: RaftState, message: Message): Relevance {
   const { self: from, term } = raft;
   const to = message.from;
@@ -70,8 +75,8 @@ function fromEarlierTerm(raft: RaftState, message: Message): Relevance {
   } else if (message.kind === 'preVote') {
     sendAfterTerm(raft, { kind: 'preVoteResponse', from, to, term, granted: false });
   } else if (message.kind === 'append' || message.kind === 'heartbeat') {
-    // A deposed leader; or a leader in an earlier term than one that was split off and came back
-    // with a higher one: it must learn that term, or it would never be able to lead that replica.
+    // The sender is a deposed leader, or this replica returned from a network partition with a
+    // higher term. The sender must learn that term, or it could never lead this replica.
     const index = logIndex(0);
     const hint = { hintIndex: index, hintTerm: asTerm(0) };
     sendAfterTerm(raft, { kind: 'appendResponse', from, to, term, index, rejected: true, ...hint });

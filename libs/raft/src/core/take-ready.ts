@@ -7,7 +7,7 @@ import type { RaftState } from './state/raft-state.js';
 const ZERO_INDEX = logIndex(0);
 const ZERO_TERM = asTerm(0);
 
-/** Appends and read rounds are made here, so that all inputs since the last Ready share them. */
+/** Creates the leader's appends and ReadIndex round, batching all inputs since the last Ready. */
 function flush(raft: RaftState): void {
   const { leadership } = raft;
   if (leadership === null || !leadership.flushNeeded) return;
@@ -56,7 +56,7 @@ function takeSoftState(raft: RaftState): SoftState | null {
   return { role, leader };
 }
 
-/** Everything that must happen outside, and the note that its write is under way. */
+/** Collects the replica's pending work into a Ready, and records the Ready's write as pending. */
 export function takeReady(raft: RaftState): Ready {
   flush(raft);
   const { log } = raft;
@@ -64,7 +64,7 @@ export function takeReady(raft: RaftState): Ready {
   const hardState = takeHardState(raft, voted);
   const snapshot = log.takeSnapshot();
   const entries = log.takeEntries();
-  // Handed out for good: more gathers in other lists.
+  // The Ready takes ownership of these arrays, so later output goes into new ones.
   const { messages, messagesAfterPersist, readStates } = raft;
   if (messages.length > 0) raft.messages = NONE;
   if (messagesAfterPersist.length > 0) raft.messagesAfterPersist = NONE;

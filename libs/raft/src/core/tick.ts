@@ -9,10 +9,10 @@ import type { PeerProgress } from './leading/peer-progress.js';
 import type { RaftState } from './state/raft-state.js';
 import { becomeFollower } from './roles/transitions.js';
 
-/** After so many election timeouts without a word about it, a snapshot counts as lost. */
+/** Number of election timeouts after which an unreported snapshot transfer counts as failed. */
 const snapshotTimeouts = 10;
 
-/** Advances one replica's time by one tick. True when something may have come of it. */
+/** Advances a replica's time by one tick. Returns true if the tick may have produced work. */
 export function tick(raft: RaftState): boolean {
   raft.electionElapsed += 1;
   if (raft.leadership !== null) return tickLeader(raft, raft.leadership);

@@ -10,8 +10,9 @@ import { orderCampaign } from './transfer.js';
 const matchOf = (peer: PeerProgress): number => peer.match;
 
 /**
- * Commits what a quorum has stored, if it is of this term: an older entry on a quorum may still be
- * replaced (thesis figure 3.7), and is committed by the first entry of this term behind it.
+ * Advances the commit index to the highest entry that a quorum has stored, if that entry is from
+ * the current term. An entry from an older term may still be overwritten (thesis figure 3.7), so it
+ * is committed only together with a later entry from the current term.
  */
 export function maybeCommit(raft: RaftState, leadership: Leadership): void {
   const reached = quorumReached(leadership.electorate, matchOf);
@@ -26,7 +27,10 @@ export function maybeCommit(raft: RaftState, leadership: Leadership): void {
   maybeMakeRoom(raft, leadership);
 }
 
-/** Leaves a joint configuration that is committed. Refused during a transfer: the tick retries. */
+/**
+ * Proposes to leave a joint configuration once it is committed. The proposal is rejected during a
+ * leadership transfer, and the next tick retries it.
+ */
 export function maybeLeaveJoint(raft: RaftState, leadership: Leadership): void {
   if (leadership.electorate.votersOutgoing.length === 0) return;
   const { latest, latestIndex } = raft.confs;
@@ -35,8 +39,8 @@ export function maybeLeaveJoint(raft: RaftState, leadership: Leadership): void {
 }
 
 /**
- * A leader that a committed change leaves without a vote hands over to the voter that has most,
- * then follows.
+ * If a committed change has removed or demoted the leader, transfers leadership to the most
+ * up-to-date voter and steps down.
  */
 function maybeMakeRoom(raft: RaftState, leadership: Leadership): void {
   if (leadership.self?.learner === false) return;

@@ -1,20 +1,23 @@
 import { invariant } from '@metad/foundation';
 import type { LogIndex } from '@metad/foundation';
 
-/** Shared by all that never had two at a time. */
+/** A shared empty array for windows that have never held two batches at once. */
 const NOTHING: number[] = [];
 
 /**
- * Runs of entries under way, each with its last index and its bytes, say the appends sent to one
- * peer and not yet answered: a window bounded in number and in bytes. The oldest one stands in the
- * window itself, and mostly it is the only one: there is nothing else to touch then.
+ * A window of in-flight entry batches, such as the unacknowledged appends to one peer, limited by
+ * count and by bytes. There is usually only one batch, so the oldest is stored in plain fields and
+ * needs no array access.
  */
 export class Inflights {
   count = 0;
   bytes = 0;
   private oldestLast = 0;
   private oldestBytes = 0;
-  /** Last index and bytes of each younger one by turns, from `head` on; the rest is left over. */
+  /**
+   * Pairs of last index and byte size for the batches after the oldest, starting at `head`. The
+   * other array elements are stale.
+   */
   private younger = NOTHING;
   private head = 0;
 
@@ -27,7 +30,7 @@ export class Inflights {
     return this.count >= this.runsMax || this.bytes >= this.bytesMax;
   }
 
-  /** `lastIndex` is that of the run's last entry. */
+  /** Adds a batch to the window. `lastIndex` is the index of the batch's last entry. */
   add(lastIndex: LogIndex, bytes: number): void {
     invariant(!this.isFull(), 'nothing is sent beyond the window');
     if (this.count === 0) {
@@ -40,12 +43,12 @@ export class Inflights {
     this.bytes += bytes;
   }
 
-  /** Frees every run whose entries are all at or below `index`. */
+  /** Frees every batch whose entries are all at or below `index`. */
   freeTo(index: LogIndex): void {
     while (this.count > 0 && this.oldestLast <= index) this.freeFirst();
   }
 
-  /** Frees the oldest run: its answer may have been lost, and the window must not stay shut. */
+  /** Frees the oldest batch, so that a lost response cannot keep the window full forever. */
   freeFirst(): void {
     if (this.count === 0) return;
     this.bytes -= this.oldestBytes;

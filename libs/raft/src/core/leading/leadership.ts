@@ -7,17 +7,17 @@ import type { Electorate } from '../membership/quorum.js';
 import type { RaftState } from '../state/raft-state.js';
 import type { ReadRound, WaitingRead } from './reads.js';
 
-/** What only a leader has; it lives for one term. */
+/** The state that only a leader has. It is created anew for each term. */
 export class Leadership {
-  /** Every member, itself included, sorted by name. They are few: looked for one by one. */
+  /** Progress of every member including the leader, sorted by name and searched linearly. */
   progress: readonly PeerProgress[] = NONE;
-  /** Every other member, sorted by name: the order of broadcasts. */
+  /** Progress of every member except the leader, sorted by name. Broadcasts use this order. */
   peers: readonly PeerProgress[] = NONE;
-  /** Itself; null when the configuration in force has no place for it. */
+  /** The leader's own progress, or null if the current configuration does not include it. */
   self: PeerProgress | null = null;
-  /** Whose progress commits, of the configuration in force. */
+  /** Progress of the current voters, from which the commit index is computed. */
   electorate: Electorate<PeerProgress> = { voters: NONE, votersOutgoing: NONE };
-  /** Something may be sendable to some peer: look before the next Ready. */
+  /** True if the leader may have messages to send to its peers in the next Ready. */
   flushNeeded = true;
   heartbeatElapsed = 0;
   transferTarget: NodeName | null = null;
@@ -25,25 +25,25 @@ export class Leadership {
   waitingReads: WaitingRead[] = [];
   readRounds: ReadRound[] = [];
   lastReadRound = 0;
-  /** Commands in the log that are not committed; who proposes keeps their bytes bounded. */
+  /** Tracks the size of uncommitted commands. `proposeCommands` enforces the limit. */
   private readonly uncommitted = new Inflights(Infinity, Infinity);
 
   constructor(
     raft: RaftState,
-    /** Index of the term's no-op: reads and membership changes wait until it is committed. */
+    /** Index of this term's no-op entry. Reads and membership changes need it committed first. */
     readonly termStart: LogIndex,
   ) {
     this.followConf(raft);
     if (this.self !== null) this.self.match = raft.log.stableIndex;
   }
 
-  /** Null when `name` is not a member. */
+  /** Returns the progress of a member, or null if `name` is not a member. */
   of(name: NodeName): PeerProgress | null {
     for (const peer of this.progress) if (peer.name === name) return peer;
     return null;
   }
 
-  /** Tracks exactly the members of the configuration in force. */
+  /** Updates the progress list to contain exactly the members of the current configuration. */
   followConf(raft: RaftState): void {
     const conf = raft.confs.latest;
     this.progress = membersOf(conf).map((name) => {
@@ -61,11 +61,11 @@ export class Leadership {
     this.flushNeeded = true;
   }
 
-  /** The progress of these members. */
+  /** Returns the progress of the named members. */
   private among(names: readonly NodeName[]): readonly PeerProgress[] {
     if (names.length === 0) return NONE;
     const found = this.progress.filter((peer) => names.includes(peer.name));
-    invariant(found.length === names.length, 'whoever votes gets the log');
+    invariant(found.length === names.length, 'every voter must have a progress record');
     return found;
   }
 
@@ -73,17 +73,17 @@ export class Leadership {
     return this.uncommitted.bytes;
   }
 
-  /** Command bytes that became part of the log together. */
+  /** Adds a batch of proposed commands to the total of uncommitted bytes. */
   countProposed(lastIndex: LogIndex, bytes: number): void {
     this.uncommitted.add(lastIndex, bytes);
   }
 
-  /** What is committed no longer counts against the bound. */
+  /** Subtracts newly committed commands from the total of uncommitted bytes. */
   countCommitted(commit: LogIndex): void {
     this.uncommitted.freeTo(commit);
   }
 }
 
-/** Assumed active, so that a newcomer does not fail the next quorum check. */
+/** Creates a new peer's progress, marked active so that the next quorum check does not fail. */
 const newProgress = (raft: RaftState, name: NodeName, learner: boolean): PeerProgress =>
   new PeerProgress(name, logIndex(raft.log.lastIndex + 1), true, learner, raft.options);

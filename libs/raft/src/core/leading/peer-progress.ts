@@ -3,29 +3,29 @@ import type { LogIndex, NodeName } from '@metad/foundation';
 import { Inflights } from './inflights.js';
 
 /**
- * What a leader knows about one replica.
+ * The leader's view of one replica's replication progress, in one of three states:
  *
- * - `probe`: where the logs agree is not known; one append at a time.
- * - `replicate`: it follows; appends are sent ahead, within the window.
- * - `snapshot`: it needs entries that are compacted away; nothing is sent until it has it.
+ * - `probe`: the match index is unknown, so the leader sends one append at a time.
+ * - `replicate`: the logs match, so the leader pipelines appends up to the in-flight limit.
+ * - `snapshot`: the peer needs compacted entries, so appends pause until it has a snapshot.
  */
 export class PeerProgress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe';
   match: LogIndex = logIndex(0);
-  /** The highest commit index that it was told. */
+  /** The highest commit index sent to this peer. */
   sentCommit: LogIndex = logIndex(0);
-  /** The last commit was reached without its acknowledgement. */
+  /** True if the last commit was reached without this peer's acknowledgement. */
   missedCommit = false;
-  /** In `probe`: an append is under way, wait for its answer or for a heartbeat's. */
+  /** True if a probe is in flight. The next one waits for an append or heartbeat response. */
   probeSent = false;
-  /** Send an append even if it is empty: something may have been lost. */
+  /** True if the leader must send an append, even an empty one, to detect lost messages. */
   nudge = false;
-  /** The snapshot under way; 0 in other states. */
+  /** Index of the snapshot being sent to this peer, or 0 if there is none. */
   snapshotIndex: LogIndex = logIndex(0);
   snapshotTicks = 0;
-  /** It was heard between the last two checks of the quorum. */
+  /** True if this peer responded between the last two quorum checks. */
   wasActive = false;
-  /** The newest ReadIndex round that it confirmed. */
+  /** The latest ReadIndex round that this peer has confirmed. */
   readRound = 0;
   readonly inflights: Inflights;
 
@@ -40,8 +40,9 @@ export class PeerProgress {
   }
 
   /**
-   * Asks where the logs agree. After a snapshot, whatever became of it, it asks behind that: the
-   * peer may have got there in another way, and what is known to match may be compacted away here.
+   * Starts probing for the peer's match index. After a snapshot transfer, even a failed one,
+   * probing starts after the snapshot: the peer may have caught up in another way, and the known
+   * match index may already be compacted.
    */
   becomeProbe(): void {
     const afterSnapshot = this.state === 'snapshot' ? this.snapshotIndex : 0;
@@ -64,7 +65,7 @@ export class PeerProgress {
     return this.state === 'probe' ? this.probeSent : this.inflights.isFull();
   }
 
-  /** An append up to `lastIndex` was sent. */
+  /** Records that an append with entries up to `lastIndex` was sent to this peer. */
   sent(lastIndex: LogIndex, bytes: number): void {
     this.nudge = false;
     if (this.state === 'probe') this.probeSent = true;
@@ -74,12 +75,12 @@ export class PeerProgress {
     }
   }
 
-  /** A message told it that everything up to `commit` is committed. */
+  /** Records the commit index that was sent to this peer. */
   toldCommit(commit: LogIndex): void {
     if (commit > this.sentCommit) this.sentCommit = commit;
   }
 
-  /** It has everything up to `index`. True when that is news. */
+  /** Records that the peer has all entries up to `index`. Returns true if `match` advanced. */
   acknowledge(index: LogIndex): boolean {
     const news = index > this.match;
     if (news) this.match = index;
@@ -89,8 +90,8 @@ export class PeerProgress {
   }
 
   /**
-   * It refused an append after `rejected`; the logs may agree up to `hint`. False when later
-   * answers overtook this one.
+   * Lowers `next` after the peer rejected an append at index `rejected`. The logs may match up to
+   * `hint`. Returns false if the rejection is stale.
    */
   backOff(rejected: LogIndex, hint: LogIndex): boolean {
     if (this.state === 'replicate') {

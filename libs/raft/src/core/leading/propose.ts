@@ -12,7 +12,7 @@ type Refusal = Extract<ProposeResult, { accepted: false }>['reason'];
 const EMPTY = new Uint8Array(0);
 const refused = (reason: Refusal): ProposeResult => ({ accepted: false, reason });
 
-/** Why this replica takes no proposal now, or null. */
+/** Returns the reason why the leader cannot accept proposals now, or null if it can. */
 function refusalOf(leadership: Leadership): Refusal | null {
   if (leadership.self === null) return 'removed';
   return leadership.transferTarget === null ? null : 'transferring';
@@ -24,7 +24,7 @@ function accept(raft: RaftState, entries: readonly Entry[]): ProposeResult {
   return { accepted: true, index, term: raft.term };
 }
 
-/** Appends commands, all or none. */
+/** Appends a batch of commands to the leader's log. Either all are accepted or none. */
 export function proposeCommands(raft: RaftState, datas: readonly Uint8Array[]): ProposeResult {
   const { leadership } = raft;
   if (leadership === null) return refused('notLeader');
@@ -39,7 +39,7 @@ export function proposeCommands(raft: RaftState, datas: readonly Uint8Array[]): 
   }
   const bytes = bytesOf(entries);
   const before = leadership.uncommittedBytes;
-  // One batch passes whatever its size, so that nothing is refused for ever.
+  // With nothing uncommitted, any batch is accepted, so an oversized one is not rejected forever.
   if (before > 0 && before + bytes > raft.options.uncommittedBytesMax) {
     return refused('uncommittedFull');
   }
@@ -48,8 +48,8 @@ export function proposeCommands(raft: RaftState, datas: readonly Uint8Array[]): 
 }
 
 /**
- * Appends a membership change. One is in flight at most, and none before the term's no-op is
- * committed: else two leaders could change the same configuration in ways that share no quorum.
+ * Appends a membership change. It is rejected until the previous change and this term's no-op are
+ * committed, because two leaders could otherwise create configurations with disjoint quorums.
  */
 export function proposeConf(
   raft: RaftState,

@@ -7,17 +7,16 @@ import type { RaftState } from '../state/raft-state.js';
 import { broadcastHeartbeat } from './replicate.js';
 import type { Leadership } from './leadership.js';
 
-// ReadIndex (thesis §6.4): a read may be served from the state as of the commit index that the
-// leader had when the read arrived, once a quorum has confirmed that it led at some time after
-// that. Reads that arrive between two Readys share one round; the rounds are numbered, heartbeats
-// carry the newest number, and its echo confirms all rounds up to it, so a lost round is confirmed
-// by any later heartbeat.
+// Linearizable reads with ReadIndex (thesis §6.4). A read may use the leader's commit index once a
+// quorum confirms that the leader still led after the read arrived. Reads that arrive between two
+// Readys share one numbered round. Heartbeats carry the latest round number, and a response
+// confirms all rounds up to that number, so a later heartbeat makes up for a lost one.
 
-/** Reads that one replica holds at most; beyond it they are refused. */
+/** Maximum number of pending reads on a leader. Further reads are rejected. */
 export const readsMax = 4_096;
 
 export interface WaitingRead {
-  /** The follower that asked, or null for this replica itself. */
+  /** The follower that requested the read, or null if the leader itself did. */
   readonly from: NodeName | null;
   readonly context: number;
 }
@@ -30,11 +29,11 @@ export interface ReadRound {
 
 const REFUSED = logIndex(0);
 
-/** A read that arrived at the leader. */
+/** Queues a read request on the leader for the next ReadIndex round, or rejects it. */
 export function requestRead(raft: RaftState, read: WaitingRead): void {
   const leadership = leadershipOf(raft);
   if (raft.log.commitIndex < leadership.termStart) {
-    // It may not know yet what its predecessors committed.
+    // A new leader may not know yet which entries earlier leaders committed.
     answer(raft, read, REFUSED);
   } else if (heldReads(leadership) >= readsMax) {
     answer(raft, read, REFUSED);
@@ -44,7 +43,7 @@ export function requestRead(raft: RaftState, read: WaitingRead): void {
   }
 }
 
-/** Starts one round for all reads that wait. */
+/** Starts one ReadIndex round for all waiting reads. */
 export function startReadRound(raft: RaftState, leadership: Leadership): void {
   leadership.lastReadRound += 1;
   leadership.readRounds.push({
@@ -72,7 +71,7 @@ export function confirmReads(raft: RaftState, leadership: Leadership): void {
   if (done > 0) leadership.readRounds.splice(0, done);
 }
 
-/** Leadership is lost: whether it still held when the reads arrived will never be known. */
+/** Rejects all pending reads when the leader steps down, because it can no longer confirm them. */
 export function refuseReads(raft: RaftState, leadership: Leadership): void {
   for (const round of leadership.readRounds) {
     for (const read of round.reads) answer(raft, read, REFUSED);

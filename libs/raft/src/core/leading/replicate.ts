@@ -6,7 +6,7 @@ import { send } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 import type { Leadership } from './leadership.js';
 
-/** Sends to `peer` what it lacks, as far as its window allows, and what it may commit. */
+/** Sends a peer its missing entries, up to the in-flight limit, and the current commit index. */
 export function replicateTo(raft: RaftState, peer: PeerProgress): void {
   const { log } = raft;
   while (!peer.isPaused()) {
@@ -24,17 +24,18 @@ export function replicateTo(raft: RaftState, peer: PeerProgress): void {
     const to = peer.name;
     send(raft, { kind: 'append', from, to, term, prevIndex, prevTerm, commit, entries });
     const last = logIndex(prevIndex + entries.length);
-    peer.toldCommit(commit < last ? commit : last); // It commits no more than the append reaches.
+    // A follower commits only up to the last entry of the append.
+    peer.toldCommit(commit < last ? commit : last);
     peer.sent(last, bytesOf(entries));
   }
   tellCommit(raft, peer);
 }
 
-/** Beyond its match the peer may hold entries of another history. */
+/** Caps the commit index for a peer at its match index, as its later entries may conflict. */
 const commitFor = (raft: RaftState, peer: PeerProgress): LogIndex =>
   peer.match < raft.log.commitIndex ? peer.match : raft.log.commitIndex;
 
-/** Tells the peer what no append told it: whatever it has acknowledged and a quorum has too. */
+/** Sends a commit notice if the peer can commit further than earlier messages allowed. */
 function tellCommit(raft: RaftState, peer: PeerProgress): void {
   const commit = commitFor(raft, peer);
   if (commit <= peer.sentCommit) return;
@@ -43,7 +44,7 @@ function tellCommit(raft: RaftState, peer: PeerProgress): void {
   peer.toldCommit(commit);
 }
 
-/** What the peer needs is compacted away: announce the newest snapshot. */
+/** Starts sending the latest snapshot to a peer that needs entries which are already compacted. */
 function sendSnapshot(raft: RaftState, peer: PeerProgress): void {
   if (!peer.recentActive) return;
   const snapshot = raft.log.snapshot();
@@ -52,7 +53,7 @@ function sendSnapshot(raft: RaftState, peer: PeerProgress): void {
   send(raft, { kind: 'installSnapshot', from, to: peer.name, term, snapshot });
 }
 
-/** Tells every peer that its leader lives. */
+/** Sends a heartbeat to every peer. */
 export function broadcastHeartbeat(raft: RaftState, leadership: Leadership): void {
   const { self: from, term } = raft;
   const readRound = leadership.lastReadRound;

@@ -4,10 +4,11 @@ import { leadershipOf, send } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 import type { Leadership } from './leadership.js';
 
-// Leadership transfer (thesis §3.10): stop taking proposals, bring the target up to date, tell it
-// to campaign at once. It ends with a higher term, or after an election timeout without one.
+// Leadership transfer (thesis §3.10). The leader stops accepting proposals, brings the target up to
+// date, and sends it `timeoutNow`. The transfer ends when the leader sees a higher term, and is
+// aborted after one election timeout.
 
-/** Starts a transfer to a voter; anything else, or the one under way, changes nothing. */
+/** Starts a leadership transfer. Does nothing unless `to` is another voter and a new target. */
 export function startTransfer(raft: RaftState, to: NodeName): void {
   const leadership = leadershipOf(raft);
   const target = leadership.of(to);
@@ -25,7 +26,7 @@ export function abortTransfer(leadership: Leadership): void {
   leadership.transferElapsed = 0;
 }
 
-/** The target may campaign once it has the whole log. */
+/** Sends `timeoutNow` to the transfer target once it has the leader's whole log. */
 export function maybeOrderCampaign(
   raft: RaftState,
   leadership: Leadership,

@@ -1,6 +1,6 @@
 import type { LogIndex, Term } from '@metad/foundation';
 
-/** A Ready that was taken and is not yet known to be durable. */
+/** The write of a Ready that the driver has taken but not yet reported as durable. */
 export interface PendingWrite {
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
@@ -8,11 +8,11 @@ export interface PendingWrite {
   /** The term this write makes durable, or 0 when it carries no term or vote. */
   readonly hardTerm: Term;
   /**
-   * Up to where this write still speaks for the log. Lowered when a conflicting suffix is cut
-   * afterwards: its acknowledgement then proves nothing about the entries that came instead, even
-   * if index and term look the same again (A written, B written, A to be written once more).
+   * The last index that this write makes stable. It is lowered if a conflicting suffix is truncated
+   * meanwhile, because the write does not cover the replacement entries. Comparing index and term
+   * would not suffice: entry A may be replaced by B and then by A again.
    */
   validUpTo: LogIndex;
-  /** The one taken after it: mostly there is none. */
+  /** The next pending write in the queue, which is usually null. */
   next: PendingWrite | null;
 }

@@ -172,7 +172,7 @@ describe('the log of a replica', () => {
     bench.append(1, 3);
     bench.restore(5);
     expect(bench.log.termAt(logIndex(3))).toBe(null);
-    expect(() => bench.log.read(logIndex(3), 100)).toThrow('reads nothing below');
+    expect(() => bench.log.read(logIndex(3), 100)).toThrow('a snapshot is replacing them');
     expect(bench.log.firstIndex()).toBe(7);
     expect(bench.log.lastPending()).toBe(null);
   });
@@ -193,7 +193,7 @@ describe('the log of a replica', () => {
   it('does not begin with less than it remembers to have committed or applied', () => {
     const begin = (commit: number, applied: number) => (): RaftLog =>
       new RaftLog(new MemoryLog(conf), logIndex(commit), logIndex(applied), term(0));
-    expect(begin(1, 0)).toThrow('reaches its commit index');
-    expect(begin(0, 1)).toThrow('reaches what was applied');
+    expect(begin(1, 0)).toThrow('reach its commit index');
+    expect(begin(0, 1)).toThrow('reach the applied index');
   });
 });

@@ -6,45 +6,48 @@ import type { SnapshotMeta, StoredLog } from '../ready.js';
 import type { LogPosition } from '../replica.js';
 import type { PendingWrite } from './pending-write.js';
 
-/** How elections order logs (thesis §3.6.1): the later last term wins, then the longer log. */
+/**
+ * Returns true if log position `one` is at least as up to date as `other`, comparing terms first
+ * and then indexes (thesis §3.6.1).
+ */
 export const reaches = (one: LogPosition, other: LogPosition): boolean =>
   one.term > other.term || (one.term === other.term && one.index >= other.index);
 
 const ZERO = logIndex(0);
 
 /**
- * One replica's log as the core sees it: the stored log up to `stableIndex`, and behind it, in
- * memory, what is not yet known to be durable.
+ * A replica's Raft log: the stored entries up to `stableIndex`, followed by the entries in memory
+ * that are not yet known to be durable.
  *
  *     first ……… applied ≤ handed ≤ commit ……… last
  *     ├──────── stored, durable ────────┤├─ pending ─┤
  *                               stableIndex
  *
  * Entries above `stableIndex` are always read from `pending`, so it does not matter when the driver
- * gives them to storage. Entries are handed out for applying only when committed and durable here:
- * what a state machine or projection has consumed can then never be missing after a crash.
+ * passes them to storage. Entries are handed out for applying only when they are committed and
+ * locally durable, so a crash cannot lose an entry that a state machine or projection has consumed.
  */
 export class RaftLog {
   lastIndex: LogIndex;
   lastTerm: Term;
   commitIndex: LogIndex;
   appliedIndex: LogIndex;
-  /** Up to here a Ready gave entries to the driver to apply. */
+  /** Index of the last entry that a Ready handed to the driver for applying. */
   handedIndex: LogIndex;
-  /** Everything up to here is durable. */
+  /** Index of the last entry known to be durable. */
   stableIndex: LogIndex;
-  /** The term of the entry there: what the next append is anchored by. */
+  /** Term of the entry at `stableIndex`, cached because the next append needs it. */
   private stableTerm: Term;
   /** The newest term known to be durable. */
   durableTerm: Term;
-  /** Never changed in place: Readys and messages share it. */
+  /** Entries not yet durable. The array is never mutated, because Readys and messages share it. */
   private pending: readonly Entry[] = NONE;
   /**
-   * What became durable last and is handed out next, if that is the same: with one entry at a time
-   * it is, and then the stored log need not be asked. Empty as soon as anything else happens.
+   * Caches the entries that just became durable if they are also the next to be applied, which
+   * saves a read from storage. The cache is cleared when it is used or the log is truncated.
    */
   private fresh: readonly Entry[] = NONE;
-  /** Up to here a Ready gave entries to the driver to write. */
+  /** Index of the last entry that a Ready handed to the driver for writing. */
   private takenIndex: LogIndex;
   private arriving: SnapshotMeta | null = null;
   private arrivingTaken = false;
@@ -57,10 +60,10 @@ export class RaftLog {
     durableTerm: Term,
   ) {
     const last = stored.lastIndex();
-    invariant(commit <= last, 'a stored log reaches its commit index');
-    invariant(applied <= last, 'a stored log reaches what was applied from it');
+    invariant(commit <= last, 'the stored log must reach its commit index');
+    invariant(applied <= last, 'the stored log must reach the applied index');
     const base = stored.snapshot().index;
-    invariant(base <= last, 'a stored log reaches its snapshot');
+    invariant(base <= last, 'the stored log must reach the snapshot index');
     this.lastIndex = last;
     const lastTerm = stored.termAt(last);
     invariant(lastTerm !== null, 'a stored log knows the term of its last entry');
@@ -78,7 +81,7 @@ export class RaftLog {
     return this.arriving === null ? this.stored.firstIndex() : logIndex(this.arriving.index + 1);
   }
 
-  /** Null when compacted away or beyond the end. */
+  /** Returns the term of the entry at `index`, or null if it is compacted or beyond the log. */
   termAt(index: LogIndex): Term | null {
     if (index > this.lastIndex) return null;
     if (index === this.lastIndex) return this.lastTerm;
@@ -92,34 +95,34 @@ export class RaftLog {
     return this.termAt(index) === term;
   }
 
-  /** The election restriction (thesis §3.6.1): would this log's owner accept that candidate? */
+  /** Returns true if a candidate's log is at least as up to date as this log (thesis §3.6.1). */
   isUpToDate(lastIndex: LogIndex, lastTerm: Term): boolean {
     const own = { index: this.lastIndex, term: this.lastTerm };
     return reaches({ index: lastIndex, term: lastTerm }, own);
   }
 
   /**
-   * Entries from `from` on, at least one, up to `bytesMax`. It may stop early where stored and
-   * pending meet. Null when compacted away.
+   * Returns at least one entry starting at `from`, up to `bytesMax`. The result may end early at
+   * the last stable entry. Returns null if the entries are compacted.
    */
   read(from: LogIndex, bytesMax: number): readonly Entry[] | null {
-    invariant(from <= this.lastIndex, 'reads end at the last entry');
+    invariant(from <= this.lastIndex, 'a read must not start after the last log entry');
     if (from > this.stableIndex) return this.readPending(from, bytesMax);
-    invariant(this.arriving === null, 'who waits for a snapshot reads nothing below it');
+    invariant(this.arriving === null, 'stored entries must not be read while a snapshot is replacing them');
     return this.stored.entries(from, logIndex(this.stableIndex + 1), bytesMax);
   }
 
-  /** The newest one that is stored. */
+  /** Returns the metadata of the latest stored snapshot. */
   snapshot(): SnapshotMeta {
     return this.stored.snapshot();
   }
 
-  /** The newest entry that is not yet known to be durable, else null. */
+  /** Returns the last entry that is not yet known to be durable, or null if there is none. */
   lastPending(): Entry | null {
     return this.pending[this.pending.length - 1] ?? null;
   }
 
-  /** Appends to the end, after cutting a conflicting suffix, if there is one. */
+  /** Appends entries to the log, first truncating any conflicting suffix. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -131,8 +134,9 @@ export class RaftLog {
   }
 
   /**
-   * The largest index ≤ `index` whose term is ≤ `term`: where two logs may agree, found without
-   * asking for each entry. Stops at the first index that is compacted away.
+   * Returns the largest index ≤ `index` whose term is ≤ `term`, which is the last point where two
+   * logs can match. This saves a round trip per conflicting entry. The search stops at the first
+   * compacted index.
    */
   conflictHint(index: LogIndex, term: Term): LogIndex {
     let candidate = Math.min(index, this.lastIndex);
@@ -149,7 +153,7 @@ export class RaftLog {
     this.commitIndex = index;
   }
 
-  /** Replaces everything by a snapshot from the leader. */
+  /** Replaces the whole log with a snapshot from the leader. */
   restore(snapshot: SnapshotMeta): void {
     invariant(snapshot.index > this.commitIndex, 'a snapshot is installed only when it is newer');
     this.pending = NONE;
@@ -170,7 +174,7 @@ export class RaftLog {
     return this.takenIndex < this.lastIndex || (this.arriving !== null && !this.arrivingTaken);
   }
 
-  /** Entries to write that no Ready carried yet. */
+  /** Returns the entries to persist that no earlier Ready has included. */
   takeEntries(): readonly Entry[] {
     if (this.takenIndex === this.lastIndex) return NONE;
     const entries = this.pendingFrom(this.takenIndex - this.stableIndex);
@@ -196,7 +200,7 @@ export class RaftLog {
     newest.next = write;
   }
 
-  /** The oldest write under way became durable. */
+  /** Records that the oldest pending write has become durable. */
   written(lastIndex: LogIndex, lastTerm: Term, snapshotIndex: LogIndex): void {
     const write = this.oldestWrite;
     invariant(
@@ -225,7 +229,7 @@ export class RaftLog {
     );
   }
 
-  /** The next entries to apply. One batch is out at a time; the next follows its `applied`. */
+  /** Returns the next batch of entries to apply, once the previous batch has been applied. */
   takeCommitted(bytesMax: number): readonly Entry[] {
     if (!this.hasCommitted()) return NONE;
     const from = logIndex(this.handedIndex + 1);
@@ -233,18 +237,18 @@ export class RaftLog {
     const entries = this.takeFresh(to, bytesMax) ?? this.stored.entries(from, to, bytesMax);
     const last = entries?.[entries.length - 1];
     invariant(entries?.[0]?.index === from && last !== undefined, 'committed entries are readable');
-    invariant(last.index < to, 'only what was asked for is handed out');
+    invariant(last.index < to, 'storage must return only the requested entries');
     this.handedIndex = last.index;
     return entries;
   }
 
   applied(index: LogIndex): void {
     invariant(index >= this.appliedIndex, 'the applied index never goes back');
-    invariant(index <= this.handedIndex, 'only what was handed out is applied');
+    invariant(index <= this.handedIndex, 'only entries that were handed out may be applied');
     this.appliedIndex = index;
   }
 
-  /** Null unless these are all entries from the next to hand out up to `to`. */
+  /** Returns the cached entries if they are exactly the next batch to apply, or null otherwise. */
   private takeFresh(to: LogIndex, bytesMax: number): readonly Entry[] | null {
     const { fresh } = this;
     this.fresh = NONE;
@@ -258,7 +262,7 @@ export class RaftLog {
     return entry;
   }
 
-  /** All of it, mostly: then no copy is made. */
+  /** Returns the pending entries from offset `start`, without a copy if that is all of them. */
   private pendingFrom(start: number): readonly Entry[] {
     return start === 0 ? this.pending : this.pending.slice(start);
   }
@@ -282,7 +286,7 @@ export class RaftLog {
     this.limitWrites(kept);
   }
 
-  /** Writes under way say nothing about what comes after `last`. */
+  /** Prevents pending writes from marking entries after `last` as stable. */
   private limitWrites(last: LogIndex): void {
     for (let write = this.oldestWrite; write !== null; write = write.next) {
       if (write.validUpTo > last) write.validUpTo = last;
@@ -291,7 +295,7 @@ export class RaftLog {
 
   private destabilize(index: LogIndex): void {
     const term = this.termAt(index);
-    invariant(term !== null, 'a cut ends at an entry that is known');
+    invariant(term !== null, 'the entry before a truncation must have a known term');
     this.stableTerm = term;
     this.stableIndex = index;
     this.fresh = NONE;
@@ -308,8 +312,8 @@ export class RaftLog {
 
   private noteEnd(): void {
     const last = this.pending[this.pending.length - 1];
-    invariant(last !== undefined, 'an append leaves something pending');
-    invariant(last.index === this.stableIndex + this.pending.length, 'appended entries are dense');
+    invariant(last !== undefined, 'an append must leave pending entries');
+    invariant(last.index === this.stableIndex + this.pending.length, 'appended entries must have consecutive indexes');
     this.lastIndex = last.index;
     this.lastTerm = last.term;
   }

@@ -9,19 +9,19 @@ interface ConfAt {
 }
 
 /**
- * The configurations that the log still may need: that of the applied index, and every later one.
- * The last is in force; cutting a conflicting suffix brings the one before it back.
+ * The configuration at the applied index and all later configurations in the log. The last one is
+ * in effect. Truncating a conflicting log suffix restores the configuration before it.
  */
 export class ConfHistory {
   private confs: ConfAt[];
-  /** There is only one, as nearly always: then an append or apply looks no further. */
+  /** True if there is only one configuration, which lets appends and applies skip this history. */
   private settled = true;
 
   constructor(index: LogIndex, conf: ConfState) {
     this.confs = [{ index, conf }];
   }
 
-  /** In force. */
+  /** The latest configuration in the log, which is the one in effect. */
   get latest(): ConfState {
     return this.newest().conf;
   }
@@ -31,7 +31,7 @@ export class ConfHistory {
     return this.confs.filter((known) => known.index < index).at(-1)?.conf ?? this.applied;
   }
 
-  /** Where the configuration in force was written. */
+  /** Index of the log entry that created the latest configuration. */
   get latestIndex(): LogIndex {
     return this.newest().index;
   }
@@ -41,22 +41,21 @@ export class ConfHistory {
     return this.oldest().conf;
   }
 
-  /** Where that was written; after a snapshot, that one's index. */
+  /** Index of the entry or snapshot that holds the configuration as of the applied index. */
   get appliedIndex(): LogIndex {
     return this.oldest().index;
   }
 
   /**
-   * May `node` campaign? A voter may; and one that the configuration in force leaves out, as long
-   * as that is not known to be committed: it may be the only one that has the change (thesis
-   * §4.2.2).
+   * Returns true if `node` may campaign. A voter may, and so may a removed voter until its removal
+   * is known to be committed, because it may be the only node that has that entry (thesis §4.2.2).
    */
   isElectable(node: NodeName, commit: LogIndex): boolean {
     const mayBeInForce = (at: number): boolean => (this.confs[at + 1]?.index ?? Infinity) > commit;
     return this.confs.some(({ conf }, at) => mayBeInForce(at) && isVoter(conf, node));
   }
 
-  /** Follows an append. True when the configuration in force has changed. */
+  /** Updates the history after an append. Returns true if the latest configuration changed. */
   follow(entries: readonly Entry[]): boolean {
     const first = entries[0];
     const cut = first !== undefined && this.cutFrom(first.index);
@@ -64,7 +63,7 @@ export class ConfHistory {
     for (const entry of entries) {
       if (entry.change === null) continue;
       const conf = changedConf(this.latest, entry.change);
-      invariant(conf !== null, 'a membership change in the log fits the one before it');
+      invariant(conf !== null, 'a membership change in the log must be valid for the previous configuration');
       this.confs.push({ index: entry.index, conf });
       this.settled = false;
       changed = true;
@@ -72,7 +71,7 @@ export class ConfHistory {
     return changed;
   }
 
-  /** Forgets what lies below the configuration of the applied index. */
+  /** Discards the configurations that are older than the one at the applied index. */
   appliedTo(index: LogIndex): void {
     if (this.settled) return;
     while ((this.confs[1]?.index ?? Infinity) <= index) this.confs.shift();

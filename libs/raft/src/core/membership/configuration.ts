@@ -1,10 +1,10 @@
 import type { NodeName } from '@metad/foundation';
 import type { ConfChange, ConfState, ConfStep } from '../entry.js';
 
-// Membership changes as pure functions over ConfState (thesis §4). A change takes effect when it
-// is appended, not when it is committed: then a restarted replica needs no memory of what was
-// committed to know whom it must ask, and two configurations in force at the same time always
-// share a quorum.
+// Membership changes as pure functions on ConfState (thesis §4). A change takes effect when it is
+// appended, not when it is committed. A restarted replica therefore knows its voters without
+// knowing the commit index, and the quorums of two configurations in use at the same time always
+// overlap.
 
 export const isJoint = (conf: ConfState): boolean => conf.votersOutgoing.length > 0;
 
@@ -13,11 +13,11 @@ export const isVoter = (conf: ConfState, node: NodeName): boolean =>
 
 const sorted = (nodes: Iterable<NodeName>): readonly NodeName[] => [...new Set(nodes)].sort();
 
-/** Everybody who gets the log, sorted. */
+/** Returns all voters and learners of a configuration, sorted. */
 export const membersOf = (conf: ConfState): readonly NodeName[] =>
   sorted([...conf.voters, ...conf.votersOutgoing, ...conf.learners]);
 
-/** Everybody who votes, in either configuration, sorted. */
+/** Returns all voters, sorted, including the outgoing voters of a joint configuration. */
 export const votersOf = (conf: ConfState): readonly NodeName[] =>
   isJoint(conf) ? sorted([...conf.voters, ...conf.votersOutgoing]) : conf.voters;
 
@@ -33,7 +33,7 @@ function applyStep(conf: ConfState, step: ConfStep): ConfState {
     return { ...conf, voters: sorted([...voters, node]), learners, learnersNext };
   }
   if (action === 'remove') return { ...conf, voters, learners, learnersNext };
-  // An outgoing voter cannot be a learner at the same time: it becomes one on leaving.
+  // An outgoing voter becomes a learner only when the joint configuration ends.
   return conf.votersOutgoing.includes(node)
     ? { ...conf, voters, learners, learnersNext: sorted([...learnersNext, node]) }
     : { ...conf, voters, learners: sorted([...learners, node]), learnersNext };
@@ -47,7 +47,7 @@ const leaveJoint = (conf: ConfState): ConfState => ({
   autoLeave: false,
 });
 
-/** The configuration after `change`, or null when it makes no sense from `conf`. */
+/** Returns the configuration after a membership change, or null if the change is invalid. */
 export function changedConf(conf: ConfState, change: ConfChange): ConfState | null {
   if (change.steps.length === 0) return isJoint(conf) ? leaveJoint(conf) : null;
   if (isJoint(conf)) return null;

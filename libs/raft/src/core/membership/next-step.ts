@@ -2,15 +2,15 @@ import type { NodeName } from '@metad/foundation';
 import type { ConfChange, ConfState, ConfStep } from '../entry.js';
 import { isJoint, membersOf } from './configuration.js';
 
-/** What the leader of a partition knows of the others. */
+/** The leader's knowledge of the health of a partition's other members. */
 interface MemberFacts {
-  /** It has gone away. One that was never heard of may be there. */
+  /** Returns true if the node is known to be down. A node never heard from does not count. */
   isDown(node: NodeName): boolean;
-  /** Its replica answers and has nearly all that is committed: it can carry the partition. */
+  /** Returns true if the node's replica responds and has nearly all committed entries. */
   isReady(node: NodeName): boolean;
 }
 
-/** Who should vote and who should learn; nobody else keeps a replica. */
+/** The desired voters and learners of a partition. All other replicas are removed. */
 export interface WantedReplicas {
   readonly voters: readonly NodeName[];
   readonly learners: readonly NodeName[];
@@ -18,18 +18,19 @@ export interface WantedReplicas {
 
 export type NextStep =
   | { readonly kind: 'settled' }
-  /** Until somebody has caught up, or come back. */
+  /** The change must wait until the listed nodes catch up or become reachable. */
   | { readonly kind: 'wait'; readonly for: readonly NodeName[] }
   | { readonly kind: 'change'; readonly change: ConfChange };
 
 /**
- * The next step from the members that a partition has to those that it should have. A pure
- * function of what is: whoever leads next computes the same, so a crash leaves nothing to clean up.
+ * Computes the next membership change that moves a partition towards its desired replicas. The
+ * result depends only on the current state, so a new leader continues after a crash without any
+ * cleanup.
  *
- * 1. Who is missing learns first, one by one.
- * 2. All changes among the voters are made in one joint step, once those who are to vote have
- *    caught up. A majority of the new voters must be ready, or the partition would stand.
- * 3. Who should learn no more is let go.
+ * 1. Missing members are added as learners, one at a time.
+ * 2. All voter changes are made in one joint change, once the new voters have caught up. A majority
+ *    of the desired voters must be ready, or the partition would stall.
+ * 3. Learners that are no longer wanted are removed.
  */
 export function nextStep(conf: ConfState, wanted: WantedReplicas, facts: MemberFacts): NextStep {
   if (isJoint(conf)) return { kind: 'wait', for: [] };
@@ -41,7 +42,7 @@ export function nextStep(conf: ConfState, wanted: WantedReplicas, facts: MemberF
   return nextVoters(conf, wanted, facts) ?? nextGone(conf, all, missing);
 }
 
-/** Null when the right ones vote. */
+/** Returns the step that changes the voters, or null if they are already the desired ones. */
 function nextVoters(conf: ConfState, wanted: WantedReplicas, facts: MemberFacts): NextStep | null {
   const { voters } = wanted;
   const promoted = voters.filter((node) => !conf.voters.includes(node));

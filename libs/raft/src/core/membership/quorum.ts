@@ -5,13 +5,16 @@ type VoteResult = 'won' | 'lost' | 'pending';
 
 const majorityOf = (count: number): number => (count >> 1) + 1;
 
-/** Who votes, with whatever is counted of each; `votersOutgoing` is empty unless joint. */
+/** The voters that form quorums. `votersOutgoing` is empty except in a joint configuration. */
 export interface Electorate<P> {
   readonly voters: readonly P[];
   readonly votersOutgoing: readonly P[];
 }
 
-/** The largest value that a majority of `voters` has reached. They are few: no list, no sorting. */
+/**
+ * Returns the largest value that a majority of `voters` has reached. There are few voters, so
+ * nested loops are used instead of allocating and sorting an array.
+ */
 function majorityReached<P>(voters: readonly P[], valueOf: (voter: P) => number): number {
   const needed = majorityOf(voters.length);
   let reached = 0;
@@ -25,7 +28,7 @@ function majorityReached<P>(voters: readonly P[], valueOf: (voter: P) => number)
   return reached;
 }
 
-/** The largest value that a quorum has reached; a joint configuration needs both majorities. */
+/** Returns the largest value that a quorum has reached. A joint quorum needs both majorities. */
 export function quorumReached<P>(
   { voters, votersOutgoing }: Electorate<P>,
   valueOf: (voter: P) => number,
@@ -51,7 +54,7 @@ function majorityVote(
   return voters.length - refused < needed ? 'lost' : 'pending';
 }
 
-/** How an election stands; a joint configuration is won in both halves and lost in either. */
+/** Tallies an election. In a joint configuration, a candidate must win both sets of voters. */
 export function voteResult(conf: ConfState, votes: ReadonlyMap<NodeName, boolean>): VoteResult {
   const incoming = majorityVote(conf.voters, votes);
   if (conf.votersOutgoing.length === 0) return incoming;

@@ -18,13 +18,13 @@ function onVoteResponse(raft: RaftState, response: MessageOf<'voteResponse'>): v
   recordVote(raft, response.from, response.granted);
 }
 
-/** A grant names the term that was asked for: one from an older campaign does not count. */
+/** Counts a pre-vote response. A grant for the term of an earlier campaign is ignored. */
 function onPreVoteResponse(raft: RaftState, response: MessageOf<'preVoteResponse'>): void {
   if (response.granted && response.term !== raft.term + 1) return;
   recordVote(raft, response.from, response.granted);
 }
 
-export const candidate: HandlerRow = {
+export const candidateHandlers: HandlerRow = {
   vote: onVote,
   preVote: onPreVote,
   voteResponse: onVoteResponse,
@@ -40,8 +40,8 @@ export const candidate: HandlerRow = {
   timeoutNow: ignore,
 };
 
-export const preCandidate: HandlerRow = {
-  ...candidate,
+export const preCandidateHandlers: HandlerRow = {
+  ...candidateHandlers,
   voteResponse: ignore,
   preVoteResponse: onPreVoteResponse,
 };

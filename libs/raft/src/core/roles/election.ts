@@ -11,8 +11,9 @@ import {
   becomePreCandidate,
 } from './transitions.js';
 
-// An election has two rounds: preVote asks whether a campaign could succeed, and disturbs nobody if
-// not; the vote itself follows in a new term. A leadership transfer skips the first.
+// An election has two phases. The pre-vote checks whether the candidate could win, without
+// disrupting the cluster. The real vote follows in a new term. A leadership transfer skips the
+// pre-vote.
 
 export function startPreVote(raft: RaftState): void {
   if (!isPromotable(raft) || raft.role === 'leader') return;
@@ -23,7 +24,7 @@ export function startPreVote(raft: RaftState): void {
 
 export function startElection(raft: RaftState, transfer: boolean): void {
   becomeCandidate(raft, transfer);
-  // Asking may go out before the own vote is durable: leading may not, see `onDurableVote`.
+  // Vote requests may be sent before the candidate's own vote is durable. See `onDurableVote`.
   askForVotes(raft, 'vote');
 }
 
@@ -37,7 +38,7 @@ function askForVotes(raft: RaftState, kind: 'preVote' | 'vote'): void {
   }
 }
 
-/** Records an answer to the campaign under way; the first from each voter counts. */
+/** Records a vote in the current campaign. Only the first response of each voter counts. */
 export function recordVote(raft: RaftState, from: NodeName, granted: boolean): void {
   const votes = votesOf(raft);
   if (!votes.has(from)) votes.set(from, granted);
@@ -45,8 +46,8 @@ export function recordVote(raft: RaftState, from: NodeName, granted: boolean): v
 }
 
 /**
- * The term and vote of this candidate are durable: now its own vote counts. Without it no number
- * of others makes a leader: after a crash it could campaign in the same term a second time.
+ * Counts the candidate's own vote once its term and vote are durable. It must not become leader
+ * earlier, because after a crash it could campaign in the same term again.
  */
 export function onDurableVote(raft: RaftState): void {
   if (raft.role === 'candidate' && raft.log.durableTerm === raft.term) {
@@ -55,7 +56,7 @@ export function onDurableVote(raft: RaftState): void {
 }
 
 function votesOf(raft: RaftState): Map<NodeName, boolean> {
-  invariant(raft.votes !== null, 'who campaigns counts votes');
+  invariant(raft.votes !== null, 'a candidate must have a vote tally');
   return raft.votes;
 }
 

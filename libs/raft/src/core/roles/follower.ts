@@ -25,7 +25,7 @@ import type { HandlerRow } from './handler-row.js';
 const ZERO_INDEX = logIndex(0);
 const ZERO_TERM = asTerm(0);
 
-/** A live leader of this term spoke. */
+/** Records a message from the current term's leader and resets the election timer. */
 function hear(raft: RaftState, leader: MessageOf<'append'>['from']): void {
   invariant(raft.leader === null || raft.leader === leader, 'a term has one leader');
   raft.leader = leader;
@@ -47,7 +47,7 @@ function acknowledge(raft: RaftState, to: MessageOf<'append'>['from'], index: Lo
   });
 }
 
-/** The entries that this log does not have yet, from the first that differs. */
+/** Returns the received entries starting at the first one that the local log does not have. */
 function newEntries(raft: RaftState, entries: readonly Entry[]): readonly Entry[] {
   let known = 0;
   for (const entry of entries) {
@@ -61,7 +61,7 @@ export function onAppend(raft: RaftState, append: AppendRequest): void {
   hear(raft, append.from);
   const { log } = raft;
   if (append.prevIndex < log.commitIndex) {
-    // Old news: everything up to the commit index is as the leader has it.
+    // The append is stale. The log already matches the leader's up to the commit index.
     acknowledge(raft, append.from, log.commitIndex);
     return;
   }
@@ -95,7 +95,7 @@ function rejectAppend(raft: RaftState, append: AppendRequest): void {
   });
 }
 
-/** The leader speaks of what it knows this replica to have. */
+/** Advances the follower's commit index, which the leader has capped at the match index. */
 export function onCommit(raft: RaftState, { from, commit }: CommitNotice | Heartbeat): void {
   hear(raft, from);
   const { log } = raft;
@@ -109,13 +109,13 @@ export function onHeartbeat(raft: RaftState, heartbeat: Heartbeat): void {
   sendAfterTerm(raft, { kind: 'heartbeatResponse', from, to: heartbeat.from, term, readRound });
 }
 
-/** Its bytes have arrived: the driver steps this message when they are durable. */
+/** Installs a snapshot. The driver delivers this message only after the data is durable. */
 export function onInstallSnapshot(raft: RaftState, install: InstallSnapshot): void {
   hear(raft, install.from);
   const { log } = raft;
   const { index, term, conf } = install.snapshot;
   if (index > log.commitIndex && log.matches(index, term)) {
-    log.commitTo(index); // It has all that the snapshot holds, entry by entry.
+    log.commitTo(index); // The log already has every entry that the snapshot covers.
   } else if (index > log.commitIndex) {
     log.restore(install.snapshot);
     raft.confs.reset(index, conf);
@@ -123,7 +123,7 @@ export function onInstallSnapshot(raft: RaftState, install: InstallSnapshot): vo
   acknowledge(raft, install.from, log.commitIndex);
 }
 
-/** A read asked of one that does not lead. */
+/** Rejects a ReadIndex request, because this replica is not the leader. */
 export function refuseRead(raft: RaftState, request: MessageOf<'readIndex'>): void {
   const { self: from, term } = raft;
   const { from: to, context } = request;
@@ -142,7 +142,7 @@ function onTimeoutNow(raft: RaftState): void {
   if (isPromotable(raft)) startElection(raft, true);
 }
 
-export const follower: HandlerRow = {
+export const followerHandlers: HandlerRow = {
   vote: onVote,
   preVote: onPreVote,
   voteResponse: ignore,
@@ -158,14 +158,16 @@ export const follower: HandlerRow = {
   timeoutNow: onTimeoutNow,
 };
 
-/** Reads of a follower go to its leader; without one they are refused. */
+/** Forwards a follower's read request to the leader, or rejects it if no leader is known. */
 export function forwardRead(raft: RaftState, context: number): void {
   const { self: from, term, leader: to } = raft;
   if (to === null) answerRead(raft, context, logIndex(0));
   else send(raft, { kind: 'readIndex', from, to, term, context });
 }
 
-/** A leader of the present term exists: the campaign is over. */
+/**
+ * Wraps a handler so that a candidate first becomes a follower of the leader that sent the message.
+ */
 export function yieldTo<M extends AppendRequest | CommitNotice | Heartbeat | InstallSnapshot>(
   handle: (raft: RaftState, message: M) => void,
 ): (raft: RaftState, message: M) => void {

@@ -1,11 +1,11 @@
 import type { MessageKind, MessageOf } from '../message.js';
 import type { RaftState } from '../state/raft-state.js';
 
-/** Handles one kind of message in one role: mutates `raft`, touches nothing else. */
+/** Handles one message kind in one role. A handler mutates `raft` and has no other effects. */
 export type Handler<K extends MessageKind> = (raft: RaftState, message: MessageOf<K>) => void;
 
-/** One role's answer to every kind of message: a missing case does not compile. */
+/** The message handlers of one role. A missing message kind is a compile error. */
 export type HandlerRow = { readonly [K in MessageKind]: Handler<K> };
 
-/** The message means nothing in this role: an answer that comes too late, or was never asked. */
+/** Ignores a message that is irrelevant in the current role, such as a late response. */
 export const ignore = (): void => undefined;

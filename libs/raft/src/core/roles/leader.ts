@@ -14,14 +14,14 @@ import type { HandlerRow } from './handler-row.js';
 function onAppendResponse(raft: RaftState, response: AppendResponse): void {
   const leadership = leadershipOf(raft);
   const peer = leadership.of(response.from);
-  if (peer === null) return; // It has been removed meanwhile.
+  if (peer === null) return; // The peer has been removed from the configuration.
   peer.recentActive = true;
   leadership.flushNeeded = true;
   if (response.rejected) onRejection(raft, peer, response);
   else onMatch(raft, leadership, peer, response);
 }
 
-/** Finds where the logs part in one step per term, not per entry (thesis §3.5). */
+/** Backs up after a rejected append by a whole term, not a single entry (thesis §3.5). */
 function onRejection(raft: RaftState, peer: PeerProgress, response: AppendResponse): void {
   const hint = raft.log.conflictHint(response.hintIndex, response.hintTerm);
   peer.backOff(response.index, hint);
@@ -65,12 +65,12 @@ function onReadIndex(raft: RaftState, request: MessageOf<'readIndex'>): void {
   requestRead(raft, { from: request.from, context: request.context });
 }
 
-/** Election safety is broken: two leaders in one term. */
+/** Throws on a message from a second leader in the same term, which violates election safety. */
 function onOtherLeader(): void {
   unreachable('a term has one leader' as never);
 }
 
-export const leader: HandlerRow = {
+export const leaderHandlers: HandlerRow = {
   vote: onVote,
   preVote: onPreVote,
   voteResponse: ignore,

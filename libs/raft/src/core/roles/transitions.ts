@@ -8,7 +8,7 @@ import { refuseReads } from '../leading/reads.js';
 
 const EMPTY = new Uint8Array(0);
 
-/** Follows `leader` (null: not known yet) in `term`, which may be the present one. */
+/** Becomes a follower in the current or a later term. `leader` is null if it is not known yet. */
 export function becomeFollower(raft: RaftState, term: Term, leader: NodeName | null): void {
   invariant(term >= raft.term, 'the term never goes back');
   if (term > raft.term) {
@@ -23,7 +23,7 @@ export function becomeFollower(raft: RaftState, term: Term, leader: NodeName | n
   resetElectionTimer(raft);
 }
 
-/** Asks whether an election could be won; neither term nor vote change (thesis §9.6). */
+/** Becomes a pre-candidate, which changes neither the term nor the vote (thesis §9.6). */
 export function becomePreCandidate(raft: RaftState): void {
   invariant(raft.role !== 'leader', 'a leader does not campaign');
   raft.role = 'preCandidate';
@@ -33,7 +33,7 @@ export function becomePreCandidate(raft: RaftState): void {
   resetElectionTimer(raft);
 }
 
-/** Enters a new term with a vote for itself; that vote counts once it is durable. */
+/** Becomes a candidate in a new term. The candidate's own vote counts once it is durable. */
 export function becomeCandidate(raft: RaftState, transfer: boolean): void {
   invariant(raft.role !== 'leader', 'a leader does not campaign');
   raft.role = 'candidate';
@@ -45,7 +45,7 @@ export function becomeCandidate(raft: RaftState, transfer: boolean): void {
   resetElectionTimer(raft);
 }
 
-/** Leads the term it campaigned in, and writes the term's no-op (thesis §3.6.2, §6.4). */
+/** Becomes the leader and appends a no-op entry for the new term (thesis §3.6.2, §6.4). */
 export function becomeLeader(raft: RaftState): void {
   invariant(raft.role === 'candidate', 'only a candidate is elected');
   invariant(raft.log.durableTerm === raft.term, 'a leader has made its term and vote durable');
@@ -57,7 +57,7 @@ export function becomeLeader(raft: RaftState): void {
   appendOwn(raft, [newEntry(raft, 'noop', EMPTY, null)]);
 }
 
-/** The entry that would follow the last one. */
+/** Creates an entry in the current term with the next log index. */
 export const newEntry = (
   raft: RaftState,
   kind: EntryKind,
@@ -65,7 +65,7 @@ export const newEntry = (
   change: ConfChange | null,
 ): Entry => ({ index: logIndex(raft.log.lastIndex + 1), term: raft.term, kind, data, change });
 
-/** A leader only ever appends to its own log (leader append-only). */
+/** Appends the leader's new entries. A leader never overwrites entries in its own log. */
 export function appendOwn(raft: RaftState, entries: readonly Entry[]): void {
   invariant(entries[0]?.index === raft.log.lastIndex + 1, 'a leader never rewrites its own log');
   raft.log.append(entries);

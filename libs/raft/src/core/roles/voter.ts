@@ -3,7 +3,7 @@ import { reaches } from '../log/raft-log.js';
 import { resetElectionTimer, sendAfterPersist, sendAfterTerm } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 
-/** The candidate's log lacks nothing that this replica has, or must have had. */
+/** Returns true if the candidate's log is as up to date as this replica's log and its `floor`. */
 function isComplete(
   raft: RaftState,
   { lastIndex, lastTerm }: VoteRequest | PreVoteRequest,
@@ -14,8 +14,8 @@ function isComplete(
 }
 
 /**
- * One vote per term, for a log at least as complete as the own. A learner votes too: whoever asks
- * it counts it as a voter, and it may not know yet that it was promoted.
+ * Grants at most one vote per term, to a candidate whose log is at least as up to date as this one.
+ * A learner votes too, because it may not know yet that it has been promoted.
  */
 export function onVote(raft: RaftState, request: VoteRequest): void {
   const free = raft.vote === null && raft.leader === null;
@@ -28,7 +28,7 @@ export function onVote(raft: RaftState, request: VoteRequest): void {
   sendAfterPersist(raft, { kind: 'voteResponse', from, to: request.from, term, granted });
 }
 
-/** Would a vote be granted in that term? Promises nothing. */
+/** Replies whether this replica would vote in the requested term, without recording a vote. */
 export function onPreVote(raft: RaftState, request: PreVoteRequest): void {
   const granted = request.term > raft.term && isComplete(raft, request);
   const term = granted ? request.term : raft.term;

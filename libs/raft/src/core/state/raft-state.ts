@@ -8,8 +8,8 @@ import type { ConfHistory } from '../membership/conf-history.js';
 import type { Leadership } from '../leading/leadership.js';
 
 /**
- * All that one replica knows. Handlers mutate it and touch nothing else; `create-replica.ts` wraps
- * it into the public `Replica`.
+ * The complete state of one replica. Message handlers mutate it and have no other effects.
+ * `create-replica.ts` wraps it in the public `Replica` interface.
  */
 export interface RaftState {
   readonly options: ReplicaOptions;
@@ -20,28 +20,31 @@ export interface RaftState {
   term: Term;
   vote: NodeName | null;
   leader: NodeName | null;
-  /** Set exactly while `role` is `leader`. */
+  /** The leader's state, or null if this replica is not the leader. */
   leadership: Leadership | null;
-  /** Answers to the campaign under way; null when there is none. */
+  /** Votes received in the current campaign, or null if this replica is not campaigning. */
   votes: Map<NodeName, boolean> | null;
-  /** Set while this replica may have forgotten promises: see `Replica.restrain`. */
+  /**
+   * The log position that a candidate must reach to get this replica's vote. It is set only while
+   * the replica may have lost entries. See `Replica.restrain`.
+   */
   floor: LogPosition | null;
-  /** The campaign under way was ordered by the leader. */
+  /** True if a leadership transfer started the current campaign. */
   transferCampaign: boolean;
-  /** Ticks since the election timer was last reset; of a leader: since the last quorum check. */
+  /** Ticks since the election timer was reset or, on a leader, since the last quorum check. */
   electionElapsed: number;
-  /** A follower campaigns when `electionElapsed` reaches it; drawn anew on every reset. */
+  /** The randomized election timeout in ticks. It is chosen anew on every timer reset. */
   electionDeadline: number;
-  /** Ticks since a leader was last heard: what stickiness and leases rest on. */
+  /** Ticks since the last message from a leader. Leader stickiness is based on this count. */
   leaderSilence: number;
-  /** Election timeouts drawn so far: seed and count determine the next. */
+  /** Number of election timeouts chosen so far. With the seed, it determines the next one. */
   draws: number;
-  /** To be sent at once. */
+  /** Messages that can be sent immediately. */
   messages: readonly Message[];
-  /** To be sent when everything taken so far is durable. */
+  /** Messages that must wait until all earlier writes are durable. */
   messagesAfterPersist: readonly Message[];
   readStates: readonly ReadState[];
-  /** As the last Readys reported them. */
+  /** The term last reported in a Ready. The fields below do the same for the other state. */
   reportedTerm: Term;
   reportedVote: NodeName | null;
   reportedCommit: LogIndex;
@@ -49,7 +52,10 @@ export interface RaftState {
   reportedLeader: NodeName | null;
 }
 
-/** Uniform in [timeout, 2 × timeout): what breaks ties between campaigns (thesis §3.4). */
+/**
+ * Resets the election timer to a random value in [timeout, 2 × timeout), which makes split votes
+ * unlikely (thesis §3.4).
+ */
 export function resetElectionTimer(raft: RaftState): void {
   const timeout = raft.options.electionTimeoutTicks;
   raft.draws += 1;
@@ -58,38 +64,41 @@ export function resetElectionTimer(raft: RaftState): void {
   raft.electionDeadline = timeout + random.below(timeout);
 }
 
-/** Only a voter campaigns: neither a learner, nor one whose removal is committed. */
+/**
+ * Returns true if this replica may campaign. A learner may not, nor may a voter whose removal is
+ * committed or that is recovering lost entries.
+ */
 export const isPromotable = (raft: RaftState): boolean =>
   raft.floor === null && raft.confs.isElectable(raft.self, raft.log.commitIndex);
 
 /**
- * Leader stickiness (thesis §4.2.3, §9.6): who hears a leader, or is one, helps nobody to depose
- * it.
+ * Returns true if this replica is the leader or has recently heard from one. It then ignores vote
+ * requests (leader stickiness, thesis §4.2.3, §9.6).
  */
 export function isSticky(raft: RaftState): boolean {
   if (raft.role === 'leader') return true;
   return raft.leader !== null && raft.leaderSilence < raft.options.electionTimeoutTicks;
 }
 
-/** Sends what depends on nothing unsaved. */
+/** Queues a message that depends on no unsaved state and can be sent immediately. */
 export function send(raft: RaftState, message: Message): void {
   raft.messages = withItem(raft.messages, message);
 }
 
-/** Sends what must not be said before everything up to now is durable. */
+/** Queues a message that must not be sent until all current state is durable. */
 export function sendAfterPersist(raft: RaftState, message: Message): void {
   raft.messagesAfterPersist = withItem(raft.messagesAfterPersist, message);
 }
 
-/** Sends what depends on the term alone: at once when that is durable. */
+/** Queues a message that must not be sent until the current term is durable. */
 export function sendAfterTerm(raft: RaftState, message: Message): void {
   if (raft.log.durableTerm === raft.term) send(raft, message);
   else sendAfterPersist(raft, message);
 }
 
-/** The leader's state, in handlers that only a leader runs. */
+/** Returns the leader's state. Only handlers that run on a leader may call this. */
 export function leadershipOf(raft: RaftState): Leadership {
-  invariant(raft.leadership !== null, 'a leader has its leadership');
+  invariant(raft.leadership !== null, 'a leader must have leader state');
   return raft.leadership;
 }
 

@@ -10,27 +10,27 @@ import type {
 import type { RaftState } from './raft-state.js';
 
 /**
- * Why a message was not taken. A peer may be confused, hostile, or have lost its memory; whatever
- * it says, this replica changes nothing and goes on. Invariants are for what this replica does.
+ * The reason why a replica rejected a message. A peer may be faulty or malicious, or may have lost
+ * its state, so an invalid message changes nothing and never fails an assertion.
  *
- * - `receiver`: addressed to somebody else.
- * - `term`: so far above every known term that no elections can have led there.
- * - `leader`: from a second leader of the present term.
- * - `log`: entries with holes, with terms that fall, or in conflict with what is committed here.
- * - `index`: an answer about entries that this leader does not have.
- * - `forgotten`: the leader counts on entries that this replica has acknowledged and does not have:
- *   its disk has lost them. The driver must bring the replica back like a damaged one.
+ * - `receiver`: the message is addressed to another node.
+ * - `term`: the term is too far ahead to have resulted from elections.
+ * - `leader`: the sender claims to be a second leader of the current term.
+ * - `log`: the entries have gaps or decreasing terms, or conflict with committed entries.
+ * - `index`: the response refers to entries that this leader does not have.
+ * - `forgotten`: this replica's disk has lost entries that it acknowledged to the leader. The
+ *   driver must recover the replica as it does a damaged one.
  */
 export type Refusal = 'receiver' | 'term' | 'leader' | 'log' | 'index' | 'forgotten';
 
-/** Elections that fail raise the term one by one: a leap beyond this is none of their making. */
+/** The largest accepted jump in terms. A failed election raises the term by only one. */
 const termLeapMax = 1_000_000;
 
-/** Null when the message can be taken. Looks at each message before anything changes. */
+/** Validates a message before any state changes. Returns the rejection reason, or null if valid. */
 export function refusalOf(raft: RaftState, message: Message): Refusal | null {
   if (message.to !== raft.self) return 'receiver';
   if (message.term > raft.term + termLeapMax) return 'term';
-  if (message.term < raft.term) return null; // Answered or dropped as a voice from the past.
+  if (message.term < raft.term) return null; // `step` answers or drops messages from earlier terms.
   switch (message.kind) {
     case 'append':
       return leaderRefusal(raft, message) ?? appendRefusal(raft, message);
@@ -49,7 +49,7 @@ export function refusalOf(raft: RaftState, message: Message): Refusal | null {
   }
 }
 
-/** A term has one leader: who speaks as another one is confused or lies. */
+/** Rejects a message from a node that claims to be a second leader of the current term. */
 function leaderRefusal(raft: RaftState, { term, from }: Message): Refusal | null {
   if (term > raft.term || raft.leader === null || raft.leader === from) return null;
   return 'leader';
@@ -59,8 +59,8 @@ function appendRefusal(raft: RaftState, append: AppendRequest): Refusal | null {
   const { prevIndex, prevTerm, entries, term } = append;
   const { log } = raft;
   if (prevTerm > term) return 'log';
-  if (prevIndex < log.commitIndex) return null; // Old news.
-  // Where it does not fit it is rejected, and the leader asks further back, but to the commit only.
+  if (prevIndex < log.commitIndex) return null; // The append is stale and will change nothing.
+  // On a mismatch the leader retries further back. A mismatch at the commit index is invalid.
   if (!log.matches(prevIndex, prevTerm)) return prevIndex === log.commitIndex ? 'log' : null;
   let before = prevTerm;
   let next = prevIndex + 1;
@@ -74,7 +74,7 @@ function appendRefusal(raft: RaftState, append: AppendRequest): Refusal | null {
 
 const isChange = ({ change }: Entry): boolean => change !== null;
 
-/** Each membership change makes sense after the one before it. */
+/** Returns true if each membership change in an append is valid for the preceding configuration. */
 function fitsChanges(raft: RaftState, { entries }: AppendRequest): boolean {
   let conf = raft.confs.before(entries[0]?.index ?? raft.log.lastIndex);
   for (const { change } of entries) {

@@ -33,7 +33,7 @@ export const statusOf = (raft: RaftState): ReplicaStatus => ({
   progress: progressOf(raft.leadership),
 });
 
-/** Nothing left to do for anybody, as far as this replica can know. */
+/** Returns true if the partition has no outstanding work, as far as this replica knows. */
 export function canQuiesce(raft: RaftState): boolean {
   const { log, leadership } = raft;
   const done = log.appliedIndex === log.lastIndex && log.stableIndex === log.lastIndex;
