@@ -1,3 +1,13 @@
+/**
+ * Multi-Raft: many Raft groups (partitions) in one process, sharing one write-ahead log and one
+ * transport. `core` is the algorithm, `node` drives all replicas, `storage` persists them,
+ * `transport` connects nodes, and `replay` speeds up startup.
+ *
+ * Invariants:
+ * - A node acknowledges an entry or grants a vote only after it is durable.
+ * - Every replica applies the committed entries in index order.
+ * - A replica that may have lost acknowledged data does not campaign until it has recovered.
+ */
 export type { Entry, ConfState, SnapshotMeta, WantedReplicas } from './core/index.js';
 export { heardEntry, tellEntry } from './codec/told-entry.js';
 export type { ToldEntry } from './codec/told-entry.js';

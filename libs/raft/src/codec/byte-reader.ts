@@ -1,13 +1,15 @@
-/** The bytes end before the value does, or hold a value that no writer of ours produces. */
+/**
+ * `TRUNCATED` means that the input ends inside a value, and `MALFORMED` that a value is invalid.
+ */
 type DecodeErrorCode = 'TRUNCATED' | 'MALFORMED';
 
-/** Bytes that cannot be read. The caller may conclude that nothing of the frame is to be used. */
+/** Thrown when binary input cannot be decoded. The caller should discard the frame. */
 export class DecodeError extends Error {
   override readonly name = 'DecodeError';
 
   constructor(
     readonly code: DecodeErrorCode,
-    /** Offset in the frame, bytes. */
+    /** Byte offset of the error in the frame. */
     readonly offset: number,
     what: string,
   ) {
@@ -19,11 +21,11 @@ const utf8 = new TextDecoder('utf-8', { fatal: true });
 const VARINT_BYTES_MAX = 8;
 
 /**
- * Reads what `ByteWriter` wrote. Every access is checked against the end: whatever the bytes are,
- * it returns a value or throws `DecodeError`, and it never reads outside [0, end).
+ * Decodes the values that `ByteWriter` encodes. Every read is bounds-checked: for any input, it
+ * returns a value or throws `DecodeError`, and never reads outside [0, end).
  */
 export class ByteReader {
-  /** Where the next value starts. */
+  /** Byte offset of the next value. */
   offset: number;
   private source: Uint8Array;
   private end: number;
@@ -34,7 +36,7 @@ export class ByteReader {
     this.end = Math.min(end, bytes.length);
   }
 
-  /** Turns to other bytes, so that one reader serves a whole stream. */
+  /** Points the reader at new input, so that one reader can be reused for many frames. */
   reset(bytes: Uint8Array, offset = 0, end = bytes.length): void {
     this.source = bytes;
     this.offset = offset;
@@ -91,7 +93,7 @@ export class ByteReader {
     throw new DecodeError(short ? 'TRUNCATED' : 'MALFORMED', start, 'not an integer');
   }
 
-  /** The next `count` bytes, without a copy: they keep the whole frame in memory. */
+  /** Returns a view of the next `count` bytes. The view keeps the whole frame in memory. */
   rawView(count: number): Uint8Array {
     this.need(count);
     const from = this.offset;
@@ -99,7 +101,7 @@ export class ByteReader {
     return this.source.subarray(from, from + count);
   }
 
-  /** The next `count` bytes as a copy. */
+  /** Returns a copy of the next `count` bytes. */
   rawCopy(count: number): Uint8Array {
     this.need(count);
     const from = this.offset;
@@ -107,7 +109,7 @@ export class ByteReader {
     return Uint8Array.prototype.slice.call(this.source, from, from + count);
   }
 
-  /** Length-prefixed bytes, without a copy: they keep the whole frame in memory. */
+  /** Returns a view of length-prefixed bytes. The view keeps the whole frame in memory. */
   bytesView(): Uint8Array {
     return this.rawView(this.varint());
   }
@@ -127,12 +129,12 @@ export class ByteReader {
     return text;
   }
 
-  /** Throws unless everything was read: trailing bytes mean another format than ours. */
+  /** Throws if unread bytes remain, because they indicate an unknown format. */
   expectEnd(): void {
     if (this.remaining > 0) throw new DecodeError('MALFORMED', this.offset, 'trailing bytes');
   }
 
-  /** Says that the value just read, at `offset`, cannot be. */
+  /** Throws a `DecodeError` to report that the value just read is invalid. */
   fail(what: string): never {
     throw new DecodeError('MALFORMED', this.offset, what);
   }
@@ -147,12 +149,12 @@ export class ByteReader {
 
   private need(count: number): void {
     if (count > this.end - this.offset) {
-      throw new DecodeError('TRUNCATED', this.offset, `${count} bytes wanted`);
+      throw new DecodeError('TRUNCATED', this.offset, `input is truncated: expected ${count} more bytes`);
     }
   }
 }
 
-/** Little-endian reads at a known offset that the caller has checked. */
+/** Reads a little-endian 32-bit integer. The caller must have checked the bounds. */
 export const u32At = (bytes: Uint8Array, at: number): number =>
   ((bytes[at] as number) |
     ((bytes[at + 1] as number) << 8) |

@@ -3,30 +3,30 @@ import { invariant } from '@metad/foundation';
 const utf8 = new TextEncoder();
 
 /**
- * Packs integers, strings and bytes one after another into a buffer that grows by doubling.
- * Reused between frames through `reset`, so that steady traffic allocates nothing here.
- * Fixed-width integers are little-endian; `varint` is LEB128 for integers up to 2⁵³ − 1.
+ * Encodes integers, strings and bytes into a buffer that grows by doubling. Reusing the writer with
+ * `reset` avoids allocations under steady traffic. Fixed-width integers are little-endian, and
+ * `varint` is LEB128 for integers up to 2⁵³ − 1.
  */
 export class ByteWriter {
   private buffer: Uint8Array;
-  /** Bytes written so far, and where the next one goes. */
+  /** Number of bytes written so far, which is also the offset of the next write. */
   length = 0;
 
   constructor(capacity = 4096) {
     this.buffer = new Uint8Array(capacity);
   }
 
-  /** Forgets the content and keeps the memory. Views handed out before become garbage. */
+  /** Empties the writer but keeps its buffer. Views returned earlier become invalid. */
   reset(): void {
     this.length = 0;
   }
 
-  /** The written bytes, without a copy: valid until the next write or reset. */
+  /** Returns a view of the written bytes, which is valid until the next write or reset. */
   view(): Uint8Array {
     return this.buffer.subarray(0, this.length);
   }
 
-  /** The written bytes as a copy that the caller owns. */
+  /** Returns a copy of the written bytes. */
   copy(): Uint8Array {
     return this.buffer.slice(0, this.length);
   }
@@ -50,7 +50,7 @@ export class ByteWriter {
     this.length += 4;
   }
 
-  /** An integer up to 2⁴⁸ − 1 in six bytes. */
+  /** Writes an integer up to 2⁴⁸ − 1 in six bytes. */
   u48(value: number): void {
     this.reserve(6);
     const { length } = this;
@@ -61,7 +61,7 @@ export class ByteWriter {
     this.length = length + 6;
   }
 
-  /** A non-negative integer up to 2⁵³ − 1 in one to eight bytes, small ones short. */
+  /** Writes a non-negative integer up to 2⁵³ − 1 in one to eight bytes, depending on its size. */
   varint(value: number): void {
     invariant(value >= 0, 'a varint is not negative');
     this.reserve(8);
@@ -80,20 +80,20 @@ export class ByteWriter {
     this.length = at;
   }
 
-  /** Raw bytes; their length must be known to the reader by other means. */
+  /** Writes bytes without a length prefix. The reader must know their length. */
   raw(bytes: Uint8Array): void {
     this.reserve(bytes.length);
     this.buffer.set(bytes, this.length);
     this.length += bytes.length;
   }
 
-  /** Bytes with their length before them, as a varint. */
+  /** Writes bytes, prefixed with their length as a varint. */
   bytes(bytes: Uint8Array): void {
     this.varint(bytes.length);
     this.raw(bytes);
   }
 
-  /** UTF-8 with its length in bytes before it, as a varint. */
+  /** Writes a string as UTF-8, prefixed with its byte length as a varint. */
   string(text: string): void {
     const start = this.length;
     this.varint(text.length);
@@ -112,7 +112,7 @@ export class ByteWriter {
     this.length = from + text.length;
   }
 
-  /** Leaves room for `count` bytes, content undefined, and returns where they start. */
+  /** Reserves `count` uninitialized bytes and returns their offset. */
   skip(count: number): number {
     this.reserve(count);
     const at = this.length;
@@ -120,7 +120,7 @@ export class ByteWriter {
     return at;
   }
 
-  /** Overwrites four bytes written before, say a length or a checksum known only later. */
+  /** Overwrites four earlier bytes, for example with a length or checksum computed later. */
   putU32(at: number, value: number): void {
     const { buffer } = this;
     buffer[at] = value;
@@ -136,8 +136,8 @@ export class ByteWriter {
   }
 
   /**
-   * The memory that the written bytes lie in, from offset 0: no view is made. Valid until the next
-   * write or reset, and only up to `length`.
+   * The underlying buffer, for callers that want to avoid creating a view. Its first `length` bytes
+   * are valid until the next write or reset.
    */
   get memory(): Uint8Array {
     return this.buffer;

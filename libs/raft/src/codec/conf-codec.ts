@@ -5,8 +5,8 @@ import type { ByteReader } from './byte-reader.js';
 import type { ByteWriter } from './byte-writer.js';
 
 /**
- * Membership as bytes: lists are a count and strings, `autoLeave` a byte of 0 or 1. Used inside
- * log records, snapshot headers and frames; versions are carried by whatever contains it.
+ * Binary encoding of Raft configurations. A list is a count followed by strings, and `autoLeave` is
+ * one byte, 0 or 1. The enclosing log record, snapshot header or frame carries the version.
  */
 const ACTIONS: readonly ConfStep['action'][] = ['addVoter', 'addLearner', 'remove'];
 
@@ -22,10 +22,10 @@ function readNames(reader: ByteReader): NodeName[] {
   return names;
 }
 
-/** A count of items of at least one byte each: refuses one that the frame cannot hold. */
+/** Reads an item count, and throws if it exceeds the number of remaining bytes. */
 function readCount(reader: ByteReader): number {
   const count = reader.varint();
-  if (count > reader.remaining) reader.fail('a count beyond the end');
+  if (count > reader.remaining) reader.fail('item count exceeds the remaining input');
   return count;
 }
 

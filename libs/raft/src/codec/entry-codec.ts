@@ -5,13 +5,12 @@ import { ByteWriter } from './byte-writer.js';
 import { readConfChange, writeConfChange } from './conf-codec.js';
 
 /**
- * A run of entries with consecutive indexes, by columns: count, first index, then kind, term and
- * data length of each, then all data in one piece. A conf entry's data is its encoded change.
+ * Binary encoding of a run of consecutive log entries: the count, the first index, then each
+ * entry's kind, term and data length, then all data. A `conf` entry's data is its encoded change.
  *
- * Memory. Frames hold many partitions and are large; an entry lives in its partition's tail for
- * long. So decoded data never points into the frame: the data column is copied once into slabs of
- * about `SLAB_BYTES`, each shared by neighbouring entries, short runs with the ones before. One
- * copy of the bytes and few allocations, and a lonely entry keeps no more than one slab alive.
+ * A frame is large and an entry stays in memory for a long time, so decoded data never points into
+ * the frame. It is copied once into slabs of about `SLAB_BYTES`, which neighbouring entries and
+ * short runs share. This needs few allocations, and an entry keeps at most one slab alive.
  */
 const KINDS: readonly EntryKind[] = ['noop', 'command', 'conf'];
 const KIND_CODES: Readonly<Record<EntryKind, number>> = { noop: 0, command: 1, conf: 2 };
@@ -51,16 +50,16 @@ export function writeEntries(
   }
 }
 
-/** Columns of the run being decoded; kept between calls so that decoding allocates little. */
+/** Scratch arrays for the entry headers being decoded, reused to avoid allocations. */
 const kinds: number[] = [];
 const terms: number[] = [];
 const lengths: number[] = [];
 
-/** Reads a run. Throws `DecodeError`; the result shares nothing with the reader's bytes. */
+/** Decodes a run of entries and copies their data out of the frame. Throws `DecodeError`. */
 export function readEntries(reader: ByteReader): Entry[] {
   const count = reader.varint();
   if (count === 0) return [];
-  if (count > reader.remaining) reader.fail('more entries than bytes');
+  if (count > reader.remaining) reader.fail('entry count exceeds the remaining input');
   const first = reader.varint();
   for (let at = 0; at < count; at += 1) {
     kinds[at] = reader.u8();
@@ -81,7 +80,7 @@ export function readEntries(reader: ByteReader): Entry[] {
   return entries;
 }
 
-/** Entries [from, to) of the run, whose `bytes` of data become one slab. */
+/** Decodes entries [from, to) of a run, and copies their data into one slab. */
 function readSlab(
   reader: ByteReader,
   entries: Entry[],
@@ -99,14 +98,14 @@ function readSlab(
   }
 }
 
-/** The only entry of a run, as most are when many partitions are active. */
+/** Decodes a run with a single entry, which is the usual case when many partitions are active. */
 function readAlone(reader: ByteReader, index: number): Entry {
   const length = lengths[0] as number;
   const { slab: data, offset } = copied(reader, length);
   return entryOf(reader, index, 0, data, offset, offset + length);
 }
 
-/** Entry `at` of the run, whose data lies in [offset, end). */
+/** Builds entry number `at` of a run from its data in [offset, end). */
 function entryOf(
   reader: ByteReader,
   first: number,
@@ -126,13 +125,13 @@ function entryOf(
   return { index, term: termOf, kind, data, change: null };
 }
 
-/** The slab that short runs share, and how much of it is taken. */
+/** The current buffer that the data of short entry runs is copied into. */
 let slab = EMPTY;
 let slabUsed = 0;
-/** Where a copy lies; reused, read at once. */
+/** The location of the last copy. The object is reused, so callers must read it at once. */
 const place: { slab: Uint8Array; offset: number } = { slab: EMPTY, offset: 0 };
 
-/** Copies the next `bytes` bytes; short runs go behind those before them. */
+/** Copies the next `bytes` bytes out of the frame. Small copies are added to the shared slab. */
 function copied(reader: ByteReader, bytes: number): Readonly<typeof place> {
   place.offset = 0;
   if (bytes === 0) {

@@ -1,7 +1,7 @@
 import { logIndex, term } from '@metad/foundation';
 import type { ConfChange, Entry } from '../core/index.js';
 
-/** A committed entry in JSON, as one program tells it to another; `data` in base64. */
+/** The JSON form of a log entry for transfer between processes, with `data` in base64. */
 export interface ToldEntry {
   readonly index: number;
   readonly term: number;

@@ -5,11 +5,11 @@ import type { Partition } from './partition/partition.js';
 import type { Peers } from './peer/peers.js';
 
 /**
- * Which partitions live and which rest. A leader whose partition has had nothing to do for a while,
- * and whose followers have everything, tells them so and stops its ticks; a follower that agrees on
- * term and commit stops its own. A resting partition costs nothing; it rests on the liveness of its
- * leader's node. Anything that happens to it wakes it: a message, a proposal, a read, a peer that
- * went away or came back.
+ * Tracks which partitions are active and which are quiescent (`quiet`). When a partition has been
+ * idle for a while and its followers are up to date, the leader notifies them and stops ticking. A
+ * follower that agrees on the term and commit index stops too. A quiescent partition uses no CPU
+ * and relies on the liveness of its leader's node. A message, a proposal, a read, or a peer that
+ * goes down or comes back wakes it.
  */
 export class Activity {
   private readonly active = new Set<Partition>();
@@ -38,7 +38,10 @@ export class Activity {
     this.active.add(partition);
   }
 
-  /** Most messages wake; a late one that a leader sends by the way must not keep awake. */
+  /**
+   * Wakes a quiescent partition on any message except a late heartbeat, heartbeat response or
+   * commit notice.
+   */
   onMessage(partition: Partition, message: Message): void {
     if (partition.state !== 'quiet') return;
     const { kind } = message;
@@ -46,7 +49,7 @@ export class Activity {
     if (!byTheWay) this.wake(partition);
   }
 
-  /** Called once a tick for an active partition: lets it rest when it may. */
+  /** Quiesces a partition that this node leads once it has been idle. Called on every tick. */
   maybeRest(partition: Partition): void {
     if (partition.role !== 'leader' || partition.state !== 'running') return;
     partition.idleTicks += 1;
@@ -55,13 +58,13 @@ export class Activity {
     const { term, commit, confInForce: conf } = partition.replica.status();
     this.rest(partition);
     for (const peer of [...conf.voters, ...conf.learners]) {
-      // A peer that is down gets its notice when it is back: its return wakes the partition.
+      // A peer that is down is notified later, because its return wakes the partition.
       if (peer === this.peers.self || this.peers.isDown(peer)) continue;
       this.peers.of(peer).postQuiet({ partition: partition.id, term, commit });
     }
   }
 
-  /** The leader's word that the partition rests. It is told when this replica knows better. */
+  /** Handles a leader's quiesce notice. A follower that is not up to date wakes the leader. */
   onQuiet(partition: Partition, from: NodeName, notice: QuietNotice): void {
     if (partition.state === 'quiet') return;
     const { role, leader, term, commit, applied, lastIndex } = partition.replica.status();
@@ -78,7 +81,10 @@ export class Activity {
     return partition.serving && partition.replica.canQuiesce() && this.hasQuorum(partition);
   }
 
-  /** As far as the liveness of nodes tells. A leader without one must tick, to find out. */
+  /**
+   * Returns true if a majority of the voters is not known to be down. A leader without a quorum
+   * must keep ticking so that it can step down.
+   */
   hasQuorum(partition: Partition): boolean {
     const { voters } = partition.replica.status().confInForce;
     const alive = voters.filter((voter) => !this.peers.isDown(voter));

@@ -19,12 +19,13 @@ import { Applier } from './round/applier.js';
 import { Rounds } from './round/rounds.js';
 import { SnapshotKeeper } from './snapshot/snapshot-keeper.js';
 
-const intervalTicks = 20; // Between looks at loads and worst delays.
-const stallTicks = 4; // A tick that comes later than this ends a stall of the loop.
+const intervalTicks = 20; // Ticks between updates of the load and worst-delay statistics.
+// A tick that is more than this many ticks late means that the event loop stalled.
+const stallTicks = 4;
 
 /**
- * Puts the parts of a node together and drives them by one timer. Decides nothing itself; each
- * handler below is one event and says which parts must know of it.
+ * Connects the components of a Raft node and drives them from one timer. The engine makes no
+ * decisions itself: each handler passes one event to the components that need it.
  */
 export class Engine {
   readonly partitions = new Map<PartitionId, Partition>();
@@ -44,7 +45,7 @@ export class Engine {
   private readonly failover: Failover;
   private readonly spreader: LeadershipSpreader;
   private readonly spreadTicks: number;
-  /** Tick of the last change of any leader: nothing is moved while elections go on. */
+  /** Tick of the last leader change. Leadership is not rebalanced while elections are running. */
   private leadersChangedAt = 0;
   private readonly tickMs: number;
   private readonly retryMs: number;
@@ -63,7 +64,7 @@ export class Engine {
     this.ticker = new Ticker(options.clock, options.turns, tickMs, (late) => this.tick(late));
     this.retryMs = Math.max(tickMs, limits.electionMs / 4);
     this.beat = new OwnBeat(random.below(0x1_0000_0000), log.mark(), coreUse);
-    // Contexts of an earlier life must not be taken for ours: an old answer would be too low.
+    // Start read contexts at random, so that a stale response from before a restart cannot match.
     this.readContext = random.below(0x1_0000_0000) * 0x10_0000;
     this.peers = new Peers(options, limits, this.peerEvents());
     const keepTicks = Math.ceil(limits.keepMarksMs / tickMs);
@@ -113,7 +114,9 @@ export class Engine {
     this.rounds.touch(partition);
   }
 
-  /** No new proposals; nobody gives a leadership to this node any more. */
+  /**
+   * Starts draining: the node rejects new proposals, and peers stop transferring leadership to it.
+   */
   drain(): void {
     this.draining = true;
     this.beat.setDraining(true);
@@ -124,7 +127,7 @@ export class Engine {
     this.beat.setDraining(false);
   }
 
-  /** Ends all activity: no ticks, no turns, no messages; everybody who waits is told. */
+  /** Stops ticks and message processing, and fails all pending proposals, reads and waiters. */
   halt(reason: string): void {
     if (this.stopped) return;
     this.stopped = true;
@@ -138,7 +141,7 @@ export class Engine {
     return this.readContext;
   }
 
-  /** Resolves when the write that was under way has ended. */
+  /** Resolves when the current log write has finished. */
   settled(): Promise<void> {
     return this.rounds.settled();
   }
@@ -155,7 +158,7 @@ export class Engine {
     };
   }
 
-  /** Stops one replica for good; the others go on. */
+  /** Stops one replica permanently after an error. The node's other replicas keep running. */
   fail(partition: Partition, fault: unknown): void {
     if (partition.state === 'stopped') return;
     const error = fault instanceof Error ? fault : new Error(String(fault));
@@ -225,7 +228,7 @@ export class Engine {
     if (this.stopped) return;
     this.ticks += 1;
     this.stats.ticked(lateMs);
-    // Who was busy for longer speaks at once, before the others grow impatient.
+    // After an event loop stall, leaders send heartbeats at once, before followers time out.
     const stalled = lateMs > stallTicks * this.tickMs;
     for (const partition of this.activity.partitions()) this.tickPartition(partition, stalled);
     this.failover.endTick();
@@ -243,7 +246,8 @@ export class Engine {
     try {
       const { replica } = partition;
       let stirred = this.failover.tick(partition) || replica.tick();
-      if (stalled && partition.role === 'leader') stirred = replica.tick() || stirred; // To speak.
+      // A second tick makes the leader's heartbeat due.
+      if (stalled && partition.role === 'leader') stirred = replica.tick() || stirred;
       if (stirred && replica.hasReady()) this.rounds.touch(partition);
       else if (!partition.dirty) this.activity.maybeRest(partition);
     } catch (error) {
@@ -258,7 +262,7 @@ export class Engine {
     this.beat.measure(this.partitions.values(), seconds, this.peers.mayGather);
   }
 
-  /** Orders a transfer; the partition wakes for it. */
+  /** Wakes a partition and starts transferring its leadership to another node. */
   giveTo(partition: Partition, to: NodeName): void {
     this.activity.wake(partition);
     partition.replica.transferLeadership(to);
@@ -294,7 +298,7 @@ export class Engine {
     }
   }
 
-  /** Nothing came of a message. It may still tell that this replica's disk has lost something. */
+  /** Counts a rejected message, and starts recovery if it shows that this replica lost entries. */
   private onRefused(partition: Partition, message: Message, refusal: Refusal): void {
     this.stats.refused(refusal);
     if (refusal === 'forgotten') this.refills.onForgotten(partition, message);
@@ -357,9 +361,9 @@ export class Engine {
     if (ready.snapshot !== null) this.snapshots.install(partition, ready.snapshot);
   }
 
-  /** The state machine was given the state as of `index`. */
+  /** Resumes a partition after its state machine has been restored to `index`. */
   onInstalled(partition: Partition, index: LogIndex): void {
-    if (partition.state !== 'installing') return; // It was stopped meanwhile.
+    if (partition.state !== 'installing') return; // The partition was stopped during the restore.
     partition.appliedIndex = index;
     partition.proposals.skippedTo(index);
     partition.replica.applied(index);
@@ -383,7 +387,7 @@ export class Engine {
   private onLogFailed(fault: unknown): void {
     if (this.stopped) return;
     const error = fault instanceof Error ? fault : new Error(String(fault));
-    this.halt(`the log failed: ${error.message}`);
+    this.halt(`the write-ahead log failed: ${error.message}`);
     this.options.onFatal(error);
   }
 

@@ -6,7 +6,7 @@ import type { Replayer } from '../replay/replayer-port.js';
 import type { StateMachineFactory } from './state-machine-port.js';
 import type { Turns } from './turns.js';
 
-/** Everything a node is made of. All time, chance and I/O come in here. */
+/** The dependencies of a Raft node, which supply all of its time, randomness and I/O. */
 export interface RaftNodeOptions {
   readonly self: NodeName;
   readonly log: NodeLog;
@@ -17,69 +17,70 @@ export interface RaftNodeOptions {
   readonly random: Random;
   readonly turns: Turns;
   /**
-   * The node can no longer keep its promises (a failed write or fsync): it has stopped voting and
-   * sending; the process must exit.
+   * Called when a log write or fsync fails. The node has then stopped voting and sending, and the
+   * process must exit.
    */
   readonly onFatal: (error: Error) => void;
-  /** One partition met a broken invariant or a failing apply and stopped; the others go on. */
+  /** Called when a partition stops after a broken invariant or a failed apply. Others continue. */
   readonly onPartitionStopped?: (partition: PartitionId, error: Error) => void;
-  /** The disk has forgotten what it held: the others refill these partitions, or all. */
+  /** Called when the disk has lost data of one or all partitions, which peers will then restore. */
   readonly onForgotten?: (partitions: PartitionId | 'all', reason: string) => void;
-  /** Everybody who belongs to the cluster: whom a newcomer asks. Default: nobody but the voters. */
+  /**
+   * Returns all cluster members, which a joining node queries. By default only voters are known.
+   */
   readonly members?: () => readonly NodeName[];
   /**
-   * What part of a processor core this node has used of late. With it one node leads everything for
-   * as long as it has time; without it leaderships are always spread.
+   * Returns the fraction of a CPU core that this node has used recently. If provided, one node
+   * leads all partitions while it has spare CPU. Otherwise leaders are always spread out.
    */
   readonly coreUse?: (() => number) | undefined;
-  /** Applies a part of the log when the node starts; default: the node applies all of it. */
+  /** Applies part of the log in parallel at startup. By default the node applies all of it. */
   readonly replayer?: Replayer;
-  /** A replayed state was restored. With a fault, the node applies the entries itself. */
+  /** Called when a partition's replay ends. After an error, the node applies the entries itself. */
   readonly onReplayed?: (partition: PartitionId, fault: unknown) => void;
   readonly limits?: Partial<NodeLimits>;
 }
 
-/** Times in milliseconds, sizes in bytes. Every limit says what happens when it is reached. */
+/** Limits and timing of a Raft node. Times are in milliseconds and sizes are in bytes. */
 export interface NodeLimits {
   readonly heartbeatMs: number;
   readonly electionMs: number;
-  /** Proposals queued or in the log but not applied: beyond it `dropped('overloaded')`. */
+  /** Maximum unapplied proposals per partition. Further ones are dropped as `overloaded`. */
   readonly inFlightPerPartitionMax: number;
   readonly inFlightPerNodeMax: number;
-  /** How long a proposer waits before it learns `unknown`. */
+  /** Time after which a pending proposal is reported as having an unknown outcome. */
   readonly proposalTimeoutMs: number;
-  /** Proposals handed to one core in one round; the rest wait for the next. */
+  /** Maximum proposals passed to one replica per round. The rest wait for the next round. */
   readonly proposalsPerRoundMax: number;
-  /** Waiting reads and applies of one partition: beyond it they fail at once. */
+  /** Maximum waiting reads, and waiters for an index, per partition. Further ones fail at once. */
   readonly waitersPerPartitionMax: number;
-  /** Request frames to one peer that are not answered yet; beyond it messages gather. */
+  /** Maximum unanswered request frames per peer. Further messages wait in the outbox. */
   readonly framesInFlightMax: number;
-  /** A frame is closed when it reaches this size; larger batches are split over several. */
+  /** Size at which a frame is closed. Larger batches are split across several frames. */
   readonly frameBytesTarget: number;
-  /** Messages that no commit waits for are sent at most once in this time; 0: always at once. */
+  /** Minimum interval between frames that hold only non-urgent messages. 0 sends them at once. */
   readonly lingerMs: number;
-  /** Messages gathered for one peer; beyond it appends are dropped and probed for again. */
+  /** Maximum bytes queued for one peer. Further messages are dropped, and appends are retried. */
   readonly gatheredBytesMax: number;
-  /** Entries applied before other work gets a turn, over all partitions and for one. */
+  /** Maximum entries applied per event loop turn, in total and (below) per partition. */
   readonly applyEntriesPerTurn: number;
   readonly applyEntriesPerPartitionTurn: number;
-  /** Ticks without work after which a leader lets its partition go quiet. */
+  /** Idle ticks after which a leader quiesces its partition. */
   readonly quietAfterTicks: number;
   /** Applied entries between two snapshots of a partition. */
   readonly snapshotEntries: number;
-  /** Entries kept behind a snapshot for followers that are a little late. */
+  /** Entries kept in the log before a snapshot, for followers that are slightly behind. */
   readonly trailingEntries: number;
-  /** So far behind, a learner is given a vote: it catches up within the round trip of its first. */
+  /** Maximum entries by which a learner may lag when promoted. It catches up in one round trip. */
   readonly lateEntriesMax: number;
-  /** A subscriber further behind the newest snapshot than this no longer holds the log. */
+  /** Maximum entries before the latest snapshot that the log retains for a slow subscriber. */
   readonly lagEntriesMax: number;
-  /** Snapshots written, and snapshots sent, at the same time; the others wait their turn. */
+  /** Maximum snapshots written and (below) sent concurrently. The others are queued. */
   readonly snapshotWritesMax: number;
   readonly snapshotSendsMax: number;
   readonly snapshotChunkBytes: number;
   /**
-   * Between two chunks of a snapshot that is written; with 0 the next follows in the next turn, and
-   * until it is written each turn has a chunk.
+   * Pause between writing two snapshot chunks. With 0, one chunk is written per event loop turn.
    */
   readonly snapshotPauseMs: number;
   readonly appendBytesMax: number;
@@ -87,9 +88,9 @@ export interface NodeLimits {
   readonly inflightBytesMax: number;
   readonly uncommittedBytesMax: number;
   readonly committedBytesMax: number;
-  /** How often leaders consider giving a leadership away. */
+  /** Interval at which the node considers rebalancing leaders. */
   readonly spreadMs: number;
-  /** How often a node writes down how far the others' logs have come. */
+  /** Interval at which the node persists its peers' log marks. */
   readonly keepMarksMs: number;
 }
 
@@ -125,7 +126,7 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   keepMarksMs: 10_000,
 };
 
-/** Ticks are half a heartbeat: fine enough for jitter, coarse enough to cost nothing. */
+/** Ticks per heartbeat interval. Two ticks allow enough timer jitter at negligible CPU cost. */
 export const HEARTBEAT_TICKS = 2;
 
 interface TickTimes {

@@ -2,24 +2,24 @@ import type { Refusal } from '../core/index.js';
 import type { Partition } from './partition/partition.js';
 import type { PeerLink } from './peer/peer-link.js';
 
-/** How the loop of a node does; counters since start, the others as last measured. */
+/** Statistics of a Raft node. Counters are totals since startup; the rest are the latest values. */
 export interface NodeStatsSnapshot {
   readonly partitions: number;
   readonly quietPartitions: number;
   readonly leaders: number;
   readonly proposalsInFlight: number;
-  /** Durable writes, and what they carried. */
+  /** Number of durable log writes. */
   readonly rounds: number;
   readonly entriesWritten: number;
   readonly proposals: number;
   readonly applied: number;
-  /** Readys and entries in the last durable write, smoothed. */
+  /** Moving averages of the number of Readys and (below) entries per durable write. */
   readonly readiesPerRound: number;
   readonly entriesPerRound: number;
-  /** Milliseconds of the last durable write, smoothed and worst in the last interval. */
+  /** Duration of a durable write: the moving average and (below) the last interval's maximum. */
   readonly writeMs: number;
   readonly writeMsMax: number;
-  /** Milliseconds that a tick came late: how long the loop was busy, smoothed and worst. */
+  /** Event loop delay measured at ticks: the moving average and (below) the recent maximum. */
   readonly loopDelayMs: number;
   readonly loopDelayMsMax: number;
   readonly framesInFlight: number;
@@ -28,14 +28,14 @@ export interface NodeStatsSnapshot {
   readonly snapshotsTaken: number;
   readonly snapshotFailures: number;
   readonly malformedFrames: number;
-  /** Messages of peers that could not be true, by what was wrong. */
+  /** Number of invalid Raft messages from peers, by rejection reason. */
   readonly refusedMessages: Readonly<Partial<Record<Refusal, number>>>;
 }
 
 const smoothing = 0.1;
 const smooth = (before: number, value: number): number => before + (value - before) * smoothing;
 
-/** The part of it that the loop itself counts. */
+/** The node statistics that `NodeStats` counts itself. */
 type LoopCounters = Pick<
   NodeStatsSnapshot,
   | 'rounds'
@@ -52,7 +52,7 @@ type LoopCounters = Pick<
   | 'loopDelayMsMax'
 >;
 
-/** Collects what the loop measures about itself; costs a few additions for each round. */
+/** Collects the statistics of the node's main loop, at the cost of a few additions per round. */
 export class NodeStats implements LoopCounters {
   rounds = 0;
   entriesWritten = 0;
@@ -112,7 +112,7 @@ export class NodeStats implements LoopCounters {
     };
   }
 
-  /** Ends an interval of observation: the worst of it is what is shown until the next ends. */
+  /** Publishes the maximum write time and loop delay of the past interval, and starts a new one. */
   endInterval(): void {
     this.writeMsMax = this.writeMsWorst;
     this.loopDelayMsMax = this.loopDelayMsWorst;

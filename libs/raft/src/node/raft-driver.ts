@@ -18,14 +18,14 @@ import type { DropReason, ProposalObserver } from './state-machine-port.js';
 import { Backlogs } from './snapshot/backlogs.js';
 import { Transfers } from './leadership/transfers.js';
 
-/** Makes a node. It does nothing before `start`. */
+/** Creates a Raft node, which stays inactive until `start` is called. */
 export function createRaftNode(options: RaftNodeOptions): RaftNode {
   return new RaftDriver(options);
 }
 
 /**
- * The node as the application sees it. Every call is checked here and handed to the engine; answers
- * come from its rounds.
+ * The application's interface to a Raft node. It validates each call and passes it to the engine,
+ * whose main loop produces the result.
  */
 class RaftDriver implements RaftNode {
   readonly self: NodeName;
@@ -50,7 +50,7 @@ class RaftDriver implements RaftNode {
     });
   }
 
-  /** Opens what the log holds, listens to peers and begins to tick. */
+  /** Opens the partitions found in the log, listens for peers and starts ticking. */
   async start(): Promise<void> {
     this.backlogs.share(this.recovered.values());
     for (const { partition, snapshot } of this.recovered.values()) {
@@ -123,7 +123,8 @@ class RaftDriver implements RaftNode {
     const { transport } = this.options;
     const step = await stepTowards(wanted, partition, this.engine.peers, transport, this.limits);
     if (step.kind === 'settled') return step;
-    this.engine.activity.wake(partition); // Who rests does not learn who is ready.
+    // A quiescent leader would not learn which peers are ready.
+    this.engine.activity.wake(partition);
     if (step.kind === 'change' && partition.replica.proposeConfChange(step.change).accepted) {
       this.engine.rounds.touch(partition);
     }
@@ -166,7 +167,7 @@ class RaftDriver implements RaftNode {
     const isJoining = partition.state === 'corrupt' && reason === NEWCOMER;
     const state = isJoining ? 'joining' : partition.state;
     const firstIndex = stored.firstIndex();
-    // The core may be ahead of the state machine: see `Backlogs`.
+    // The core's applied index may be ahead of the state machine's. See `StartupReplay`.
     const { appliedIndex: applied } = partition;
     return { ...partition.replica.status(), applied, partition: id, firstIndex, state, reason };
   }
@@ -227,7 +228,7 @@ class RaftDriver implements RaftNode {
   }
 
   async stop(): Promise<void> {
-    this.engine.halt('the node stops');
+    this.engine.halt('the node is shutting down');
     this.transfers.stop();
     this.backlogs.stop();
     await this.engine.settled();
@@ -263,7 +264,7 @@ class RaftDriver implements RaftNode {
 }
 
 const NO_DATA = new Uint8Array(0);
-/** What a frame with a single entry holds beside the entry's data, and room to spare. */
+/** Bytes reserved in a frame for everything except the data of a single entry, with a margin. */
 const FRAME_OVERHEAD_BYTES_MAX = 2_048;
 
 function confRefusal(reason: string): DropReason {

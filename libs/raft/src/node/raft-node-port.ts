@@ -15,27 +15,27 @@ export interface LeaderChange {
   readonly partition: PartitionId;
   readonly term: Term;
   readonly leader: NodeName | null;
-  /** This node leads and has applied the no-op of its term: it may serve and answer reads. */
+  /** True if this node leads and has applied its term's no-op, so that it can serve reads. */
   readonly serving: boolean;
 }
 
-/** No leader confirmed a read, or a transfer, in time: nothing was changed, try again. */
+/** Thrown when no leader confirms a read or a leadership transfer in time. It is safe to retry. */
 export class NoLeaderError extends Error {
   override readonly name = 'NoLeaderError';
 }
 
-/** All replicas of one process, driven by one loop. What `src/consensus` talks to. */
+/** All Raft replicas of one process, driven by one loop. `src/consensus` uses this interface. */
 export interface RaftNode {
   readonly self: NodeName;
   start(): Promise<void>;
   /**
-   * Creates (or opens, when recovered) this node's replica of a partition. Idempotent. `bootstrap`
-   * is the membership that the partition began with, the same on every node. `isNewcomer`: this
-   * disk was not there then. It takes in what the others have before it votes.
+   * Creates or opens this node's replica of a partition. The call is idempotent. `bootstrap` is the
+   * partition's initial configuration, and must be the same on every node. Set `isNewcomer` if this
+   * disk joined later; the replica then catches up with its peers before it votes freely.
    */
   openPartition(partition: PartitionId, bootstrap: ConfState, isNewcomer?: boolean): Promise<void>;
   partitions(): readonly PartitionId[];
-  /** Bounded: beyond the partition's or node's limit the observer is dropped with `overloaded`. */
+  /** Proposes a command. It is dropped as `overloaded` if the partition or node is at its limit. */
   propose(
     partition: PartitionId,
     data: Uint8Array,
@@ -46,45 +46,44 @@ export interface RaftNode {
    * Resolves with an index that a linearizable read must wait for; rejects with `NoLeaderError`.
    */
   readIndex(partition: PartitionId, timeoutMs: number): Promise<LogIndex>;
-  /** Resolves when this node has applied `index`; false on time-out. */
+  /** Resolves true when this node has applied `index`, or false on timeout. */
   waitApplied(partition: PartitionId, index: LogIndex, timeoutMs: number): Promise<boolean>;
-  /** Resolves when `to` leads as seen from here; rejects with `NoLeaderError` when it does not. */
+  /** Resolves when this node sees `to` as the leader. Rejects with `NoLeaderError` on failure. */
   transferLeadership(partition: PartitionId, to: NodeName): Promise<void>;
-  /**
-   * Proposes a change of this partition's replicas; the observer hears of it as of any proposal.
-   */
+  /** Proposes a membership change. The observer is notified as for any other proposal. */
   proposeConfChange(partition: PartitionId, change: ConfChange, observer: ProposalObserver): void;
   /**
-   * On the partition's leader: takes the next step towards these replicas, if it can be taken now,
-   * and says which it was. Null elsewhere.
+   * Takes the next membership step towards the wanted replicas if possible, and returns that step.
+   * Returns null if this node does not lead the partition.
    */
   moveTowards(partition: PartitionId, wanted: WantedReplicas): Promise<NextStep | null>;
   status(partition: PartitionId): PartitionStatus | null;
   leaderOf(partition: PartitionId): NodeName | null;
-  /** Highest index applied here; cheap enough to ask for every query. 0 without a replica. */
+  /** Returns the applied index, or 0 without a replica. It is cheap enough for every query. */
   appliedIndex(partition: PartitionId): LogIndex;
   onLeaderChange(listener: (change: LeaderChange) => void): void;
-  /** Committed entries still in the log, from `from`, up to `bytesMax`; null when compacted. */
+  /** Returns committed entries starting at `from`, up to `bytesMax`, or null if compacted. */
   readCommitted(partition: PartitionId, from: LogIndex, bytesMax: number): readonly Entry[] | null;
   /**
-   * Entries as they lie in the log here, committed or not: for whoever recovers a partition that
-   * has lost its majority. Null when compacted.
+   * Returns stored entries, committed or not, or null if they are compacted. This is used to
+   * recover a partition that has lost its majority.
    */
   readStored(partition: PartitionId, from: LogIndex, bytesMax: number): readonly Entry[] | null;
-  /** Oldest index a subscriber still needs; compaction keeps it, up to the lag budget. */
+  /** Stops compaction at the oldest index that a subscriber needs, within `lagEntriesMax`. */
   holdLog(partition: PartitionId, holder: string, index: LogIndex): void;
-  /** How the loop does; reading it costs a walk over the partitions. */
+  /** Returns the node's statistics. The call iterates over all partitions. */
   stats(): NodeStatsSnapshot;
   /**
-   * Transfers leadership away, finishes what is in flight, refuses new proposals. Leadership that
-   * comes later is given away too, until `undrain`. What nobody else could take stays here.
+   * Rejects new proposals, finishes those in flight, and transfers leadership away. Until
+   * `undrain`, leadership that the node wins later is transferred too. The node keeps leading
+   * partitions that no other node can take.
    */
   drain(timeoutMs: number): Promise<void>;
-  /** Takes proposals and leadership again. */
+  /** Ends draining, so that the node accepts proposals and leadership again. */
   undrain(): void;
   /**
-   * Ends all activity; proposers learn `unknown`. Log, snapshots and transport stay open, whoever
-   * opened them closes them.
+   * Stops the node. Proposals already in the log get an `unknown` outcome. The caller must close
+   * the log, the snapshot store and the transport.
    */
   stop(): Promise<void>;
 }

@@ -2,48 +2,52 @@ import type { LogIndex, NodeName, PartitionId, Term } from '@metad/foundation';
 import type { Entry, SnapshotMeta } from '../core/index.js';
 
 /**
- * The application's replica of one partition. `apply` is called once for every committed entry
- * (no-ops and membership changes too: the cursor moves on all), in index order, synchronously.
+ * The application's state machine for one partition. `apply` is called synchronously, in index
+ * order, once for every committed entry, including no-ops and membership changes.
  */
 export interface StateMachine {
-  /** Every node acts on this state, so no message of its partition lingers (ADR 67). */
+  /** True if every node acts on this state, so that the partition's messages are never delayed. */
   readonly isUrgent?: boolean;
   /**
-   * `attachment` is what the proposer on this node handed to `propose` (say, the parsed command),
-   * undefined on other nodes and after a restart; it must not change the result. The returned
-   * value goes to the proposer's `applied` callback. Throwing stops the partition on this node.
+   * Applies one entry and returns the result for the proposer's `applied` callback. `attachment` is
+   * the value passed to `propose`, such as the parsed command. It is undefined on other nodes and
+   * after a restart, so it must not affect the result. Throwing stops the partition on this node.
    */
   apply(entry: Entry, attachment: unknown): unknown;
-  /** Highest index consumed. */
+  /** Returns the index of the last applied entry. */
   appliedIndex(): LogIndex;
-  /** A consistent image as of `appliedIndex()`, streamed in slices while `apply` goes on. */
+  /**
+   * Captures a consistent snapshot at `appliedIndex()`, which is streamed while `apply` goes on.
+   */
   capture(): StateImage;
-  /** Replaces the whole state. */
+  /** Replaces the whole state with a snapshot. */
   restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
 export interface StateImage {
   readonly index: LogIndex;
   /**
-   * Writing the image costs about as much as so many entries did: the next one is not due before
-   * that many were applied, so that snapshots never cost more than what they save to replay.
+   * The cost of writing this snapshot, as an equivalent number of entries. The next snapshot waits
+   * for at least that many entries, so snapshots never cost more than the replay they save.
    */
   readonly entriesWorth?: number;
   chunks(): AsyncIterable<Uint8Array>;
-  /** Frees what the image holds; called once, also after failure. */
+  /** Frees the snapshot's resources. Called exactly once, even if writing it failed. */
   release(): void;
 }
 
-/** Makes the state machine of a partition when the node starts or creates it. */
+/** Creates a partition's state machine when the node opens or creates the partition. */
 export type StateMachineFactory = (partition: PartitionId) => StateMachine;
 
-/** What a proposer learns; exactly one of them is called, once. */
+/** Receives the outcome of a proposal. Exactly one of the methods is called, once. */
 export interface ProposalObserver {
-  /** Committed and applied on this node; `result` is what `apply` returned. */
+  /**
+   * The proposal was committed and applied on this node. `result` is the return value of `apply`.
+   */
   applied(result: unknown, index: LogIndex, term: Term): void;
-  /** Surely never in the log: no leader here, overload, or another entry took its place. */
+  /** The proposal will certainly never be applied, for example because this node is not leader. */
   dropped(reason: DropReason, leader: NodeName | null): void;
-  /** It may or may not take effect: leadership was lost or the node stops. */
+  /** The proposal may or may not take effect, for example after a timeout or a shutdown. */
   unknown(reason: string): void;
 }
 
@@ -56,7 +60,7 @@ export type DropReason =
   | 'stopping'
   | 'storageFull'
   | 'noPartition'
-  /** A membership change that does not fit the present membership. */
+  /** The membership change is not valid for the current configuration. */
   | 'invalid'
-  /** No frame could bring it to the others. */
+  /** The command is too large to fit in a frame to the other nodes. */
   | 'tooLarge';

@@ -2,14 +2,14 @@ import type { SnapshotMeta } from '../core/index.js';
 import type { EntryPlaces } from '../storage/log-port.js';
 import type { ReplayTask } from './replayer-port.js';
 
-/** Sent to the replay thread, one at a time. */
+/** A request to the replay thread to replay one partition. Requests are sent one at a time. */
 export interface ReplayRequest extends ReplayTask {
-  /** The snapshot to start from; null: the log starts with the first entry. */
+  /** The snapshot to start from, or null to replay from the first log entry. */
   readonly snapshot: { readonly path: string; readonly meta: SnapshotMeta } | null;
   readonly places: EntryPlaces;
 }
 
-/** The replay thread answers with all pieces of an image and `done`, or with `failed`. */
+/** A reply from the replay thread: pieces of snapshot data followed by `done`, or `failed`. */
 export type ReplayAnswer =
   | { readonly kind: 'piece'; readonly bytes: Uint8Array }
   | { readonly kind: 'done' }

@@ -96,12 +96,12 @@ describe('the thread that replays', () => {
     ['throws', `throw new Error('out of luck');`],
   ])('leaves a replay to the node when it %s, and begins anew', async (_what, before) => {
     begin({ program: program(`${before} process.exit(3);`) });
-    await expect(thread.replay(task)).rejects.toThrow(/ended with 3|out of luck/);
-    await expect(thread.replay(task)).rejects.toThrow(/ended with 3|out of luck/);
+    await expect(thread.replay(task)).rejects.toThrow(/exited with code 3|out of luck/);
+    await expect(thread.replay(task)).rejects.toThrow(/exited with code 3|out of luck/);
   });
 
   it('is not begun without room for what it may take', async () => {
-    await expect(begin({ room: () => 1e8 }).replay(task)).rejects.toThrow('no room');
+    await expect(begin({ room: () => 1e8 }).replay(task)).rejects.toThrow('not enough memory');
   });
 
   it('tells whoever waits when it is closed', async () => {

@@ -16,23 +16,23 @@ export interface ReplayThreadOptions {
   readonly snapshots: SnapshotStore;
   /** Whether the worker's state machine can apply this partition's entries. */
   readonly takes: (partition: PartitionId) => boolean;
-  /** Starts no thread for fewer entries behind the snapshots of all partitions; 0: never. */
+  /** Minimum total number of entries to replay for which a thread is started. 0 disables it. */
   readonly entriesMin: number;
-  /** Bytes that this process may still allocate. */
+  /** Returns the number of bytes that this process may still allocate. */
   readonly room: () => number;
 }
 
 /**
- * The node itself applies the newest entries of every partition, this part of `entriesMin`: their
- * events stay in memory for subscribers that are slightly behind.
+ * Fraction of `entriesMin` that the main thread applies itself at the end of every partition, so
+ * that the latest events stay in memory for subscribers that are slightly behind.
  */
 const partLeft = 0.1;
-/** Estimated size of a record in an image. Restoring one costs less than applying an entry. */
+/** Estimated size of a record in a snapshot. Restoring one costs less than applying an entry. */
 const RECORD_BYTES = 512;
-/** Limits of the thread's heap. States and images are allocated outside of it. */
+/** Heap limits of the replay thread. State and snapshot data are allocated off the heap. */
 const HEAP_MIB_MAX = 256;
 const YOUNG_MIB_MAX = 48;
-/** The most that the thread allocates besides states and images. */
+/** Maximum memory that the replay thread uses in addition to state and snapshot data. */
 const THREAD_BYTES = (HEAP_MIB_MAX + YOUNG_MIB_MAX) * 1024 * 1024;
 
 interface Awaited {
@@ -42,9 +42,9 @@ interface Awaited {
 }
 
 /**
- * Replays partitions in a worker thread, one after the other. In memory at a time are the state and
- * image of the partition being replayed, and the image that the node restores meanwhile. A replay
- * is refused unless four times the partition's snapshot and log on disk fit into memory.
+ * Replays partitions in a worker thread, one at a time. Memory holds the state and snapshot of the
+ * partition being replayed, and the previous snapshot while the node restores it. A replay is
+ * rejected unless four times the size of the partition's snapshot and log fits in memory.
  */
 export class ReplayThread implements Replayer {
   private worker: Worker | null = null;
@@ -52,7 +52,9 @@ export class ReplayThread implements Replayer {
 
   constructor(private readonly options: ReplayThreadOptions) {}
 
-  /** Largest first, each to the thread that has fewer entries so far: about half of all. */
+  /**
+   * Assigns up to half of the entries to the worker thread, taking the largest partitions first.
+   */
   share(found: readonly RecoveredPartition[]): ReadonlyMap<PartitionId, LogIndex> {
     const { entriesMin, takes } = this.options;
     const backlogs = found.map((one) => this.backlogOf(one));
@@ -100,10 +102,10 @@ export class ReplayThread implements Replayer {
     const places = log.places(partition, logIndex(from + 1), to);
     const stored = from === 0 ? null : snapshots.newestUpTo(partition, from);
     if (places === null || (from > 0 && stored?.meta.index !== from)) {
-      throw new Error(`snapshot or log of partition ${partition} are not on disk`);
+      throw new Error(`cannot replay partition ${partition}: its snapshot or log is not on disk`);
     }
     const needed = THREAD_BYTES + 4 * (bytesOf(places.records) + (stored?.bytes ?? 0));
-    if (needed > room()) throw new Error(`no room for the ${needed} bytes that it may take`);
+    if (needed > room()) throw new Error(`not enough memory: the replay may need ${needed} bytes`);
     const path = `${directory}/snapshots/${snapshotName(partition, from)}`;
     return { partition, from, to, places, snapshot: stored && { path, meta: stored.meta } };
   }
@@ -117,14 +119,14 @@ export class ReplayThread implements Replayer {
     });
     worker.unref();
     worker.on('message', (said: ReplayAnswer) => this.hear(said));
-    // The thread ran out of memory, say. The next replay starts a new one.
+    // The thread has ended, for example out of memory. The next replay starts a new one.
     const end = (fault: Error): void => {
       if (this.worker !== worker) return;
       this.worker = null;
       this.fail(fault);
     };
     worker.on('error', end);
-    worker.on('exit', (code) => end(new Error(`the replay thread ended with ${code}`)));
+    worker.on('exit', (code) => end(new Error(`the replay thread exited with code ${code}`)));
     return worker;
   }
 

@@ -37,7 +37,7 @@ async function bringTo(
       if (entry.index > from && entry.index <= to) machine.apply(entry, undefined);
     }
   }
-  invariant(machine.appliedIndex() === to, `the log of partition ${partition} reaches ${to}`);
+  invariant(machine.appliedIndex() === to, `the log of partition ${partition} must reach index ${to}`);
 }
 
 async function sendImage(
@@ -46,7 +46,7 @@ async function sendImage(
 ): Promise<void> {
   const image = machine.capture();
   try {
-    // Copied, since a chunk may be a view of the state machine's memory.
+    // Copy each chunk, because it may be a view of the state machine's memory.
     for await (const chunk of image.chunks()) {
       answer({ kind: 'piece', bytes: new Uint8Array(chunk) });
     }

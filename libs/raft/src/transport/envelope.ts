@@ -5,28 +5,28 @@ import { FrameSeal, SEAL_BYTES } from './frame-seal.js';
 import type { Refusal } from './refusals.js';
 
 /**
- * What stands around the content of a frame on the wire:
+ * The wire format of the envelope around a frame's content:
  *
  *     magic u16 · version u8 · flags u8 · counter f64 · answered counter f64
  *     cluster · incarnation · sender · its disk · receiver   (each: length u8, bytes)
  *     content
- *     seal, 32 bytes, over all of the above       (only if flagged)
+ *     signature, 32 bytes, over all of the above  (only if flagged)
  *
- * The counter rises by one with every request of a sender to a receiver. An answer repeats the
- * counter of its request, so an answer cannot be played again, nor given to another question.
+ * The counter increases by one with every request from a sender to a receiver. A reply repeats its
+ * request's counter, so it cannot be replayed or matched to another request.
  */
 const MAGIC = 0x444d; // 'MD' in little-endian order.
 const VERSION = 1;
 const FLAG_SEALED = 1;
 const FLAG_ANSWER = 2;
-/** An answer without content: the counter was refused, those above `counter` will be accepted. */
+/** Marks an empty reply that rejects the request's counter. Values above `counter` are accepted. */
 const FLAG_COUNTER_REFUSED = 4;
 const COUNTER_AT = 4;
 const ANSWERED_AT = 12;
 const FIXED_BYTES = 20;
 const NAME_BYTES_MAX = 64;
 
-/** The most that an envelope adds to its content. */
+/** Maximum number of bytes that an envelope adds to a frame's content. */
 export const ENVELOPE_BYTES_MAX = FIXED_BYTES + 5 * (NAME_BYTES_MAX + 1) + SEAL_BYTES;
 
 interface EnvelopeOptions {
@@ -34,9 +34,13 @@ interface EnvelopeOptions {
   readonly self: NodeName;
   /** Identity of this node's data directory. */
   readonly disk: string;
-  /** Of the cluster's history; '' while it is not known, which matches any. */
+  /**
+   * Returns the cluster's incarnation id, or '' if it is unknown, which matches any incarnation.
+   */
   readonly incarnation: () => string;
-  /** Who may send: a node with the disk that its name belongs to. Anybody else is refused. */
+  /**
+   * Returns true if the node is a member with this disk. Frames from other senders are rejected.
+   */
   readonly isMember: (node: NodeName, disk: string) => boolean;
   readonly secrets: readonly string[];
 }
@@ -48,11 +52,11 @@ export interface Opened {
   readonly from: NodeName;
   readonly counter: number;
   readonly answered: number;
-  /** A view into the frame. */
+  /** The frame's content, as a view of the received bytes. */
   readonly content: Uint8Array;
 }
 
-/** Puts content into envelopes and takes it out, or says why it refuses. */
+/** Wraps outgoing content in envelopes, and validates and unwraps incoming envelopes. */
 export class Envelopes {
   readonly seal: FrameSeal;
   private readonly headers = new Map<NodeName, { readonly incarnation: string; names: Buffer }>();
@@ -63,7 +67,7 @@ export class Envelopes {
     for (const name of [options.cluster, options.self, options.disk]) checkName(name);
   }
 
-  /** A frame that the caller owns. */
+  /** Wraps content in an envelope and returns it in a newly allocated buffer. */
   wrap(
     to: NodeName,
     kind: EnvelopeKind,
@@ -86,7 +90,7 @@ export class Envelopes {
     return frame;
   }
 
-  /** The same sealed frame under another counter. */
+  /** Returns a copy of a signed frame with a new counter and signature. */
   renew(frame: Uint8Array, counter: number): Uint8Array {
     const renewed = Buffer.from(frame);
     renewed.writeDoubleLE(counter, COUNTER_AT);
@@ -145,7 +149,7 @@ export class Envelopes {
     return { refusal, sender, contentAt: reader.offset };
   }
 
-  /** The names in front of everything sent to one node, encoded once. */
+  /** Returns the encoded names in the header of frames to one node, cached per receiver. */
   private namesFor(to: NodeName): Buffer {
     const incarnation = this.options.incarnation();
     const known = this.headers.get(to);
@@ -163,7 +167,7 @@ function checkName(name: string): void {
   if (Buffer.byteLength(name) > NAME_BYTES_MAX) throw new Error(`name too long: ${name}`);
 }
 
-/** A name's length takes one byte, which is also what a varint below 128 is. */
+/** Reads a name. Its one-byte length is below 128, so it has the same encoding as a varint. */
 const readName = (reader: ByteReader): string => reader.string();
 
 function flagsOf(kind: EnvelopeKind): number {

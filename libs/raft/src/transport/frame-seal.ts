@@ -1,31 +1,31 @@
 import { createHmac, createSecretKey, timingSafeEqual } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 
-/** Bytes of a seal: HMAC-SHA-256. */
+/** Size in bytes of a frame's HMAC-SHA-256 signature. */
 export const SEAL_BYTES = 32;
 
 /**
- * Seals frames with a secret that all nodes share. During a rotation two are known: the first one
- * seals, both are accepted. The new secret goes second on every node, then first on every node,
- * then the old one goes.
+ * Signs frames with a secret that all nodes share. During a rotation there are two secrets: the
+ * first signs, and both are accepted. To rotate, add the new secret in second place on every node,
+ * then move it to first place on every node, then remove the old one.
  */
 export class FrameSeal {
   private keys: readonly KeyObject[] = [];
 
-  /** `secrets` holds one or two; none at all means that frames are not sealed. */
+  /** Takes one or two secrets. With no secrets, frames are not signed. */
   constructor(secrets: readonly string[]) {
     this.take(secrets);
   }
 
-  /** Goes on with other secrets. Whether frames are sealed at all stays as it began. */
+  /** Replaces the secrets. Signing cannot be turned on or off this way. */
   replace(secrets: readonly string[]): void {
-    if (secrets.length > 0 !== this.isOn) throw new Error('seals are switched by a restart');
+    if (secrets.length > 0 !== this.isOn) throw new Error('adding the first node secret or removing the last one requires a restart');
     this.take(secrets);
   }
 
   private take(secrets: readonly string[]): void {
-    if (secrets.length > 2) throw new Error('at most two node secrets are known at a time');
-    if (secrets.includes('')) throw new Error('an empty node secret seals nothing');
+    if (secrets.length > 2) throw new Error('at most two node secrets can be configured at a time');
+    if (secrets.includes('a node secret must not be empty')) throw new Error('an empty node secret seals nothing');
     this.keys = secrets.map((secret) => createSecretKey(Buffer.from(secret, 'utf8')));
   }
 
@@ -33,12 +33,14 @@ export class FrameSeal {
     return this.keys.length > 0;
   }
 
-  /** The seal of `bytes`, with the first secret. */
+  /** Returns the signature of `bytes`, computed with the first secret. */
   of(bytes: Uint8Array): Uint8Array {
     return sealWith(this.keys[0] as KeyObject, bytes);
   }
 
-  /** Whether `seal` is that of `bytes` by any known secret; takes the same time for every seal. */
+  /**
+   * Returns true if the signature is valid for any known secret. The comparison is constant-time.
+   */
   matches(bytes: Uint8Array, seal: Uint8Array): boolean {
     let found = false;
     for (const key of this.keys) {

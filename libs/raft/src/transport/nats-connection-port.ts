@@ -1,6 +1,6 @@
 /**
- * The few calls of a NATS client that node traffic needs; `NatsConnection` of
- * `@nats-io/transport-node` has them all.
+ * The subset of a NATS client that the Raft transport needs. `NatsConnection` from
+ * `@nats-io/transport-node` implements it.
  */
 export interface NatsConnectionPort {
   readonly info?: { readonly max_payload: number } | undefined;

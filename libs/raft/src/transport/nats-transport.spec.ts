@@ -137,7 +137,7 @@ describe('node traffic over NATS', () => {
   });
 
   it('will not start with an inbox to which no other node would answer', async () => {
-    await expect(pair({ inbox: 'metad.v1.inbox' })).rejects.toThrow('inboxes alone');
+    await expect(pair({ inbox: 'metad.v1.inbox' })).rejects.toThrow('must start with _INBOX');
   });
 
   it('refuses garbage and versions it does not know', async () => {
@@ -176,7 +176,7 @@ describe('node traffic over NATS', () => {
         expect(ask('x')).toEqual(['x']);
       }
     }
-    expect(() => a.useSecrets([])).toThrow('seals are switched by a restart');
+    expect(() => a.useSecrets([])).toThrow('requires a restart');
     expect(ask('x')).toEqual(['x']);
   });
 

@@ -20,46 +20,53 @@ export interface NatsTransportOptions extends Membership {
   readonly random: Random;
   readonly self: NodeName;
   readonly cluster: string;
-  /** Subject on which a node listens, and the prefix of everything that is the service's own. */
+  /** The service's subject prefix, and a builder for the subject on which each node listens. */
   readonly subjects: {
     readonly prefix: string;
     raft(cluster: string, node: string): string;
   };
-  /** Where this node is answered: below `_INBOX`, and hard to guess. Default: by `random`. */
+  /**
+   * Prefix of this node's reply subjects. It must be under `_INBOX` and hard to guess. The default
+   * is random.
+   */
   readonly inbox?: string;
-  /** Id of the cluster's history; '' while not known. */
+  /** Returns the cluster's incarnation id, or '' while it is unknown. */
   readonly incarnation?: () => string;
-  /** None, one, or two during a rotation, the first of which seals. */
+  /**
+   * The shared secrets for signing frames: none, one, or two during a rotation. The first signs.
+   */
   readonly secrets?: readonly string[];
-  /** Frames are refused for what only the settings of nodes explain; once a minute. */
+  /**
+   * Called at most once a minute per cause while a wrong secret or version gets frames rejected.
+   */
   readonly onFault?: (fault: string) => void;
 }
 
-/** Larger frames only add latency: messages are split long before. */
+/** Upper limit on the frame size. Larger frames would only add latency. */
 const frameBytesCap = 1024 * 1024;
-/** Frames that a sender can send in a millisecond without its counter overtaking the clock. */
+/** Counters start at the clock time multiplied by this, the maximum frames sent per millisecond. */
 const countersPerMs = 1024;
 const noResponders = 503;
 const NONE = new Uint8Array(0);
 const INBOXES = '_INBOX.';
 
 /**
- * Node traffic over NATS, request-reply by hand: one wildcard subscription takes all replies, a
- * request is a publish with a reply subject, and one timer wheel serves all time-outs. This costs a
- * tenth of `nc.request()`, which makes a promise, a timer and a stack trace for each.
+ * Carries frames between nodes with a custom request-reply on NATS. One wildcard subscription
+ * receives all replies, and one timer wheel handles all timeouts. This costs about 10% of
+ * `nc.request()`, which creates a promise, a timer and a stack trace for each request.
  *
- * NATS checks whether a client may publish on a request's subject, not on its reply subject: a
- * client could make a node deliver bytes of the client's choice wherever the node may publish. So
- * replies go to inbox-shaped subjects only, and never under the service's own prefix.
+ * NATS checks a client's permission for a request's subject, but not for its reply subject. A
+ * client could thus make a node publish wherever the node may. Replies therefore go only to inbox
+ * subjects, and never under the service's own prefix.
  *
- * With a secret, every frame is sealed over content, names and counter. Counters start from the
- * clock, so that a restarted node goes on above its former ones; a receiver that knows better (its
- * own clock is ahead, or it started later) answers with the counter from which it will accept, and
- * the sender jumps there and sends once more.
+ * With a secret, every frame is signed over its content, names and counter. Counters start from the
+ * clock, so a restarted node continues above its earlier counters. If the receiver expects a higher
+ * counter, because its clock is ahead or it started later, it replies with that counter and the
+ * sender retries once.
  *
- * Missing: switching secrets on in a running cluster without a pause (unsealed frames are refused
- * by nodes that have a secret), and a defence against replay of frames from a sender whose clock
- * was ahead of the receiver's when that was last started; Raft takes old frames without harm.
+ * Limitations: enabling secrets in a running cluster causes a pause, because nodes with a secret
+ * reject unsigned frames. Frames can be replayed if the sender's clock was ahead of the receiver's
+ * when the receiver last started, but old frames do not harm Raft.
  */
 export class NatsTransport implements Transport {
   readonly frameBytesMax: number;
@@ -70,7 +77,7 @@ export class NatsTransport implements Transport {
   private readonly inboxBase: string;
   /** Last counter used towards each receiver. */
   private readonly sent = new Map<NodeName, number>();
-  /** Counters seen from each sender. */
+  /** The counters already received from each sender, for replay protection. */
   private readonly windows = new Map<NodeName, ReplayWindow>();
   private readonly firstCounter: number;
   private closed = false;
@@ -92,14 +99,15 @@ export class NatsTransport implements Transport {
     this.firstCounter = Math.floor(clock.now()) * countersPerMs;
     const token = [0, 1, 2, 3].map(() => random.below(0x1_0000_0000).toString(36)).join('');
     this.inboxBase = `${options.inbox ?? INBOXES + token}.`;
-    if (!this.isInbox(this.inboxBase)) throw new Error('nodes answer to inboxes alone');
+    if (!this.isInbox(this.inboxBase)) throw new Error("a node's inbox must start with _INBOX. and be outside the service's subject prefix");
   }
 
   async listen(handler: FrameHandler): Promise<void> {
     const { connection, subjects, cluster, self } = this.options;
     this.subscribe(`${this.inboxBase}*`, (message) => this.onReply(message));
     this.subscribe(subjects.raft(cluster, self), (message) => this.onRequest(message, handler));
-    await connection.flush(); // The server knows of both before anybody is asked.
+    // Ensure that the server has both subscriptions before the first request.
+    await connection.flush();
   }
 
   request(to: NodeName, frame: Uint8Array, timeoutMs: number, onReply: ReplyHandler): void {
@@ -120,7 +128,7 @@ export class NatsTransport implements Transport {
     this.publish(this.subjectOf(to), wrapped, `${this.inboxBase}${id}`);
   }
 
-  /** From the next frame on; see `FrameSeal`. */
+  /** Replaces the signing secrets, starting with the next frame. See `FrameSigner`. */
   useSecrets(secrets: readonly string[]): void {
     this.envelopes.seal.replace(secrets);
   }
@@ -134,9 +142,9 @@ export class NatsTransport implements Transport {
     this.closed = true;
     for (const subscription of this.subscriptions) subscription.unsubscribe();
     this.pending.failAll('closed');
-    // Until the server knows, peers would wait for answers instead of hearing `gone`.
+    // Flush the unsubscriptions, so that peers get `gone` at once instead of timing out.
     const { connection } = this.options;
-    // A broker that is away hears no good-bye, which must not keep the log from being closed.
+    // Ignore an unreachable broker, which must not prevent the log from being closed.
     if (!connection.isClosed()) await connection.flush().catch(() => undefined);
   }
 
@@ -175,7 +183,7 @@ export class NatsTransport implements Transport {
   private onReply(message: NatsMessage): void {
     const id = Number(message.subject.slice(this.inboxBase.length));
     const waiting = this.pending.get(id);
-    if (waiting === undefined) return; // Late, or repeated.
+    if (waiting === undefined) return; // The reply is late or a duplicate.
     if (message.data.length === 0 && message.headers?.code === noResponders) {
       this.pending.settle(id, 'gone', null);
       return;
@@ -191,7 +199,7 @@ export class NatsTransport implements Transport {
     }
   }
 
-  /** The receiver accepts counters above `above`: the request goes out once more. */
+  /** Resends a request once, with a counter above the minimum that the receiver reported. */
   private sendAgain(id: number, waiting: Pending, above: number): void {
     const { to, frame } = waiting;
     this.sent.set(to, Math.max(this.sent.get(to) ?? 0, above));
@@ -229,7 +237,7 @@ export class NatsTransport implements Transport {
     return opened;
   }
 
-  /** Without a seal a counter proves nothing, so it is not looked at. */
+  /** Returns true unless the frame is a replay. Counters are not checked if frames are unsigned. */
   private isFresh(from: NodeName, counter: number): boolean {
     return !this.envelopes.seal.isOn || this.windowOf(from).accept(counter);
   }
@@ -250,7 +258,7 @@ export class NatsTransport implements Transport {
 
   private publish(subject: string, frame: Uint8Array, reply?: string): void {
     const { connection } = this.options;
-    if (connection.isClosed()) return; // Requests time out; answers are lost like any message.
+    if (connection.isClosed()) return; // Drop the frame as if the network had lost it.
     this.counters.sent(frame.length);
     connection.publish(subject, frame, reply === undefined ? {} : { reply });
   }

@@ -1,29 +1,29 @@
 import type { Clock, NodeName } from '@metad/foundation';
 import type { ReplyHandler, SendFailure } from './transport-port.js';
 
-/** How far apart deadlines are looked at; a time-out is late by at most this, milliseconds. */
+/** Milliseconds between checks for expired requests, which is the resolution of timeouts. */
 const sweepMs = 25;
-/** Slots of the wheel; a deadline beyond them is put off when its slot comes by. */
+/** Number of timer wheel slots. A more distant deadline is rescheduled when its slot comes up. */
 const slotsCount = 256;
 
-/** A request that waits: whom it asked, and the counter that its answer must repeat. */
+/** A request that awaits a reply, with its receiver and the counter that the reply must repeat. */
 export interface Pending {
   readonly to: NodeName;
   counter: number;
-  /** As sent, for a second try should its counter be refused; null when there is none. */
+  /** The sent frame, kept for one retry if its counter is rejected. Null if no retry is left. */
   frame: Uint8Array | null;
   readonly onReply: ReplyHandler;
   readonly deadline: number;
 }
 
 /**
- * Requests that wait for their reply, by number. One timer wheel serves them all: a request costs
- * two map operations and one array push, and no timer of its own. The wheel turns only while
- * something waits.
+ * Tracks the requests that await replies. One timer wheel handles all timeouts, so a request costs
+ * two map operations and one array push instead of a timer. The wheel runs only while requests are
+ * pending.
  */
 export class PendingReplies {
   private readonly byId = new Map<number, Pending>();
-  /** Ids by the sweep that looks at them; those answered since are skipped then. */
+  /** Request ids grouped by the sweep that checks them. Answered requests are skipped. */
   private readonly slots: number[][] = Array.from({ length: slotsCount }, () => []);
   private sweeps = 0;
   private lastId = 0;
@@ -35,7 +35,7 @@ export class PendingReplies {
     return this.byId.size;
   }
 
-  /** Registers a request and returns its number. */
+  /** Registers a request and returns its id. */
   add(timeoutMs: number, to: NodeName, counter: number, onReply: ReplyHandler): number {
     const id = ++this.lastId;
     const deadline = this.clock.monotonic() + timeoutMs;
@@ -49,7 +49,7 @@ export class PendingReplies {
     return this.byId.get(id);
   }
 
-  /** Ends a request; false when it has ended before (a late or repeated reply). */
+  /** Completes a request. Returns false if it was already completed, as for a late reply. */
   settle(id: number, failure: SendFailure | null, reply: Uint8Array | null): boolean {
     const pending = this.byId.get(id);
     if (pending === undefined) return false;
@@ -58,7 +58,7 @@ export class PendingReplies {
     return true;
   }
 
-  /** Ends every request with `failure`. */
+  /** Fails every pending request with the given reason. */
   failAll(failure: SendFailure): void {
     this.cancelSweep?.();
     this.cancelSweep = null;

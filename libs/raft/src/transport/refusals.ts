@@ -1,6 +1,6 @@
 import type { Clock } from '@metad/foundation';
 
-/** Why a frame was refused before its content was looked at. */
+/** The reason why the transport rejected a frame without processing its content. */
 export type Refusal =
   | 'malformed'
   | 'version'
@@ -13,14 +13,14 @@ export type Refusal =
   | 'reply'
   | 'size';
 
-/** What is wrong with the settings of a node whose frames, or whose peers' frames, are refused. */
+/** Warnings for the frame rejections that point to a misconfigured or incompatible node. */
 const FAULTS: Partial<Record<Refusal, string>> = {
-  signature: 'frames of other nodes are refused: not sealed with the METAD_NODE_SECRET of this one',
-  version: 'frames of other nodes are refused: their release is not one that this one understands',
+  signature: "frames from other nodes are rejected: they are not signed with this node's METAD_NODE_SECRET; set the same secret on all nodes",
+  version: 'frames from other nodes are rejected: those nodes run a release with an unsupported protocol version',
 };
 const sayAgainMs = 60_000;
 
-/** Counts of frames by direction and of refusals by reason: what `Transport.stats()` shows. */
+/** Counts the frames sent, received and rejected, for `Transport.stats()`. */
 export class TransportCounters {
   framesSent = 0;
   framesReceived = 0;
@@ -29,7 +29,7 @@ export class TransportCounters {
   private readonly refused: Record<string, number> = {};
   private readonly saidAt: Record<string, number> = {};
 
-  /** `onFault` hears of a fault once a minute while it lasts. */
+  /** `onFault` receives a warning once a minute for as long as a misconfiguration lasts. */
   constructor(
     private readonly clock?: Pick<Clock, 'monotonic'>,
     private readonly onFault: (fault: string) => void = () => undefined,

@@ -1,11 +1,11 @@
-/** Counters remembered below the highest one: how far frames may overtake each other. */
+/** Number of recent counters remembered, which limits how far frames may be reordered. */
 const windowSize = 1024;
 
 /**
- * Accepts every counter of one sender once. Counters rise by one for each frame, but frames may
- * arrive out of order; within the window below the highest, what has been seen is known exactly;
- * what is older than the window counts as seen. `floor` and everything below it is never accepted:
- * it keeps frames recorded before this receiver started from being played to it again.
+ * Protects against replay by accepting each counter of a sender only once. Frames may arrive out of
+ * order, so counters within a window below the highest are tracked individually, and older ones are
+ * rejected. Counters up to `floor` are always rejected, which blocks frames that were recorded
+ * before this receiver started.
  */
 export class ReplayWindow {
   private highest: number;
@@ -15,7 +15,7 @@ export class ReplayWindow {
     this.highest = floor;
   }
 
-  /** A sender whose counters are refused may go on above this one. */
+  /** The value above which a sender must continue after its counter was rejected. */
   get floorForSender(): number {
     return this.highest;
   }

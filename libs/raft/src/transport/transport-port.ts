@@ -1,6 +1,8 @@
 import type { NodeName } from '@metad/foundation';
 
-/** Why a request brought no answer. `gone`: nobody listens there (the fast death signal). */
+/**
+ * The reason why a request got no reply. `gone` means that the peer's subject has no subscriber.
+ */
 export type SendFailure = 'gone' | 'timeout' | 'closed' | 'refused';
 
 /** Called once for each request frame: with the reply frame, or with the reason there is none. */
@@ -13,21 +15,21 @@ export type FrameHandler = (
   respond: (reply: Uint8Array) => void,
 ) => void;
 
-/** Whose frames count: those of the disk that belongs to the name it speaks under. */
+/** Restricts the transport to frames from cluster members, identified by node name and disk. */
 export interface Membership {
   /** Identity of this node's data directory. Default: none. */
   readonly disk?: string;
-  /** Members of the cluster, by their disks. Default: everybody who can send. */
+  /** Returns true if the node is a member with this disk. By default every sender is accepted. */
   readonly isMember?: (node: NodeName, disk: string) => boolean;
 }
 
 /**
- * Request-reply of opaque frames between the nodes of one cluster. Frames may be lost, delayed,
- * duplicated or reordered; authenticity and addressing are the adapter's duty: what reaches the
- * handler came from a member of this cluster, and was meant for this node.
+ * Request-reply exchange of opaque frames between the nodes of a cluster. Frames may be lost,
+ * delayed, duplicated or reordered. The implementation guarantees that every frame passed to the
+ * handler came from a member of this cluster and was addressed to this node.
  */
 export interface Transport {
-  /** Largest payload that fits in one frame, bytes. */
+  /** Maximum payload of one frame, in bytes. */
   readonly frameBytesMax: number;
   listen(handler: FrameHandler): Promise<void>;
   /** Sends a request; `onReply` is called exactly once, within `timeoutMs`. */
@@ -41,8 +43,6 @@ export interface TransportStats {
   readonly framesReceived: number;
   readonly bytesSent: number;
   readonly bytesReceived: number;
-  /**
-   * Refused frames by reason: cluster, receiver, sender, version, signature, replay, size, reply.
-   */
+  /** Number of rejected frames by reason, such as `signature`, `replay` or `version`. */
   readonly refused: Readonly<Record<string, number>>;
 }

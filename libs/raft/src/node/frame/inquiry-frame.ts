@@ -6,19 +6,20 @@ import { FRAME_KIND, FRAME_VERSION } from './round-frame.js';
 import { openSideFrame } from './side-frame.js';
 
 /**
- * A replica that may have lost records asks every other voter how far terms and logs have gone,
- * before it takes part again. The answer is null from a node that has no such replica.
+ * A replica's term, configuration and log position, as reported to a recovering peer. A replica
+ * that may have lost records collects these from the other voters before it participates again. A
+ * node without a replica of the partition answers null.
  */
 export interface InquiryAnswer {
   readonly term: Term;
   readonly conf: ConfState;
-  /** Where that was written. */
+  /** The log index at which `conf` was written. */
   readonly confIndex: LogIndex;
-  /** Where the newest membership was written that is known to be committed. */
+  /** The log index of the latest configuration that is known to be committed. */
   readonly settledIndex: LogIndex;
-  /** Where the log of the one who answers ends. */
+  /** Index and term of the responder's last log entry. */
   readonly last: LogPosition;
-  /** Its log has lost records, too. */
+  /** True if the responding replica is itself recovering. */
   readonly isDamaged: boolean;
 }
 
@@ -30,7 +31,7 @@ export function encodeInquiry(partition: PartitionId): Uint8Array {
   return writer.view();
 }
 
-/** Throws `DecodeError`. */
+/** Decodes a recovery inquiry and returns its partition. Throws `DecodeError` if malformed. */
 export function decodeInquiry(frame: Uint8Array): PartitionId {
   return partitionId(openSideFrame(frame, FRAME_KIND.inquiry).varint());
 }
@@ -52,7 +53,7 @@ export function encodeInquiryAnswer(answer: InquiryAnswer | null): Uint8Array {
   return writer.view();
 }
 
-/** Throws `DecodeError`. */
+/** Decodes the answer to a recovery inquiry. Throws `DecodeError` if it is malformed. */
 export function decodeInquiryAnswer(frame: Uint8Array): InquiryAnswer | null {
   const reader = openSideFrame(frame, FRAME_KIND.inquiry);
   if (reader.u8() === 0) return null;
@@ -60,7 +61,8 @@ export function decodeInquiryAnswer(frame: Uint8Array): InquiryAnswer | null {
   const conf = readConfState(reader);
   const last = { index: logIndex(reader.varint()), term: term(reader.varint()) };
   const isDamaged = reader.u8() === 1;
-  // An earlier release ends here: its membership counts, and makes no other one void.
+  // An earlier release omits the last two fields. The defaults make its configuration count without
+  // superseding any other.
   const isLong = reader.remaining > 0;
   const confIndex = isLong ? logIndex(reader.varint()) : last.index;
   const settledIndex = logIndex(isLong ? reader.varint() : 0);

@@ -10,11 +10,11 @@ import type { ByteReader, ByteWriter } from '../../codec/index.js';
 import type { Message, MessageKind, MessageOf } from '../../core/index.js';
 
 /**
- * Messages between replicas as bytes. Sender and receiver are not written: the transport vouches
- * for both ends of the whole frame. Numbers are varints, so most messages are a dozen bytes.
+ * Binary encoding of Raft messages. The sender and receiver are omitted, because the transport
+ * provides them for the whole frame. Numbers are varints, so most messages take about 12 bytes.
  */
 
-/** Where a message came from and goes to, known from the frame. */
+/** The sender and receiver of a frame, which apply to every message in it. */
 export interface Ends {
   readonly from: NodeName;
   readonly to: NodeName;
@@ -201,7 +201,7 @@ const commit: Codec<'commit'> = {
   }),
 };
 
-/** Total over the kinds of message: a new kind does not compile until it has a codec. */
+/** The codec for each message kind. A kind without a codec is a compile error. */
 const CODECS: { readonly [K in MessageKind]: Codec<K> } = {
   vote,
   voteResponse,
@@ -221,7 +221,7 @@ const CODECS: { readonly [K in MessageKind]: Codec<K> } = {
 const BY_CODE: (Codec<MessageKind> | undefined)[] = [];
 for (const codec of Object.values(CODECS)) BY_CODE[codec.code] = codec as Codec<MessageKind>;
 
-/** Writes kind, term and fields. */
+/** Encodes a Raft message as its kind, its term and its other fields. */
 export function writeMessage(writer: ByteWriter, message: Message): void {
   const codec = CODECS[message.kind] as Codec<MessageKind>;
   writer.u8(codec.code);

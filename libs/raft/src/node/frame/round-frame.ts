@@ -7,38 +7,39 @@ import { readMessage, writeMessage } from './message-codec.js';
 import type { Ends } from './message-codec.js';
 
 /**
- * What one node says to another in one round, for all partitions they share: a beat of the sending
- * node, then items, each a tag, a partition and its fields, up to the end of the frame. Requests
- * and replies have the same form; a frame without items is a beat, or an answer to one.
+ * Version of the frame format. A round frame batches one node's messages to another for all
+ * partitions. It starts with the sender's node heartbeat, followed by items that each have a tag, a
+ * partition number and fields. Requests and replies have the same format. A frame without items is
+ * a liveness probe or the reply to one.
  */
 export const FRAME_VERSION = 1;
 
-/** First byte of a frame: what the rest is. */
+/** Values of a frame's first byte, which identifies the frame's type. */
 export const FRAME_KIND = { round: 1, snapshot: 2, inquiry: 3, tail: 4 } as const;
 
-/** What a node says about itself in every frame, and to each peer about that one. */
+/** The status that a node reports about itself at the start of every round frame. */
 export interface Beat {
-  /** Chosen at random when the process starts: a change tells that the node was restarted. */
+  /** A random id chosen at process start. A new value shows that the node has restarted. */
   readonly boot: number;
   readonly draining: boolean;
-  /** It lets one node lead everything: see `Leisure`. */
+  /** True if the node agrees to place all leaders on one node. See `LoadMonitor`. */
   readonly gathers: boolean;
-  /** Partitions it leads, and entries per second it commits as their leader. */
+  /** Number of partitions that the node leads. `load` is their total entries per second. */
   readonly leaders: number;
   readonly load: number;
-  /** How far its log has come: see `NodeLog.mark`. */
+  /** A mark that identifies how far the node's log has been written. See `NodeLog.mark`. */
   readonly mark: Uint8Array;
 }
 
-/** What a node says to one peer about that one's log. */
+/** The log marks that two nodes echo to each other to detect a rolled-back disk. */
 export interface Witness {
-  /** The newest mark of the receiver that the sender has; null where it has none. */
+  /** The receiver's latest log mark that the sender has stored, or null if it has none. */
   readonly kept: Uint8Array | null;
-  /** Id of the mark of its own that the sender heard from the receiver, and has answered for. */
+  /** Id of the sender's own log mark that the receiver last echoed and the sender has verified. */
   readonly checked: number;
 }
 
-/** A leader tells a follower that the partition goes quiet at this term and commit. */
+/** A leader's notice to a follower that the partition quiesces at this term and commit index. */
 export interface QuietNotice {
   readonly partition: PartitionId;
   readonly term: Term;
@@ -82,13 +83,13 @@ export function writeQuietItem(writer: ByteWriter, notice: QuietNotice): void {
   writer.varint(notice.commit);
 }
 
-/** A follower that could not go quiet tells its leader. */
+/** Writes an item with which a follower that cannot quiesce wakes its leader. */
 export function writeAwakeItem(writer: ByteWriter, partition: PartitionId): void {
   writer.u8(TAG.awake);
   writer.varint(partition);
 }
 
-/** The sender's replica of this partition has stopped for good, though its node lives. */
+/** Writes an item that reports a permanently stopped replica on a node that is still running. */
 export function writeStoppedItem(writer: ByteWriter, partition: PartitionId): void {
   writer.u8(TAG.stopped);
   writer.varint(partition);
@@ -102,10 +103,10 @@ interface RoundFrameVisitor {
   onStopped(from: Ends['from'], partition: PartitionId): void;
 }
 
-/** Reads the beat; the reader stands at the first item afterwards. Throws `DecodeError`. */
+/** Reads a frame's header and leaves the reader at the first item. Throws `DecodeError`. */
 export function readBeat(reader: ByteReader): { beat: Beat; witness: Witness } {
   if (reader.u8() !== FRAME_KIND.round) reader.fail('not a round frame');
-  if (reader.u8() !== FRAME_VERSION) reader.fail('a frame version this node does not know');
+  if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const flags = reader.u8();
   const draining = (flags & FLAG.draining) !== 0;
   const gathers = (flags & FLAG.gathers) !== 0;
@@ -118,7 +119,10 @@ export function readBeat(reader: ByteReader): { beat: Beat; witness: Witness } {
   return { beat: { boot, draining, gathers, leaders, load, mark }, witness: { kept, checked } };
 }
 
-/** Reads all items. Throws `DecodeError`; items before the fault have been visited by then. */
+/**
+ * Passes each item of a frame to the visitor. Throws `DecodeError` at a malformed item, after the
+ * earlier items have been delivered.
+ */
 export function readItems(reader: ByteReader, ends: Ends, visitor: RoundFrameVisitor): void {
   while (reader.remaining > 0) {
     const tag = reader.u8();
@@ -134,7 +138,7 @@ export function readItems(reader: ByteReader, ends: Ends, visitor: RoundFrameVis
     } else if (tag === TAG.stopped) {
       visitor.onStopped(ends.from, partition);
     } else {
-      reader.fail('an unknown item');
+      reader.fail('unknown frame item tag');
     }
   }
 }

@@ -5,15 +5,15 @@ import type { Entry } from '../../core/index.js';
 import { FRAME_KIND, FRAME_VERSION } from './round-frame.js';
 import { openSideFrame } from './side-frame.js';
 
-/** Asks a node for the end of its replica's log: see `Refill`. */
+/** A request for the last entries of a peer's log. See `ReplicaRecovery`. */
 interface TailInquiry {
   readonly partition: PartitionId;
   readonly from: LogIndex;
 }
 
-/** As many entries from the index on as fit; null from one that has no such log any more. */
+/** The requested log entries that fit in one frame. A peer that lacks them answers null. */
 export interface LogTail {
-  /** Of the entry before the first. */
+  /** Term of the entry that precedes `entries`. */
   readonly termBefore: Term;
   readonly entries: readonly Entry[];
 }
@@ -27,7 +27,7 @@ export function encodeTailInquiry({ partition, from }: TailInquiry): Uint8Array 
   return writer.view();
 }
 
-/** Throws `DecodeError`. */
+/** Decodes a request for a log tail. Throws `DecodeError` if it is malformed. */
 export function decodeTailInquiry(frame: Uint8Array): TailInquiry {
   const reader = openSideFrame(frame, FRAME_KIND.tail);
   return { partition: partitionId(reader.varint()), from: logIndex(reader.varint()) };
@@ -45,7 +45,7 @@ export function encodeTail(tail: LogTail | null): Uint8Array {
   return writer.view();
 }
 
-/** Throws `DecodeError`. */
+/** Decodes the response to a log tail request. Throws `DecodeError` if it is malformed. */
 export function decodeTail(frame: Uint8Array): LogTail | null {
   const reader = openSideFrame(frame, FRAME_KIND.tail);
   if (reader.u8() === 0) return null;

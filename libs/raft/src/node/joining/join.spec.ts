@@ -106,7 +106,7 @@ describe('a node with a log', () => {
   const replaced = { ...disks, n3: 'another' };
 
   it('is kept out when its disk was replaced, or it was removed', () => {
-    expect(() => judge(old, [hello('n2', goingOn(replaced))], disks)).toThrow(/another disk/);
+    expect(() => judge(old, [hello('n2', goingOn(replaced))], disks)).toThrow(/different disk/);
     const { n3: _gone, ...others } = disks;
     expect(() => judge(old, [hello('n2', goingOn(others))], disks)).toThrow(/it was removed/);
   });

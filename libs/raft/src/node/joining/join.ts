@@ -1,33 +1,35 @@
 import { delay, type Clock, type NodeName } from '@metad/foundation';
 import type { DiskIdentity, Disks, MemberList } from '../../storage/identity-port.js';
 
-/** What the members of a cluster began with. Every partition's log goes on from there. */
+/**
+ * The initial members and partition count of a cluster, from which every partition's log starts.
+ */
 export interface Beginning {
-  /** Of the initial members. */
+  /** The disk identity of each initial member. */
   readonly disks: Disks;
   /** How many user partitions the keys are divided among. */
   readonly partitions: number;
 }
 
-/** What a node says of itself to a peer that wants to know whether the cluster exists already. */
+/** The status that a node reports to a starting peer, which uses it to join or bootstrap. */
 export interface Hello {
   readonly node: string;
   readonly cluster: string;
   readonly members: readonly string[];
   readonly partitions: number;
-  /** Random, made with the data directory: an emptied disk comes back with another one. */
+  /** The random id of the node's data directory. An emptied disk gets a new one. */
   readonly identity: string;
-  /** Its log holds something. Only a node of which this is false is empty. */
+  /** True if the node's log contains data. A node counts as empty only if this is false. */
   readonly hasLog: boolean;
-  /** The disks of the history that it takes part in; null without one, or while it cannot tell. */
+  /** The disk identities of the cluster's members, or null if the node does not know them. */
   readonly disks: Disks | null;
-  /** Disks of which it has durably recorded that they are members' no more. */
+  /** Identities of the disks that the node has durably recorded as no longer being members. */
   readonly forgotten: readonly string[];
-  /** Null while it has not applied how that history began. */
+  /** The cluster's bootstrap settings, or null if the node has not applied them yet. */
   readonly began: Beginning | null;
-  /** The entry of partition 0, which rules over disks, up to which it knows them; 0 if unknown. */
+  /** The index in partition 0 up to which `disks` is current, or 0 if it is unknown. */
   readonly asOf: number;
-  /** The history that this entry belongs to, and those that it goes back to. */
+  /** The cluster incarnation that `asOf` refers to. `former` lists the earlier incarnations. */
   readonly incarnation?: string | null;
   readonly former?: readonly string[];
 }
@@ -35,21 +37,21 @@ export interface Hello {
 interface JoinOptions {
   readonly hello: Hello;
   readonly identity: DiskIdentity;
-  /** Asks one peer; null when it does not answer. */
+  /** Requests one peer's status. Resolves with null if the peer does not answer. */
   readonly ask: (peer: NodeName) => Promise<Hello | null>;
   readonly clock: Clock;
-  /** Called once for each reason that lasts. */
+  /** Called with the reason for waiting, once that reason is the same in two attempts in a row. */
   readonly onWaiting: (reason: string) => void;
 }
 
-/** The history that a node takes part in. */
+/** The membership of the cluster that a node has joined. */
 interface Joined {
   readonly members: MemberList;
-  /** Only where the node is new in a history that others began. */
+  /** The bootstrap settings if this node was not an initial member, or null otherwise. */
   readonly began: Beginning | null;
 }
 
-/** This node must not take part; the message says what to do. */
+/** Thrown when this node must not join the cluster. The message tells the operator what to do. */
 export class NotAdmitted extends Error {
   override readonly name = 'NotAdmitted';
 }
@@ -57,18 +59,19 @@ export class NotAdmitted extends Error {
 const retryMs = 300;
 
 /**
- * Resolves when the node may take part. Throws `NotAdmitted` when it never may. One that has a part
- * already asks once whether its disk still belongs; if nobody answers, it relies on its log.
+ * Resolves when this node may participate in the cluster, and throws `NotAdmitted` if it never may.
+ * An existing member checks once whether its disk is still a member's. If no peer answers, it
+ * relies on its stored membership.
  *
- * A name that has voted before must never vote again from an empty disk: it could elect a leader
- * that lacks acknowledged entries. So:
+ * A node that has voted must never vote again from an empty disk, because it could elect a leader
+ * that lacks acknowledged entries. Therefore:
  *
- * - A history begins only when all initial members say that they are empty. The first of them by
- *   name decides then which disks take part, alone, so that no two histories can begin.
- * - Where a history exists, an empty disk waits until it is one of those that belong to it. The
- *   peers hear of it by being asked.
- * - A disk that holds something and belongs to no member any more is kept out, and so is one of a
- *   history that goes on without it since a restore or a forced recovery.
+ * - A cluster is bootstrapped only when all initial members report that they are empty. The first
+ *   of them by name then chooses the member disks alone, so two clusters cannot form.
+ * - If the cluster exists, a node with an empty disk waits until that disk is admitted. Its peers
+ *   learn of the disk from its requests.
+ * - A non-empty disk is rejected if it no longer belongs to a member, or if the cluster was
+ *   restored or forcibly recovered without it.
  */
 export async function joinCluster(options: JoinOptions): Promise<Joined> {
   const { hello, identity, ask, clock, onWaiting } = options;
@@ -95,7 +98,7 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
   }
 }
 
-/** As of when is not known yet. */
+/** Creates a member list whose log index and incarnation are not known yet. */
 export const undated = (disks: Disks): MemberList => ({
   disks,
   asOf: 0,
@@ -107,8 +110,8 @@ const othersOf = ({ node }: Hello, names: readonly string[]): NodeName[] =>
   [...new Set(names)].filter((name) => name !== node) as NodeName[];
 
 /**
- * The history to take part in; null while it cannot be told. `remembered`: the disks of the one
- * that this node has a part in already.
+ * Decides from the peers' answers which cluster membership this node joins. Returns null if the
+ * node must keep waiting. `remembered` is the membership that the node has stored, if any.
  */
 export function judge(
   self: Hello,
@@ -127,7 +130,7 @@ export function judge(
     if (belongs && hasPart) return { members, began: null };
     if (belongs && began !== null) return { members, began: isAmong(self, began) ? null : began };
     if (!hasPart) return null;
-    // A peer that was away may not know yet that this disk was admitted.
+    // A peer that was unreachable may not know yet that this disk was admitted.
     if (asOf >= self.asOf) throw new NotAdmitted(notOf(self, node, disks));
   }
   if (hasPart) return remembered === null ? null : { members: undated(remembered), began: null };
@@ -141,16 +144,16 @@ export function judge(
 const isAmong = ({ node, identity }: Hello, { disks }: Pick<Beginning, 'disks'>): boolean =>
   Object.hasOwn(disks, node) && disks[node] === identity;
 
-/** Whom somebody counts as members, and what that rests on. */
+/** The cluster members that a node reports, with the log index and incarnation of that list. */
 export type ToldMembers = Pick<Hello, 'disks' | 'asOf' | 'incarnation' | 'former'>;
 
 type History = Pick<Hello, 'incarnation' | 'former'>;
 
-/** True when the other's history ended, and this one took its place. */
+/** Returns true if the first node's cluster incarnation has replaced the second node's. */
 const goesOnFrom = ({ former = [] }: History, { incarnation }: History): boolean =>
   former.includes(incarnation ?? '');
 
-/** Of those that know of a history, the one that knows most of the newest. */
+/** Returns the most recent member list, comparing incarnations first and then log indexes. */
 export function newest<Told extends ToldMembers>(told: readonly Told[]): Told | null {
   const known = told.filter(({ disks }) => disks !== null);
   const isNewer = (one: Told, best: Told): boolean =>
@@ -161,30 +164,30 @@ export function newest<Told extends ToldMembers>(told: readonly Told[]): Told | 
   );
 }
 
-/** Why a disk may not take part whose history ended for the others, and what to do. */
+/** Returns the error message for a disk that was left out of a restore or forced recovery. */
 const leftBehind = ({ node }: Hello, peer: Hello): string =>
-  `${peer.node} goes on with this cluster since it was restored or recovered, without this ` +
-  'disk. What was written here alone since then is not part of it. To have this machine back, ' +
-  'put its data directory aside, start it with an empty one, and run ' +
+  `${peer.node} reports that the cluster was restored or recovered without this disk. Data ` +
+  'written only to this disk since then is not part of the cluster. To rejoin, move the ' +
+  'data directory aside, start the node with an empty one, and run ' +
   `metactl member add ${node}`;
 
-/** Why a disk that holds something may not take part, and what to do. */
+/** Returns the error message for a non-empty disk that was replaced or removed. */
 function notOf({ node }: Hello, peer: string, disks: Disks): string {
   return Object.hasOwn(disks, node)
-    ? `${peer} knows a history in which ${node} has another disk than this one. What this one ` +
-        'votes could lose acknowledged commands. Mount the disk that it has now; or, to have ' +
-        'this machine begin anew, remove its data directory and run ' +
+    ? `${peer} reports that ${node} is registered with a different disk. Voting from this disk ` +
+        'could lose acknowledged commands. Mount the registered disk; or, to start this node ' +
+        'empty, remove its data directory and run ' +
         `metactl member replace ${node}. If this disk was just restored from a backup, stop ` +
-        `${peer} and all others of before first`
-    : `${peer} knows a history to which ${node} no longer belongs: it was removed. To have it ` +
+        `${peer} and all other nodes of the old cluster first`
+    : `${peer} reports that ${node} is no longer a member: it was removed. To add it ` +
         `back, remove its data directory and run metactl member add ${node}`;
 }
 
 function reasonOf(self: Hello, heard: readonly Hello[], silent: readonly NodeName[]): string {
   const disks = newest(heard)?.disks;
-  if (!disks) return `all initial members are needed; silent: ${silent.join(', ') || 'nobody'}`;
+  if (!disks) return `all initial members must be running to create the cluster; not responding: ${silent.join(', ') || 'none'}`;
   return Object.hasOwn(disks, self.node)
-    ? `the cluster knows ${self.node} with another disk than this empty one. If that disk is ` +
+    ? `this disk is empty, but ${self.node} is registered with a different disk. If that disk is ` +
         `lost, run: metactl member replace ${self.node}`
     : `${self.node} is not a member yet; to accept it, run: metactl member add ${self.node}`;
 }
@@ -198,7 +201,8 @@ function refuseOther(self: Hello, peer: Hello, hasBegun: boolean): void {
     throw new NotAdmitted(`${peer.node} is configured for another cluster: ${about}`);
   };
   if (peer.cluster !== self.cluster) differs('METAD_CLUSTER', self.cluster, peer.cluster);
-  if (peer.hasLog || hasBegun) return; // From then on partition 0 rules, not settings.
+  // After bootstrap, partition 0 determines the members and the partition count.
+  if (peer.hasLog || hasBegun) return;
   const [here, there] = [membersOf(self), membersOf(peer)];
   if (here !== there) differs('METAD_MEMBERS', here, there);
   if (peer.partitions !== self.partitions) {

@@ -5,7 +5,7 @@ import type { Partition } from '../partition/partition.js';
 import type { LivenessChange } from '../peer/liveness.js';
 import type { Peers } from '../peer/peers.js';
 
-/** A request for votes. */
+/** A vote or pre-vote request. */
 type Candidacy = MessageOf<'preVote' | 'vote'>;
 
 export function isCandidacy(message: Message): message is Candidacy {
@@ -15,29 +15,29 @@ export function isCandidacy(message: Message): message is Candidacy {
 
 /** Ticks between the campaigns of two replicas of one partition, so that they do not collide. */
 const staggerTicks = 2;
-/** Ticks before a replica that was just opened campaigns: a leader, if there is one, speaks. */
+/** Ticks that a newly opened replica waits for an existing leader before it campaigns. */
 const openingTicks = 12;
-/** Ticks that a candidate is given to win, by those who may campaign after it. */
+/** Ticks that other replicas give a candidate to win before they campaign themselves. */
 const grantTicks = 3;
-/** Ticks for which a request for votes is kept, should its reason become known here as well. */
+/** Ticks for which an ignored vote request is kept, in case the leader turns out to be down. */
 const heldTicksMax = 8;
-/** Campaigns of one replica for one loss; afterwards the time-outs of its core must do. */
+/** Maximum early campaigns per lost leader. After that, normal election timeouts apply. */
 const campaignsMax = 5;
 
 /**
- * Who campaigns, and when, where a node need not wait for a time-out to know that nobody leads.
- * When a peer went away, the partitions it led forget their leader, so that votes are granted at
- * once, and campaign: the survivors have an order, the first campaigns now and the others a little
- * later, should nobody lead by then. A campaign fails when the others do not know of the loss yet,
- * or have more of the log; so they take turns until somebody leads, and who could not be elected,
- * or is just being elected, is given time. The same order, after a while of silence, elects the
- * first leaders of a cluster that starts.
+ * Starts elections early when a leader is known to be down, instead of waiting for the election
+ * timeout. The followers forget that leader, so they grant votes at once, and campaign in a fixed
+ * order: the first immediately, and the others a little later if there is still no leader.
  *
- * PreVote keeps a wrong alarm harmless. When a peer came back, the partitions led here wake, so
- * that their heartbeats reach it before it grows impatient. A restart is both.
+ * A campaign fails if the other replicas have not noticed the failure yet or have longer logs, so
+ * the replicas take turns and give a running candidate time to win. The same order elects the first
+ * leaders after startup. PreVote makes a false alarm harmless.
+ *
+ * When a peer comes back, the partitions led by this node wake, so that their heartbeats arrive
+ * before the peer's election timeout. A restart counts as going down and coming back.
  */
 export class Failover {
-  /** Requests for votes that were refused for the sake of a leader who may be gone. */
+  /** Vote requests that were ignored because of a leader that may in fact be down. */
   private readonly held = new Map<Partition, Candidacy>();
   private heldTicks = 0;
 
@@ -46,7 +46,7 @@ export class Failover {
     private readonly activity: Activity,
   ) {}
 
-  /** A replica was opened and knows no leader. */
+  /** Schedules campaigns for a newly opened replica, which knows no leader yet. */
   onOpened(partition: Partition): void {
     this.scheduleCampaigns(partition, null, openingTicks);
   }
@@ -59,7 +59,8 @@ export class Failover {
     const touched: Partition[] = [];
     for (const partition of partitions) {
       if (partition.state === 'stopped' && change !== 'down') {
-        this.peers.of(peer).postStopped(partition.id); // What was told to its former life is lost.
+        // A restarted peer has lost the earlier notice.
+        this.peers.of(peer).postStopped(partition.id);
       }
       if (!partition.isLive || partition.refill !== null) continue;
       if (partition.state === 'installing') continue;
@@ -72,9 +73,9 @@ export class Failover {
   }
 
   /**
-   * A replica asks for votes. If the leader seems well from here, whoever asks may know better: the
-   * leader's node is asked for a sign of life. That it is gone is known within a round trip, long
-   * before its silence tells, and then the request is answered once more.
+   * Handles a vote request. If this node still believes that the leader is alive, it probes the
+   * leader's node. That detects a failure within one round trip, much sooner than a timeout, and
+   * the vote request is then processed again.
    */
   onCandidate(partition: Partition, candidacy: Candidacy): void {
     const { leader } = partition;
@@ -86,7 +87,7 @@ export class Failover {
     }
   }
 
-  /** A tick has ended. */
+  /** Expires the held vote requests. Called at the end of every tick. */
   endTick(): void {
     if (this.held.size === 0) return;
     this.heldTicks += 1;
@@ -95,7 +96,9 @@ export class Failover {
     this.heldTicks = 0;
   }
 
-  /** Called once a tick for an active partition; true when it campaigned. */
+  /**
+   * Counts down to a partition's next early campaign. Returns true if it campaigned in this tick.
+   */
   tick(partition: Partition): boolean {
     if (partition.campaignIn < 0) return false;
     if (partition.leader !== null) {
@@ -108,7 +111,7 @@ export class Failover {
     return true;
   }
 
-  /** A peer's node is gone, or its replica of this partition. True when that changes anything. */
+  /** Handles the failure of a peer or its replica. Returns true if the partition is affected. */
   onDown(partition: Partition, peer: NodeName): boolean {
     if (partition.role === 'leader') return this.wakeWithoutQuorum(partition);
     if (partition.leader !== peer) return false;
@@ -126,11 +129,15 @@ export class Failover {
     return true;
   }
 
-  /** Another replica campaigns: it is given time to win, unless this log has more than its. */
+  /**
+   * Delays this replica's campaign so that another candidate can win, unless that candidate's log
+   * is behind.
+   */
   private makeWay(partition: Partition, candidacy: Candidacy): void {
     if (partition.campaignIn < 0) return;
     if (isBehind(candidacy, partition)) {
-      // The candidate cannot win here. A campaign of our own has until the next tick.
+      // The candidate cannot get this vote. Campaign now, or at the next tick if already
+      // campaigning.
       if (partition.replica.status().role === 'follower') this.campaign(partition);
       else partition.campaignIn = 0;
       return;
@@ -139,14 +146,14 @@ export class Failover {
     partition.campaignIn = Math.max(partition.campaignIn, wait);
   }
 
-  /** In this replica's turn; a learner, or one that was removed, only makes way. */
+  /** Schedules this replica's campaigns by its rank among the live voters. Non-voters get none. */
   private scheduleCampaigns(partition: Partition, lost: NodeName | null, afterTicks: number): void {
     const { voters } = partition.replica.status().confInForce;
     const left = voters.filter((voter) => voter !== lost && !this.peers.isDown(voter));
     const own = left.indexOf(this.peers.self);
     if (own < 0) return;
-    // Rotated, so that the partitions of one lost node spread over the survivors, unless one of
-    // them is to lead them all.
+    // Rotate the order by partition, so that a failed node's partitions spread over the remaining
+    // nodes, unless all leaders are to be placed on one node.
     const rank = this.peers.mayGather ? own : (own + partition.id) % left.length;
     partition.campaignRank = rank;
     partition.campaignIn = afterTicks + rank * staggerTicks;
@@ -160,7 +167,7 @@ export class Failover {
     partition.replica.campaign();
   }
 
-  /** A leader that may have lost its quorum must find out: it does not rest on. */
+  /** Wakes a quiescent leader that may have lost its quorum, so that it runs the quorum check. */
   private wakeWithoutQuorum(partition: Partition): boolean {
     if (partition.state !== 'quiet' || this.activity.hasQuorum(partition)) return false;
     this.activity.wake(partition);
@@ -176,10 +183,11 @@ export class Failover {
   }
 }
 
-/** This replica has more of the log than the candidate, and would not vote for it. */
+/** Returns true if the candidate's log is less up to date than this replica's log. */
 function isBehind({ lastTerm, lastIndex }: Candidacy, { replica, stored }: Partition): boolean {
   const { lastIndex: ownIndex } = replica.status();
   const ownTerm = stored.termAt(ownIndex);
-  if (ownTerm === null) return false; // Not stored yet: whoever is right will be elected.
+  // The last entry is not stored yet, so let the election decide.
+  if (ownTerm === null) return false;
   return ownTerm > lastTerm || (ownTerm === lastTerm && ownIndex > lastIndex);
 }

@@ -1,6 +1,9 @@
 import type { NodeName, PartitionId } from '@metad/foundation';
 
-/** A node that can lead: alive, not draining. Loads are in any one unit, say entries per second. */
+/**
+ * The leader count and load of a node that is alive and not draining. The load may be in any
+ * consistent unit, such as entries per second.
+ */
 export interface LeadershipShare {
   readonly node: NodeName;
   readonly leaders: number;
@@ -21,21 +24,20 @@ export interface LeadershipTransfer {
 }
 
 /**
- * Load is moved only when the two nodes' shares differ by more than this part of the larger one,
- * and only if the move at least halves the difference: leadership does not swing to and fro. Three
- * equal partitions beside two differ by a third, and that is as even as it gets.
+ * Leadership moves for load only if two nodes' loads differ by more than this fraction of the
+ * larger one, and only if the move at least halves the difference. This prevents oscillation: three
+ * equal partitions against two differ by 33%, which no move can improve.
  */
 const loadHysteresis = 0.5;
 
-// What a node should give away: towards an even count first, then towards even load between nodes
-// whose counts differ by one. It cannot swing for ever: a move for the count lowers the sum of
-// squared counts, and a move for the load keeps that sum and lowers the sum of squared loads. Not
-// covered: exchanging two leaderships between nodes with equal counts.
+// A node first balances leader counts, and then balances load between nodes whose counts differ by
+// one. This converges: a move for count lowers the sum of squared counts, and a move for load keeps
+// that sum and lowers the sum of squared loads. Nodes with equal counts never swap leaders.
 
 /**
- * The next leadership that `self` should give away towards an even count, or null. Nobody gives
- * more than it has above the average, so that nodes which plan at the same time from the same
- * shares do not all pour into the emptiest one.
+ * Returns the next transfer from `self` that evens out leader counts, or null. A node gives away
+ * only its excess over the average, so that nodes planning at the same time do not all overload the
+ * node with the fewest leaders.
  */
 export function planCountTransfer(
   self: NodeName,
@@ -51,7 +53,7 @@ export function planCountTransfer(
     .sort((a, b) => a.leaders - b.leaders || byName(a.node, b.node));
   for (const receiver of receivers) {
     const movable = led.filter((entry) => entry.candidates.includes(receiver.node));
-    // The one whose load comes closest to evening out load as well.
+    // Choose the partition whose move also balances the load best.
     const wanted = (own.load - receiver.load) / 2;
     const best = closest(movable, wanted);
     if (best !== null) return { partition: best.partition, to: receiver.node };
@@ -60,8 +62,8 @@ export function planCountTransfer(
 }
 
 /**
- * Towards all leaderships on one node: the next that `self` should give to a node that leads more,
- * or null. It cannot swing either: every move raises the sum of squared counts.
+ * Returns the next transfer from `self` that concentrates all leaders on one node, or null. This
+ * converges, because every move raises the sum of squared leader counts.
  */
 export function planGathering(
   self: NodeName,
@@ -75,7 +77,9 @@ export function planGathering(
   return null;
 }
 
-/** The nodes to which `self` gives leaderships when they gather, the one that leads most first. */
+/**
+ * Returns the nodes that lead more partitions than `self`, most first, with ties broken by name.
+ */
 export function leadingMore(self: NodeName, shares: readonly LeadershipShare[]): LeadershipShare[] {
   const own = shares.find((share) => share.node === self);
   if (own === undefined) return [];
@@ -84,7 +88,7 @@ export function leadingMore(self: NodeName, shares: readonly LeadershipShare[]):
   return shares.filter((share) => order(share, own) < 0).sort(order);
 }
 
-/** The next one towards even load, between nodes whose counts differ by one. */
+/** Returns the next transfer that evens out load with a node that leads one partition fewer. */
 export function planLoadTransfer(
   self: NodeName,
   shares: readonly LeadershipShare[],
@@ -110,7 +114,7 @@ export function planLoadTransfer(
   return null;
 }
 
-/** The partition whose load is nearest to `wanted`; the lowest id among equals. */
+/** Returns the partition whose load is closest to `wanted`. Ties go to the lowest id. */
 function closest(led: readonly LedPartition[], wanted: number): LedPartition | null {
   let best: LedPartition | null = null;
   for (const entry of led) {

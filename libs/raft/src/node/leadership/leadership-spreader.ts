@@ -11,26 +11,27 @@ import {
 import type { Partition } from '../partition/partition.js';
 import type { Peers } from '../peer/peers.js';
 
-/** Entries a candidate may miss and still count as caught up: a round trip under load. */
+/** Entries by which a transfer target may lag, which is about one round trip under load. */
 const lagEntriesMax = 1_024;
-/** Leaderships given away in one step: this part of all that this node leads, or this many. */
+/** Fraction of its partitions that a leader may transfer in one step, but at least `stepMin`. */
 const stepPart = 1 / 8;
 const stepMin = 4;
-/** Steps in a row that must want the same load moved before one leadership moves for it. */
+/** Consecutive steps for which a load imbalance must persist before a leader is moved. */
 const loadPatienceSteps = 5;
-/** Steps without any move for load after one: what it changed must be seen first. */
+/** Steps to wait after moving a leader for load, so that the effect can be measured. */
 const loadRestSteps = 30;
-/** Entries per second between two nodes that are not worth a leadership's pause. */
+/** Load differences up to this many entries per second do not justify a leadership transfer. */
 const loadGapMin = 200;
 
 /**
- * Moves leadership towards one node while all have time, else towards an even count, then even
- * load; a few at a time, only while elections are settled. Every node plans for itself from what
- * the others say in their beats; the plans cannot swing for ever.
+ * Balances partition leaders across nodes. While no node is busy, it concentrates them on one node.
+ * Otherwise it evens out leader counts first and load second. It moves a few leaders at a time, and
+ * only when no elections are running. Each node plans independently from its peers' heartbeats, and
+ * the plans converge.
  *
- * A move costs its partition a pause, and clients a retry. An uneven count is mended at once: it
- * follows an election or a restart, when clients retry anyway. Load is measured, and noisy: only a
- * difference that lasts moves anything, one leadership at a time, with a long rest after each.
+ * A transfer pauses its partition and makes clients retry. Uneven counts are fixed at once, because
+ * they follow an election or restart, when clients retry anyway. Measured load is noisy, so only a
+ * lasting difference moves a leader, one at a time, with a long pause after each.
  */
 export class LeadershipSpreader {
   private patience = 0;
@@ -41,7 +42,7 @@ export class LeadershipSpreader {
     private readonly transfer: (partition: Partition, to: NodeName) => void,
   ) {}
 
-  /** Considers one step. `partitions` are all of this node. */
+  /** Runs one balancing step over all partitions of this node. */
   step(partitions: Iterable<Partition>): void {
     if (this.rest > 0) this.rest -= 1;
     const led: Partition[] = [];
@@ -114,7 +115,7 @@ export class LeadershipSpreader {
   }
 }
 
-/** Whether a look at every partition could be worth its cost. */
+/** Returns true if `self` leads at least two more partitions than some other node. */
 function isCountUneven(self: NodeName, shares: readonly Share[]): boolean {
   const own = shares.find((share) => share.node === self);
   return shares.some((share) => own !== undefined && own.leaders - share.leaders >= 2);
@@ -122,7 +123,7 @@ function isCountUneven(self: NodeName, shares: readonly Share[]): boolean {
 
 type Share = { -readonly [K in keyof LeadershipShare]: LeadershipShare[K] };
 
-/** Plans further moves as if this one had been made. */
+/** Updates the leader counts and loads for a planned transfer, so that later plans include it. */
 function account(shares: readonly Share[], from: NodeName, to: NodeName, load: number): void {
   for (const share of shares) {
     const sign = share.node === from ? -1 : share.node === to ? 1 : 0;

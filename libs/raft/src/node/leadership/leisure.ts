@@ -1,20 +1,25 @@
-/** A node that leads everything is busy from this part of a processor core on. */
+/** Fraction of a CPU core at which a node that leads all partitions counts as busy. */
 const BUSY = 0.95;
-/** A node that leads a part: if one led everything, it would have more than twice as much to do. */
+/**
+ * Fraction of a CPU core at which a node counts as busy while leaders are spread out. Leading all
+ * partitions would more than double its work.
+ */
 const BUSY_APART = 0.6;
-/** Seconds after a busy one, about, before leaderships may gather again. */
+/** Seconds, roughly, after a node was busy before leaders may be concentrated again. */
 const REST = 60;
 
 /**
- * Whether a node has time. While all have, one of them leads every partition: what clients send
- * then arrives, is written and is sent on in few large batches. One node can only do so much, so
- * leaderships spread when it gets busy. A node that leads nothing may be as busy as it likes: to
- * give it leaderships would not help.
+ * Tracks whether a node has spare CPU. While all nodes do, one node leads every partition, so that
+ * commands are received, written and replicated in a few large batches. Leaders are spread out when
+ * that node gets busy. A node that leads nothing never counts as busy, because giving it partitions
+ * to lead would not help.
  */
 export class Leisure {
   private rest = 0;
 
-  /** To be called once a second. `use`: of a core, as of late. */
+  /**
+   * Returns true if the node has spare CPU. Call once per second with its recent use of one core.
+   */
   look(use: number, leads: boolean, areTogether: boolean): boolean {
     if (leads && use >= (areTogether ? BUSY : BUSY_APART)) this.rest = REST;
     else if (this.rest > 0) this.rest -= 1;

@@ -2,15 +2,17 @@ import type { Beat } from '../frame/round-frame.js';
 import { Leisure } from './leisure.js';
 import type { Partition } from '../partition/partition.js';
 
-/** Weight of the newest interval in a partition's load: about the last ten count. */
+/** Weight of the latest interval in a partition's load average, which spans about ten intervals. */
 const loadSmoothing = 0.1;
 
-/** What this node says about itself in every frame, and the loads that it is made of. */
+/** Maintains the heartbeat that this node sends in every frame, and measures partition loads. */
 export class OwnBeat {
   current: Beat;
   private readonly leisure = new Leisure();
 
-  /** `coreUse`: null where leaderships are never to gather. */
+  /**
+   * `coreUse` reports recent CPU use. If it is null, leaders are never concentrated on one node.
+   */
   constructor(
     boot: number,
     mark: Uint8Array,
@@ -20,12 +22,12 @@ export class OwnBeat {
     this.current = { boot, draining: false, gathers, leaders: 0, load: 0, mark };
   }
 
-  /** The log has come further. */
+  /** Updates the log mark in this node's heartbeat. */
   setMark(mark: Uint8Array): void {
     if (mark !== this.current.mark) this.current = { ...this.current, mark };
   }
 
-  /** An interval of so many seconds ended: loads and leaderships as they are now. */
+  /** Recomputes the partition loads and the leader count at the end of a measurement interval. */
   measure(partitions: Iterable<Partition>, seconds: number, areTogether: boolean): void {
     let leaders = 0;
     let load = 0;
@@ -42,7 +44,7 @@ export class OwnBeat {
     this.current = { ...this.current, gathers, leaders, load };
   }
 
-  /** While it drains, nobody gives a leadership to this node. */
+  /** Sets the draining flag, which stops peers from transferring leadership to this node. */
   setDraining(draining: boolean): void {
     this.current = { ...this.current, draining };
   }

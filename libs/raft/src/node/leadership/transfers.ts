@@ -14,13 +14,13 @@ interface OpenTransfer {
 
 interface Farewell {
   readonly deadline: number;
-  /** Until then, those who are silent may come back and take over. */
+  /** Time until which the drain waits for unresponsive peers to return and take over. */
   readonly patience: number;
   readonly inFlight: () => number;
   readonly resolve: () => void;
 }
 
-/** Hands leadership over: of one partition on request, of all of them before the node leaves. */
+/** Transfers leadership of one partition on request, or of all partitions when the node drains. */
 export class Transfers {
   private open: OpenTransfer[] = [];
   private farewell: Farewell | null = null;
@@ -33,12 +33,12 @@ export class Transfers {
     engine.tickListeners.push(() => this.tick());
   }
 
-  /** Resolves when `to` leads as seen from here; rejects after two election time-outs. */
+  /** Resolves when this node sees `to` as the leader. Rejects after two election timeouts. */
   start(partition: Partition, to: NodeName): Promise<void> {
     if (partition.leader === to) return Promise.resolve();
     if (partition.role !== 'leader' || this.engine.stopped) {
-      const where = partition.leader ?? 'nobody, at the moment';
-      return Promise.reject(new NoLeaderError(`leadership is given by its leader: ${where}`));
+      const where = partition.leader ?? 'unknown';
+      return Promise.reject(new NoLeaderError(`only the leader can transfer leadership; the current leader is ${where}`));
     }
     this.engine.giveTo(partition, to);
     const deadline = this.clock.monotonic() + 2 * this.limits.electionMs;
@@ -47,9 +47,12 @@ export class Transfers {
     });
   }
 
-  /** Gives every leadership away; resolves when that and all proposals are done, or at the end. */
+  /**
+   * Transfers leadership of all partitions away. Resolves when the transfers and all in-flight
+   * proposals have finished, or at the deadline.
+   */
   giveAllAway(deadline: number, inFlight: () => number): Promise<void> {
-    // Whoever hears from nobody for that long does not lead any more.
+    // A leader that hears from no peer for two election timeouts steps down anyway.
     const patience = this.clock.monotonic() + 2 * this.limits.electionMs;
     return new Promise((resolve) => {
       this.farewell = { deadline, patience, inFlight, resolve };
@@ -57,14 +60,14 @@ export class Transfers {
     });
   }
 
-  /** Leadership that comes is kept again; who waits for the farewell is told that it is over. */
+  /** Ends the wait for a drain, and resolves the promise that `giveAllAway` returned. */
   keep(): void {
     this.farewell?.resolve();
     this.farewell = null;
   }
 
   stop(): void {
-    for (const { reject } of this.open.splice(0)) reject(new NoLeaderError('the node stops'));
+    for (const { reject } of this.open.splice(0)) reject(new NoLeaderError('the node is shutting down'));
     this.keep();
   }
 
@@ -72,7 +75,7 @@ export class Transfers {
     const now = this.clock.monotonic();
     if (this.open.length > 0) this.open = this.open.filter((transfer) => !settle(transfer, now));
     if (!this.engine.draining) return;
-    // Also after the farewell: a drained node may win an election that nobody else could.
+    // Continue after the drain has finished, because a drained node may still win an election.
     const leading = this.giveAway(now < (this.farewell?.patience ?? 0));
     if (this.farewell === null) return;
     const { deadline, inFlight, resolve } = this.farewell;
@@ -82,9 +85,9 @@ export class Transfers {
   }
 
   /**
-   * Orders what can be ordered; returns how many leaderships have yet to move. While `patient`,
-   * that includes those that only somebody who is silent could take, and those that were given and
-   * not yet taken: if the election fails, they may come back.
+   * Starts every possible transfer, and returns the number of partitions still to be moved. If
+   * `patient` is true, the count includes partitions that only an unresponsive peer could take, and
+   * those without a leader, because a failed election may return them to this node.
    */
   private giveAway(patient: boolean): number {
     let leading = 0;
@@ -94,13 +97,13 @@ export class Transfers {
       if (partition.role !== 'leader') continue;
       const { role, transferTarget } = partition.replica.status();
       if (role !== 'leader') {
-        leading += 1; // Somebody takes over: the next turn notes it.
+        leading += 1; // This replica has just stepped down, which the next turn will record.
         continue;
       }
       const to = this.successorOf(partition);
       if (to !== null || (patient && this.mayFindSuccessor(partition))) leading += 1;
-      if (to === null) continue; // Nobody could take it.
-      if (partition.proposals.queued > 0) continue; // They are on their way into the log.
+      if (to === null) continue; // No voter can take over.
+      if (partition.proposals.queued > 0) continue; // Let the queued proposals reach the log first.
       if (transferTarget === null) this.engine.giveTo(partition, to);
     }
     return leading;
@@ -111,7 +114,7 @@ export class Transfers {
     return voters.some((voter) => this.engine.peers.mayReturn(voter));
   }
 
-  /** The voter that is furthest, alive, and not leaving as well. */
+  /** Returns the most up-to-date other voter that is neither down nor draining. */
   private successorOf(partition: Partition): NodeName | null {
     const { progress, confInForce } = partition.replica.status();
     let best: NodeName | null = null;
@@ -127,11 +130,11 @@ export class Transfers {
   }
 }
 
-/** True when the transfer has ended, one way or the other. */
+/** Resolves or rejects a transfer that has completed or timed out, and returns true if it did. */
 function settle(transfer: OpenTransfer, now: number): boolean {
   const { partition, to, deadline } = transfer;
   if (partition.leader === to) transfer.resolve();
-  else if (now >= deadline) transfer.reject(new NoLeaderError(`${to} did not take over in time`));
+  else if (now >= deadline) transfer.reject(new NoLeaderError(`the leadership transfer to ${to} timed out`));
   else return false;
   return true;
 }

@@ -2,8 +2,8 @@ import { NONE } from '@metad/foundation';
 import type { Entry } from '../../core/index.js';
 
 /**
- * Committed entries of one partition on their way to the state machine, in order. A core hands out
- * the next ones when those before are applied, so mostly this is the list of one Ready.
+ * The committed entries of one partition that wait to be applied, in order. The core hands out a
+ * batch only after the previous one is applied, so the queue usually holds a single batch.
  */
 export class ApplyQueue {
   private entries: readonly Entry[] = NONE;
@@ -22,7 +22,7 @@ export class ApplyQueue {
     return this.isEmpty ? null : (this.entries[this.offset] as Entry);
   }
 
-  /** Removes what `peek` showed. */
+  /** Removes the first entry from the queue. */
   shift(): void {
     this.offset += 1;
     if (this.isEmpty) this.clear();

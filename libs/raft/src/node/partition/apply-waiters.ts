@@ -2,15 +2,15 @@ import type { LogIndex } from '@metad/foundation';
 
 interface ApplyWaiter {
   readonly index: LogIndex;
-  /** Monotonic milliseconds. */
+  /** The time at which the wait expires, in monotonic milliseconds. */
   readonly deadline: number;
   readonly resolve: (reached: boolean) => void;
 }
 
-/** Shared by all who have none: a look at it finds it in the cache. */
+/** One empty array shared by all partitions without waiters, so that it stays in the CPU cache. */
 const NOBODY: ApplyWaiter[] = [];
 
-/** Who waits for this node to apply an index, in order of index. */
+/** The callers that wait for this node to apply a log index, sorted by index. */
 export class ApplyWaiters {
   private waiters = NOBODY;
 
@@ -20,7 +20,9 @@ export class ApplyWaiters {
     return this.waiters.length;
   }
 
-  /** Resolves true once applied, false at the deadline, or at once when too many wait. */
+  /**
+   * Resolves true once `index` is applied, or false at the deadline or if too many callers wait.
+   */
   add(index: LogIndex, deadline: number): Promise<boolean> {
     if (this.waiters.length >= this.waitersMax) return Promise.resolve(false);
     return new Promise((resolve) => {

@@ -6,7 +6,7 @@ import type { InquiryAnswer } from '../frame/inquiry-frame.js';
 
 const timeoutMs = 1_000;
 
-/** What a node answers to a damaged replica; null when it does not, or not so that it is read. */
+/** Sends a recovery request to a peer. Resolves with null if the reply is missing or malformed. */
 export function inquire<T>(
   transport: Transport,
   to: NodeName,
@@ -29,7 +29,10 @@ function decoded<T>(reply: Uint8Array, decode: (reply: Uint8Array) => T | null):
   }
 }
 
-/** How far terms and the log have gone there; null when it does not answer, or has no replica. */
+/**
+ * Asks a peer for its term and log position. Resolves with null if the peer does not answer or has
+ * no replica of the partition.
+ */
 export const askReplica = (
   transport: Transport,
   node: NodeName,

@@ -7,10 +7,10 @@ import { decodeTail, encodeTailInquiry } from '../frame/tail-frame.js';
 import type { LogTail } from '../frame/tail-frame.js';
 import { inquire } from './inquire.js';
 
-/** A tail is what nobody has applied yet; one beyond this is not taken over. */
+/** Maximum size of the unapplied log tail that a recovering replica copies from a peer. */
 const tailBytesMax = 16 * 1024 * 1024;
 
-/** What a log answers to one that asks for its end; null when it begins later or ends before. */
+/** Returns the entries from index `from` for a recovering peer, or null if the log lacks them. */
 export function tailOf(stored: StoredLog, from: LogIndex, bytesMax: number): LogTail | null {
   if (from < 1 || from > stored.lastIndex()) return null;
   const termBefore = stored.termAt(logIndex(from - 1));
@@ -19,8 +19,8 @@ export function tailOf(stored: StoredLog, from: LogIndex, bytesMax: number): Log
 }
 
 /**
- * The entries of `holder` that `stored` may not have: behind `applied`, as far as `floor` and
- * perhaps further. Null when it has them no more, or too many, or does not answer.
+ * Fetches the entries after `applied` from the peer `holder`, at least up to `floor`. Returns null
+ * if the peer does not answer or no longer has them, or if they exceed the size limit.
  */
 export async function fetchTail(
   transport: Transport,

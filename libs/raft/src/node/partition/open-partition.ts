@@ -16,8 +16,8 @@ import { Reads } from './reads.js';
 const FRESH: HardState = { term: term(0), vote: null, commit: logIndex(0) };
 
 /**
- * A partition as it stands in the log: recovered, or just created. Its core starts at `sharedTo` if
- * that is ahead of the state machine, which `Backlogs` then brings there.
+ * Opens a recovered or newly created partition from the log. If `sharedTo` is ahead of the state
+ * machine, the Raft core starts at that index and `StartupReplay` catches the state machine up.
  */
 export async function openPartition(
   id: PartitionId,
@@ -55,7 +55,7 @@ export async function openPartition(
   return partition;
 }
 
-/** A core over what the log holds of a partition. */
+/** Creates the Raft core for a partition from its stored log. */
 export function startReplica(
   id: PartitionId,
   hardState: HardState,
@@ -82,9 +82,9 @@ export function startReplica(
 }
 
 /**
- * Loads the newest snapshot that can be read into the state machine and returns what it is of. One
- * that reaches beyond the log was received but not yet entered into it when the node went down: it
- * is committed state, verified end to end, so it is entered now.
+ * Restores the latest readable snapshot into the state machine and returns its metadata. A snapshot
+ * that is ahead of the log was received just before a crash. It holds committed, verified state, so
+ * it is recorded in the log now.
  */
 async function restoreNewest(
   id: PartitionId,
@@ -100,7 +100,8 @@ async function restoreNewest(
   if (found === null) return null;
   const { meta } = found;
   const stored = log.partition(id);
-  if (meta.index + 1 < stored.firstIndex()) return meta; // Not what the log goes on from.
+  // The log does not continue from this snapshot.
+  if (meta.index + 1 < stored.firstIndex()) return meta;
   if (meta.index > stored.lastIndex() || stored.termAt(meta.index) !== meta.term) {
     const state = raised(hardState, meta);
     await log.append([{ partition: id, hardState: state, snapshot: meta, entries: [] }], true);
@@ -124,8 +125,8 @@ async function canBeRead(
 }
 
 /**
- * The log was compacted to a snapshot that is gone or damaged: then nothing here says what the
- * state is at its beginning.
+ * Returns an error message if the log was compacted up to a snapshot that is missing or damaged, so
+ * that the state cannot be rebuilt locally. Returns null otherwise.
  */
 function lostBeginning(stored: StoredLog, applied: LogIndex): string | null {
   if (stored.firstIndex() <= applied + 1) return null;
@@ -134,7 +135,7 @@ function lostBeginning(stored: StoredLog, applied: LogIndex): string | null {
   return `the snapshot at index ${index} is missing or damaged, and ${begins}`;
 }
 
-/** Goes back to the snapshot there is, if any; all the rest is taken from peers again. */
+/** Marks the partition as damaged and resets it to the given snapshot. Peers supply the rest. */
 async function condemn(
   id: PartitionId,
   hardState: HardState,
@@ -148,7 +149,7 @@ async function condemn(
   return { term: hardState.term, vote: null, commit: base.index };
 }
 
-/** A term is never below that of what is stored, and a vote of a lower term is void. */
+/** Raises the hard state to a snapshot's term and index. Raising the term clears the vote. */
 function raised(hardState: HardState, meta: SnapshotMeta): HardState {
   const commit = logIndex(Math.max(hardState.commit, meta.index));
   if (hardState.term >= meta.term) return { ...hardState, commit };

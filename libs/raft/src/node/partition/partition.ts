@@ -10,7 +10,7 @@ import type { Proposals } from './proposals.js';
 import type { Reads } from './reads.js';
 import type { Refill } from './refill.js';
 
-/** What a partition is made of. */
+/** The components that a partition is constructed from. */
 interface PartitionParts {
   readonly id: PartitionId;
   readonly replica: Replica;
@@ -22,57 +22,57 @@ interface PartitionParts {
 }
 
 /**
- * One partition's replica on this node with everything the driver keeps beside it. It holds state
- * and no rules; rounds, failover, quiescence and snapshots each look after their own fields.
+ * This node's replica of one partition, with the driver's state for it. The class holds data only:
+ * the main loop, failover, quiescence and snapshots each manage their own fields.
  */
 export class Partition {
-  // What every entry needs stands together, below: fields that are neighbours in memory come into
-  // the cache together, and with many partitions that is most of what an entry costs.
+  // The fields used for every entry are declared together further down, so that they share CPU
+  // cache lines. With many partitions, cache misses are most of the cost of an entry.
   reason: string | null = null;
 
-  /** Ticks until this replica campaigns because nobody leads; −1: it does not. */
+  /** Ticks until this replica campaigns early because there is no leader, or −1 if it will not. */
   campaignIn = -1;
-  /** Its place among those who may campaign. */
+  /** This replica's position in the order in which voters campaign after a leader fails. */
   campaignRank = 0;
-  /** Ticks between its campaigns, and how many of them are left. */
+  /** Ticks between this replica's early campaigns. */
   campaignEvery = 0;
   campaignsLeft = 0;
 
-  /** Oldest index each subscriber still needs. */
+  /** The oldest log index that each subscriber still needs. */
   holds: Map<string, LogIndex> | null = null;
-  /** Entries per second, smoothed: known to every replica, so that it moves with leadership. */
+  /** Moving average of entries per second. Every replica tracks it, so a new leader knows it. */
   load = 0;
 
   snapshotIndex: LogIndex = logIndex(0);
-  /** After a snapshot that could not be written: not again before this is applied. */
+  /** After a failed snapshot, the index that must be applied before the next attempt. */
   snapshotRetry: LogIndex = logIndex(0);
-  /** What writing the last image cost, as a number of entries. */
+  /** The cost of writing the last snapshot, expressed as an equivalent number of entries. */
   snapshotEntriesWorth = 0;
   snapshotting = false;
 
   state: PartitionStatus['state'] = 'running';
-  /** Set while this replica is corrupt and being brought back. */
+  /** The running recovery of this replica if it is damaged or newly joined, or null otherwise. */
   refill: Refill | null = null;
 
-  /** As of the last Ready. */
+  /** This replica's role as of the last Ready. */
   role: Role = 'follower';
   leader: NodeName | null = null;
-  /** Leads, and has applied an entry of its own term. */
+  /** True if this replica is the leader and has applied an entry from its own term. */
   serving = false;
 
-  /** In the list of partitions whose core may have a Ready. */
+  /** True if the partition is queued to be checked for a Ready. */
   dirty = false;
-  /** In the list of partitions with queued proposals. */
+  /** True if the partition is queued to have its proposals passed to the Raft core. */
   proposing = false;
-  /** In the list of partitions with entries to apply. */
+  /** True if the partition is queued to have its committed entries applied. */
   applyScheduled = false;
   /** The newest batch that holds a Ready of this partition, until it is durable. */
   openBatch: AppendBatch | null = null;
-  /** Term and vote as of the last Ready; null before the first that changed anything of it. */
+  /** The latest term and vote from a Ready, or null if no Ready has carried a hard state yet. */
   hardState: HardState | null = null;
-  /** The commit index as of then; by itself, since it moves with every entry. */
+  /** The latest commit index from a Ready. It is a separate field because it changes often. */
   commit: LogIndex = logIndex(0);
-  /** What the log was given of it last; null when this replica gave nothing yet. */
+  /** The hard state last written to the log, or null if this replica has not written one yet. */
   hardStateWritten: HardState | null = null;
 
   idleTicks = 0;
@@ -102,12 +102,12 @@ export class Partition {
     this.appliedIndex = applied;
   }
 
-  /** Its core works: a damaged replica's does once it knows what it must not forget. */
+  /** True if the Raft core is running. During recovery it runs once the vote floor is known. */
   get isLive(): boolean {
     return this.state !== 'stopped' && this.refill?.isFilling !== false;
   }
 
-  /** Whoever waits for something here learns that it will not come. */
+  /** Fails all pending proposals, reads and apply waiters of this partition. */
   settleAll(reason: string): void {
     this.proposals.stop(reason);
     this.reads.stop(reason);

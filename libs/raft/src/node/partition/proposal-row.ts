@@ -1,28 +1,28 @@
 import type { ProposalObserver } from '../state-machine-port.js';
 
-/** One proposal on its way: queued, then in the log under an index and term, then settled. */
+/** A pending proposal. It is first queued, then appended with an index and term, then settled. */
 export class Proposal {
-  /** 0 while it is queued. */
+  /** The proposal's log index, or 0 while it is still queued. */
   index = 0;
   term = 0;
-  /** Another proposal of an earlier term at the same index, whose fate is open as well. */
+  /** An unsettled proposal from an earlier term that had the same log index. */
   shadowed: Proposal | null = null;
-  /** The one behind it in its row. */
+  /** The next proposal in the linked list. */
   next: Proposal | null = null;
 
   constructor(
     readonly data: Uint8Array,
     readonly observer: ProposalObserver,
     readonly attachment: unknown,
-    /** Monotonic milliseconds. */
+    /** The time at which the proposal expires, in monotonic milliseconds. */
     readonly deadline: number,
   ) {}
 }
 
 /**
- * Proposals in a row, linked through themselves: with thousands of partitions, of which each has
- * one proposal at a time, there is nothing else to allocate, to look up and to keep. Those in the
- * log stand by index, and the first is nearly always the one that is asked for.
+ * An intrusive linked list of proposals. It needs no allocations of its own, which matters with
+ * thousands of partitions that each have one proposal at a time. Appended proposals are sorted by
+ * index, and a lookup nearly always finds the first one.
  */
 export class ProposalRow {
   first: Proposal | null = null;
@@ -39,7 +39,7 @@ export class ProposalRow {
     return first;
   }
 
-  /** Everything, as a chain; the row is empty afterwards. */
+  /** Empties the list and returns its former head, from which all proposals are still linked. */
   takeAll(): Proposal | null {
     const { first } = this;
     this.first = null;
@@ -54,7 +54,7 @@ export class ProposalRow {
     return found?.index === index ? found : null;
   }
 
-  /** Takes the proposal at `index` out of the row; null when there is none. */
+  /** Removes and returns the proposal with the given log index, or null if there is none. */
   take(index: number): Proposal | null {
     const before = this.before(index);
     const found = before === null ? this.first : before.next;
@@ -63,13 +63,13 @@ export class ProposalRow {
     return found;
   }
 
-  /** Puts a proposal where its index belongs; there is none of that index. */
+  /** Inserts a proposal in index order. The list must not already contain that index. */
   place(proposal: Proposal): void {
     const before = this.before(proposal.index);
     this.link(before, proposal, before === null ? this.first : before.next);
   }
 
-  /** The last one below `index`. */
+  /** Returns the last proposal whose index is below `index`. */
   private before(index: number): Proposal | null {
     if (this.last !== null && this.last.index < index) return this.last;
     let before: Proposal | null = null;

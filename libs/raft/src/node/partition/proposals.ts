@@ -5,17 +5,17 @@ import type { DropReason } from '../state-machine-port.js';
 import { ProposalRow } from './proposal-row.js';
 import type { Proposal } from './proposal-row.js';
 
-/** Proposals of all partitions of a node that have no outcome yet. */
+/** The count of unsettled proposals across all partitions of a node, and its limit. */
 export interface Admission {
   inFlight: number;
   readonly inFlightMax: number;
 }
 
 /**
- * The proposals of one partition made on this node. Queued ones have not reached the core, so they
- * can be dropped with certainty. Those in the log wait for the entry at their index to be applied:
- * the same term means theirs, another term means that theirs can never be committed. Losing
- * leadership settles nothing by itself, the entries may still be committed by the next leader.
+ * Tracks the proposals that this node made for one partition. A queued proposal has not reached the
+ * Raft core, so dropping it certainly has no effect. An appended proposal waits until its index is
+ * applied: it succeeded if the term matches, and otherwise can never be committed. Losing
+ * leadership settles nothing, because the next leader may still commit the entries.
  */
 export class Proposals {
   private readonly queue = new ProposalRow();
@@ -35,7 +35,7 @@ export class Proposals {
     return this.queue.size + this.inLog.size + this.shadowedCount;
   }
 
-  /** False when the partition or the node has its fill. */
+  /** Queues a proposal. Returns false if the partition or node is at its in-flight limit. */
   admit(proposal: Proposal): boolean {
     const { admission } = this;
     if (this.inFlight >= this.inFlightMax) return false;
@@ -45,7 +45,7 @@ export class Proposals {
     return true;
   }
 
-  /** The oldest queued proposals, at most `countMax` and `bytesMax`, still queued. */
+  /** Returns the data of the oldest queued proposals, within the limits, without dequeuing them. */
   peek(countMax: number, bytesMax: number): readonly Uint8Array[] {
     let datas: readonly Uint8Array[] = NONE;
     let bytes = 0;
@@ -57,28 +57,28 @@ export class Proposals {
     return datas;
   }
 
-  /** The oldest `count` queued ones are in the core's log from `first` on. */
+  /** Records that the core appended the oldest `count` queued proposals, starting at `first`. */
   accepted(count: number, first: LogIndex, term: Term): void {
-    invariant(count <= this.queue.size, 'what the core accepted was queued');
+    invariant(count <= this.queue.size, 'the core must not accept more proposals than were queued');
     for (let at = 0; at < count; at += 1) {
       this.place(this.queue.shift() as Proposal, first + at, term);
     }
   }
 
-  /** Follows a proposal that went to the core by itself (a membership change). */
+  /** Tracks a proposal that bypassed the queue, such as a membership change. */
   track(proposal: Proposal, at: { readonly index: LogIndex; readonly term: Term }): void {
     this.admission.inFlight += 1;
     this.place(proposal, at.index, at.term);
   }
 
-  /** What the proposer of this very entry attached, if it was proposed here. */
+  /** Returns the proposer's attachment for an entry, if the entry was proposed on this node. */
   attachmentOf(entry: Entry): unknown {
     let proposal = this.inLog.at(entry.index);
     while (proposal !== null && proposal.term !== entry.term) proposal = proposal.shadowed;
     return proposal?.attachment;
   }
 
-  /** Tells whoever waits for this index. */
+  /** Settles the proposals at an applied entry's index as either applied or replaced. */
   applied(entry: Entry, result: unknown, leader: NodeName | null): void {
     const first = this.inLog.take(entry.index);
     if (first === null) return;
@@ -90,14 +90,14 @@ export class Proposals {
     }
   }
 
-  /** A snapshot replaced the log up to `index`: what became of entries there cannot be told. */
+  /** Reports an unknown outcome for proposals up to `index`, which a snapshot has replaced. */
   skippedTo(index: LogIndex): void {
     while (this.inLog.first !== null && this.inLog.first.index <= index) {
-      this.unknown(this.inLog.shift(), 'a snapshot took the place of the entry');
+      this.unknown(this.inLog.shift(), 'a snapshot from the leader replaced the log entry before it was applied');
     }
   }
 
-  /** Drops everything that has not reached the core. */
+  /** Drops all proposals that have not reached the Raft core yet. */
   dropQueued(reason: DropReason, leader: NodeName | null): void {
     this.admission.inFlight -= this.queue.size;
     for (let at = this.queue.takeAll(); at !== null; at = at.next) {
@@ -105,13 +105,13 @@ export class Proposals {
     }
   }
 
-  /** Ends everything: the partition or node stops. */
+  /** Settles all proposals when the partition or the node stops. */
   stop(reason: string): void {
     this.dropQueued('stopping', null);
     for (let at = this.inLog.takeAll(); at !== null; at = at.next) this.unknown(at, reason);
   }
 
-  /** Ends what has waited beyond its deadline. */
+  /** Settles the proposals whose deadline has passed. */
   expire(now: number): void {
     while (this.inLog.first !== null && this.inLog.first.deadline <= now) {
       this.unknown(this.inLog.shift(), 'no quorum answered in time');

@@ -5,26 +5,26 @@ import { NoLeaderError } from '../raft-node-port.js';
 interface ReadWaiter {
   readonly resolve: (index: LogIndex) => void;
   readonly reject: (error: Error) => void;
-  /** Monotonic milliseconds. */
+  /** The time at which the read expires, in monotonic milliseconds. */
   readonly deadline: number;
 }
 
 interface ReadRound {
   readonly waiters: ReadWaiter[];
-  /** When to ask again: the answer may be lost, or have been refused. */
+  /** The time at which to retry the ReadIndex request, in case it was lost or rejected. */
   readonly retryAt: number;
 }
 
-/** Shared by all who have none: a look at it finds it in the cache. */
+/** One empty array shared by all partitions without reads, so that it stays in the CPU cache. */
 const NOBODY: ReadWaiter[] = [];
 
-/** Rounds of one partition whose answers are awaited; reads beyond wait for one to end. */
+/** Maximum concurrent ReadIndex rounds per partition. Further reads wait for one to end. */
 const roundsMax = 4;
 
 /**
- * Linearizable reads of one partition: all that wait when a round begins share one ReadIndex. A
- * refused or lost round is asked again until its readers' deadlines, since an election may be under
- * way; a reader never gets an index that was confirmed before it asked.
+ * Batches the linearizable reads of one partition: all reads waiting when a round starts share one
+ * ReadIndex request. A rejected or lost request is retried until the reads' deadlines, because an
+ * election may be running. A read never gets an index that was confirmed before it arrived.
  */
 export class Reads {
   private queue = NOBODY;
@@ -44,7 +44,7 @@ export class Reads {
 
   add(deadline: number): Promise<LogIndex> {
     if (this.queue.length >= this.waitersMax) {
-      return Promise.reject(new NoLeaderError('too many reads wait for this partition'));
+      return Promise.reject(new NoLeaderError('too many reads are waiting for this partition; retry later'));
     }
     return new Promise((resolve, reject) => {
       if (this.queue === NOBODY) this.queue = [];
@@ -52,7 +52,7 @@ export class Reads {
     });
   }
 
-  /** Starts a round for everybody queued, unless enough rounds are under way. */
+  /** Starts a ReadIndex round for all queued reads, unless too many rounds are in flight. */
   begin(replica: Replica, nextContext: () => number, retryAt: number): void {
     if (this.queue.length === 0 || this.rounds.size >= roundsMax) return;
     const context = nextContext();
@@ -61,15 +61,15 @@ export class Reads {
     replica.readIndex(context);
   }
 
-  /** The core's answer; index 0 means refused. */
+  /** Resolves a round's reads with the read index from the core. Index 0 means rejected. */
   answered(context: number, index: LogIndex): void {
     const round = this.rounds.get(context);
-    if (round === undefined || index === 0) return; // A refused round is asked again at `retryAt`.
+    if (round === undefined || index === 0) return; // A rejected round is retried at `retryAt`.
     this.rounds.delete(context);
     for (const waiter of round.waiters) waiter.resolve(index);
   }
 
-  /** Ends what is overdue and queues again what should be asked again. */
+  /** Requeues the reads of rounds that are due for a retry, and rejects expired reads. */
   sweep(now: number): void {
     for (const [context, round] of this.rounds) {
       if (round.retryAt > now) continue;

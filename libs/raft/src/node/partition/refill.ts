@@ -10,69 +10,69 @@ import { fetchTail } from './log-tail.js';
 import type { Partition } from './partition.js';
 
 export interface RefillHost {
-  /** Gives the partition a core that starts from what is durable, under this floor. */
+  /** Restarts the partition's Raft core from durable state, with `floor` restricting its votes. */
   restart(from: HardState, floor: LogPosition): void;
-  /** The partition is whole again. */
+  /** Called when the replica has fully recovered. */
   onHealed(): void;
-  /** The log took nothing more. */
+  /** Called when a write to the log fails. */
   onLogFailed(error: unknown): void;
   onFailed(error: unknown): void;
 }
 
-/** Steps between two rounds of questions, while the replica fills. */
+/** Recovery steps between two inquiries to peers while the replica catches up. */
 const askAgainSteps = 20;
 
 /**
- * So far above the highest term that anybody told of a replica begins. It may have voted in a later
- * one, for a candidate that does not answer: elections that fail raise the term one by one.
+ * Amount by which a recovering replica raises the highest term that its peers report. It may have
+ * voted in a later term for a candidate that is now unreachable, and each failed election raises
+ * the term by one.
  */
 const termsAbove = 1_000;
 
-/** What the others know that this replica may have forgotten. */
+/** The highest term and most up-to-date log that a recovering replica's peers reported. */
 interface Forgotten {
   readonly term: Term;
   readonly floor: LogPosition;
-  /** Whose log that is. */
+  /** The node whose log ends at `floor`. */
   readonly holder: NodeName;
-  /** It votes, as far as it knows, and so may be elected. */
+  /** True if `holder` considers itself a voter and can therefore be elected. */
   readonly mayLead: boolean;
 }
 
-/** What a replica begins with: entries of another's log, and how far all is committed. */
+/** The entries copied from a peer and the commit index with which a recovering replica restarts. */
 interface Part {
   readonly tail: readonly Entry[];
   readonly commit: LogIndex;
 }
 
 /**
- * Brings a replica back that lost acknowledged records. What it has forgotten are votes, terms and
- * entries that others count on, so it must not take part as if nothing had happened:
+ * Recovers a replica that has lost acknowledged records. Other replicas rely on the votes, terms
+ * and entries that it lost, so it cannot simply resume:
  *
- * 1. It asks all other voters for their terms and for where their logs end. It goes on when those
- *    that answer and are whole have a member in every quorum that it could have been part of: both
- *    others of three, three others of five. With fewer an entry may have been on it and on one that
- *    is silent.
- * 2. It starts again far above the highest term, without a vote; that is durable before it begins.
- *    So it votes in no term a second time. A leader of an earlier term steps down when it hears of
- *    this one, which is wanted: it remembers this replica's progress as further than it is.
- * 3. It takes part under a floor, the most complete log of all answers: it does not campaign, and
- *    votes only for logs that reach the floor. Any entry that was committed with its help is in one
- *    of the logs that answered, so a leader that it votes for has the entry (the argument of thesis
- *    §3.6.3, with that log in place of its own).
- * 4. When its own log reaches the floor, it is whole. The floor may be a tail that was never
- *    committed and is gone meanwhile: so it asks again from time to time, and takes the new one.
- * 5. Whose log is the floor may not be a voter, a learner say: then it cannot be elected, and with
- *    this replica's vote nobody can. So the replica takes that log over, from what it knows to be
- *    committed on, before it begins, or begins again while nobody leads. Its log is then one that a
- *    follower could have had before it was damaged: more complete than its own, and given out by a
- *    leader.
+ * 1. It asks all other voters for their terms and last log positions. It continues once the
+ *    undamaged responders intersect every quorum that it could have been in: both others of three,
+ *    or three others of five. With fewer, a committed entry might exist only on an unreachable
+ *    node.
+ * 2. It persists a term far above the highest reported one, with no vote, and then restarts, so it
+ *    never votes twice in a term. The old leader steps down on seeing that term. This is intended,
+ *    because that leader's match index for this replica is too high.
+ * 3. It participates with a floor, the most up-to-date log position reported. It does not campaign,
+ *    and votes only for logs that reach the floor. Every entry committed with its help is in a
+ *    responder's log, so any leader that it votes for has that entry (the argument of thesis
+ *    §3.6.3, with the floor in place of its own log).
+ * 4. It has recovered when its own log reaches the floor. The floor may be an uncommitted tail that
+ *    is later overwritten, so the replica asks again periodically and uses the new floor.
+ * 5. The floor may come from a non-voter, such as a learner, and then no candidate could get this
+ *    replica's vote. The replica then copies that log from its known commit index onwards, before
+ *    it restarts, or restarts again if there is no leader. The result is a log that a follower
+ *    could have had: it came from a leader and is more up to date than the replica's own.
  *
- * A newcomer takes the same way, with less to fear: its disk has promised nothing before, so its
- * term hardly rises. But an earlier disk of its name may have been part of a quorum, and a
- * candidate that missed what that one knew must not find an empty log in its place.
+ * A joining node follows the same steps, but its disk has promised nothing, so its term barely
+ * rises. It still needs the floor: an earlier disk of the same node may have been in a quorum, and
+ * a candidate that lacks that disk's entries must not get the empty log's vote.
  */
 export class Refill {
-  /** Null until all have answered. */
+  /** The log position that this replica must reach, or null until enough peers have answered. */
   private floor: LogPosition | null = null;
   private asking = false;
   private healing = false;
@@ -87,12 +87,12 @@ export class Refill {
     this.isNewcomer = partition.reason === NEWCOMER;
   }
 
-  /** Its core takes in what it lacks. */
+  /** True if the Raft core has restarted and is receiving the missing entries. */
   get isFilling(): boolean {
     return this.floor !== null;
   }
 
-  /** Called now and then; asks, or looks whether the replica is whole. */
+  /** Advances the recovery by querying peers or checking for completion. Called periodically. */
   step(): void {
     const { floor } = this;
     if (floor !== null && this.isWhole(floor)) this.heal();
@@ -100,7 +100,7 @@ export class Refill {
     this.steps += 1;
   }
 
-  /** Nothing that its core has given out is under way: its end is then no loss. */
+  /** True if no write, apply or snapshot is in progress, so the core can be replaced safely. */
   private get isAtRest(): boolean {
     const { state, openBatch, applying, snapshotting } = this.partition;
     return state === 'corrupt' && openBatch === null && applying.isEmpty && !snapshotting;
@@ -130,7 +130,7 @@ export class Refill {
     const isStuck = !mayLead && isBehind;
     if (this.floor !== null) {
       const { leader } = this.partition.replica.status();
-      // It takes part no more, and asks once more, to take over what it lacks.
+      // Suspend the replica, so that the next inquiry copies the missing entries.
       if (isStuck && leader === null && this.isAtRest) this.floor = null;
       else {
         this.partition.replica.restrain(floor);
@@ -148,44 +148,46 @@ export class Refill {
     this.floor = floor;
   }
 
-  /** Above every term that it may have voted in. */
+  /** Returns the term to restart in, chosen so that the replica cannot vote twice in a term. */
   private termAfter(highest: Term): Term {
     if (!this.isNewcomer) return term(highest + termsAbove);
-    // Of an earlier life, in which it began to take part, the log knows the term and not the vote.
+    // A joining replica that has restarted knows its last term, but not its vote in that term.
     const { term: own } = this.partition.replica.status();
     return own > 0 && own === highest ? term(highest + 1) : highest;
   }
 
-  /** Its partition has ended, or has forgotten more since and begins anew. */
+  /** True if the partition has stopped or a newer recovery has replaced this one. */
   private get isStopped(): boolean {
     return this.partition.state === 'stopped' || this.partition.refill !== this;
   }
 
-  /** Nothing is put in place of its own log. */
+  /** Returns a starting point that keeps the replica's own log and copies no entries. */
   private ownPart(): Part {
     const { stored, appliedIndex } = this.partition;
     return { tail: [], commit: logIndex(Math.max(appliedIndex, stored.snapshot().index)) };
   }
 
-  /** What to put in place of its own log; what it cannot have, a leader may yet bring. */
+  /**
+   * Fetches the log tail to copy from a peer. If that fails, a leader may still send the entries.
+   */
   private async tailOf({ term: highest, floor, holder }: Forgotten): Promise<Part> {
     const { id, stored, replica } = this.partition;
     const own = this.ownPart();
-    // A log that was damaged may disagree with the commit index it remembers: then it goes on from
-    // what is certain.
+    // A damaged log may contradict its stored commit index, so fall back to the applied index.
     const known = logIndex(Math.min(replica.status().commit, stored.lastIndex()));
     for (const commit of known > own.commit ? [known, own.commit] : [own.commit]) {
       const { transport } = this.options;
       const tail = await fetchTail(transport, holder, id, stored, commit, floor);
-      // In a term above all that were told somebody leads since, who will bring what is missing.
+      // A term above all reported ones means that a new leader exists, which will send the entries.
       if (tail !== null && (tail.at(-1)?.term ?? 0) <= highest) return { tail, commit };
     }
     return own;
   }
 
   /**
-   * Null when too few answer, or the replica has lost even its membership, so that it does not know
-   * whom to ask: then it must be removed from the partition and added again.
+   * Collects the terms and log positions of all voters. Returns null if too few answer, or if the
+   * replica has lost its configuration and does not know whom to ask. In that case it must be
+   * removed from the partition and added again.
    */
   private async askAll(): Promise<Forgotten | null> {
     const { self, members } = this.options;
@@ -228,7 +230,7 @@ export class Refill {
     this.healing = true;
     const { stored, replica } = this.partition;
     const { term: at, vote, commit } = replica.status();
-    // The core may know of more than has been given to the log.
+    // The core's commit index may be ahead of the stored log.
     const hardState = { term: at, vote, commit: logIndex(Math.min(commit, stored.lastIndex())) };
     this.options.log
       .heal(this.partition.id, hardState)
@@ -249,8 +251,8 @@ const NO_VOTERS: ConfState = {
 };
 
 /**
- * What this node's replica tells one that has forgotten. A newcomer knows of no quorum: it begins
- * with a membership that may be long out of date.
+ * Builds this replica's answer to a recovering peer. A joining replica reports no voters, because
+ * its initial configuration may be long out of date.
  */
 export function answerOf({ replica, refill }: Partition): InquiryAnswer {
   const status = replica.status();
@@ -280,9 +282,9 @@ const unasked = (answers: Answers): NodeName[] => {
 };
 
 /**
- * True when those that answered whole meet every quorum that `self` could have been part of; null
- * for a newcomer, which asks about every quorum. Memberships from before one that is committed
- * count no more: what they agreed on is in every log that has the later one.
+ * Returns true if the undamaged responders intersect every quorum that `self` could have been in. A
+ * joining replica passes null and checks all quorums. Configurations older than a committed one are
+ * ignored, because every log with the later configuration has their committed entries.
  */
 function knowsEverything(answers: Answers, self: NodeName | null): boolean {
   const told = [...answers.values()].filter((answer) => answer !== null);

@@ -10,22 +10,22 @@ import type { Partition } from './partition.js';
 import { answerOf, Refill } from './refill.js';
 import { tailOf } from './log-tail.js';
 
-/** Ticks between two steps of a refill. */
+/** Ticks between two steps of a replica's recovery. */
 const stepTicks = 5;
 
 interface RefillsHost {
   partition(id: PartitionId): Partition | null;
-  /** A replica takes no part until it knows what it must not forget. */
+  /** Called when a replica stops participating until it has learned its vote floor. */
   onSuspended(partition: Partition): void;
-  /** A replica takes in what it lacks, or is whole again: its time passes from now on. */
+  /** Called when a replica starts catching up or has recovered, so that it receives ticks again. */
   onTakingPart(partition: Partition): void;
-  /** A peer's replica may start anew: it must hear of its leader. */
+  /** Called when a recovering peer queries a partition, which must wake to send it heartbeats. */
   onAsked(partition: Partition): void;
   onFailed(partition: Partition, error: unknown): void;
   onLogFailed(error: unknown): void;
 }
 
-/** The damaged replicas of this node on their way back, and answers to those of others. */
+/** Runs the recovery of this node's damaged replicas, and answers recovering peers. */
 export class Refills {
   private readonly open = new Map<Partition, Refill>();
   private ticks = 0;
@@ -37,7 +37,7 @@ export class Refills {
     private readonly host: RefillsHost,
   ) {}
 
-  /** Marks a partition as damaged and starts to bring it back. */
+  /** Marks a partition as damaged and starts its recovery. */
   begin(partition: Partition, reason: string): void {
     partition.reason = reason;
     const refill = new Refill(partition, this.options, {
@@ -55,20 +55,21 @@ export class Refills {
       onLogFailed: (error) => this.host.onLogFailed(error),
       onFailed: (error) => this.host.onFailed(partition, error),
     });
-    if (partition.state !== 'installing') partition.state = 'corrupt'; // It will be, then.
+    // An installing partition is marked corrupt once its snapshot is restored.
+    if (partition.state !== 'installing') partition.state = 'corrupt';
     partition.refill = refill;
     this.open.set(partition, refill);
     this.host.onSuspended(partition);
   }
 
   /**
-   * A leader counts on entries that this replica has acknowledged and does not have. A newcomer
-   * that hears so is none: its disk was put back to where it had just come.
+   * Starts recovery when a leader refers to entries that this replica acknowledged but no longer
+   * has. A joining replica is then treated as damaged too, because its disk was rolled back.
    */
   onForgotten(partition: Partition, { from }: Message): void {
     if (isMendedAlready(partition)) return;
     const { lastIndex } = partition.replica.status();
-    const reason = `${from} counts on entries that this log, which ends at ${lastIndex}, has lost`;
+    const reason = `${from} expects acknowledged entries that are missing from this log, which ends at index ${lastIndex}`;
     this.options.onForgotten?.(partition.id, reason);
     this.begin(partition, reason);
     this.options.log
@@ -77,15 +78,16 @@ export class Refills {
   }
 
   /**
-   * A peer remembers how far this log had come. If that is lost, all of the log is out of date, and
-   * every partition is refilled. False until that is durably stated.
+   * Checks a mark of this node's log that a peer has echoed. If the log no longer contains the
+   * mark, the disk was rolled back and every partition must recover. Returns false until that fact
+   * is durably recorded.
    */
   answer(partitions: Iterable<Partition>, from: NodeName, mark: Uint8Array): boolean {
     const { log } = this.options;
     if (!log.hasLost(mark)) return true;
     if (this.isCondemning) return false;
     this.isCondemning = true;
-    const reason = `${from} has seen this log further: it was put back, or has lost what it held`;
+    const reason = `${from} has seen a later state of this node's log: the disk was rolled back or has lost data`;
     this.options.onForgotten?.('all', reason);
     for (const partition of partitions) {
       if (!isMendedAlready(partition) && partition.state !== 'stopped') {
@@ -110,17 +112,17 @@ export class Refills {
     }
   }
 
-  /** Another node's replica has lost records, and asks for what it needs to go on. */
+  /** Answers a status inquiry or log tail request from a peer's recovering replica. */
   onFrame(frame: Uint8Array, respond: (reply: Uint8Array) => void): void {
     try {
       respond(frame[0] === FRAME_KIND.tail ? this.tailFor(frame) : this.answerTo(frame));
     } catch (error) {
-      // Not a question that can be answered: the other one times out.
+      // A malformed request gets no reply, so the sender times out.
       if (!(error instanceof DecodeError)) throw error;
     }
   }
 
-  /** How far terms and the log have gone here. */
+  /** Encodes this replica's term, configuration and log position for a recovering peer. */
   private answerTo(frame: Uint8Array): Uint8Array {
     const partition = this.host.partition(decodeInquiry(frame));
     if (partition === null || partition.state === 'stopped') return encodeInquiryAnswer(null);
@@ -136,7 +138,7 @@ export class Refills {
       const bytesMax = this.options.transport.frameBytesMax >> 1;
       return encodeTail(tailOf(partition.stored, from, bytesMax));
     } catch (error) {
-      // Its log cannot be read: as where its own core had met that.
+      // The log is unreadable, so stop the partition as any other failed read would.
       this.host.onFailed(partition, error);
       return encodeTail(null);
     }
@@ -146,7 +148,8 @@ export class Refills {
     this.open.delete(partition);
     partition.replica.restrain(null);
     partition.refill = null;
-    if (partition.state === 'corrupt') partition.state = 'running'; // Else a snapshot is restored.
+    // The state may also be `installing`, which ends when the snapshot is restored.
+    if (partition.state === 'corrupt') partition.state = 'running';
     partition.reason = null;
     this.host.onTakingPart(partition);
   }

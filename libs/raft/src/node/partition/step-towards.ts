@@ -8,8 +8,9 @@ import { askReplica } from './inquire.js';
 import type { Partition } from './partition.js';
 
 /**
- * The next step of a partition that this node leads. Who is to get a vote is asked first whether it
- * is whole: a newcomer that still fills, and restarts then, could not vote while another is away.
+ * Returns the next membership step for a partition that this node leads. A learner is promoted only
+ * after it confirms that it has finished recovering. If it restarted during recovery, it could not
+ * vote while another member is down.
  */
 export async function stepTowards(
   wanted: WantedReplicas,

@@ -1,7 +1,7 @@
 import type { Rounds } from '../round/rounds.js';
 import type { Partition } from './partition.js';
 
-/** The partitions in which somebody waits for something, until a deadline. */
+/** The partitions that have pending proposals, reads or apply waiters with a deadline. */
 export class Watched {
   private readonly partitions = new Set<Partition>();
 
@@ -9,7 +9,7 @@ export class Watched {
     this.partitions.add(partition);
   }
 
-  /** Tells those whose time is over; what still waits is tried again. */
+  /** Expires the requests whose deadline has passed, and schedules a retry of the others. */
   sweep(now: number, rounds: Pick<Rounds, 'touch' | 'touchProposals'>): void {
     for (const partition of this.partitions) {
       const { proposals, reads, waiters } = partition;

@@ -1,28 +1,29 @@
 import type { PartitionId } from '@metad/foundation';
 import type { Message, MessageOf } from '../../core/index.js';
 
-/** Ticks for which an append stands for the heartbeats that follow it. */
+/** Ticks after an append during which heartbeats for the same partition are skipped. */
 const appendCountsForTicks = 4;
 
 /**
- * What was sent to one peer a moment ago, for the sake of what need not be said again so soon: an
- * append tells what a heartbeat tells, that the leader lives and what is committed, so heartbeats
- * that follow it are left out, unless they ask for the confirmation of reads. The append may be
- * lost on its way like any message, or the answer to it: then the heartbeat that finds out is late
- * by so many ticks.
+ * Suppresses redundant heartbeats to one peer. An append already shows that the leader is alive and
+ * carries the commit index, so heartbeats that closely follow it are skipped unless they confirm a
+ * new ReadIndex round. If the append or its response is lost, detecting that is delayed by a few
+ * ticks.
  */
 export class LatelySent {
   private now = 0;
-  /** Tick of the last append, by partition: their numbers are small and close. */
+  /**
+   * Tick of the last append, indexed by partition number. Partition numbers are small and dense.
+   */
   private readonly appends: (number | undefined)[] = [];
-  /** Newest ReadIndex round asked for, by partition; only where there was one. */
+  /** The last heartbeat that started a ReadIndex round, for each partition that had one. */
   private readonly readRounds = new Map<PartitionId, MessageOf<'heartbeat'>>();
 
   tick(): void {
     this.now += 1;
   }
 
-  /** True when the message adds nothing; else it counts as sent. */
+  /** Returns true if the message is a redundant heartbeat. Otherwise records it as sent. */
   covers(partition: PartitionId, message: Message): boolean {
     if (message.kind === 'append') {
       this.appends[partition] = this.now;

@@ -1,19 +1,20 @@
 import type { Clock } from '@metad/foundation';
 
-/** So many times `lingerMs` without such a frame are a pause. */
+/** Multiples of `lingerMs` without a non-urgent frame after which the link counts as idle. */
 const pausePeriods = 2;
-/** After a peer has read, nothing lingers for so many times `lingerMs`. */
+/** Multiples of `lingerMs` for which messages are not delayed after a read on the peer. */
 const suspendedPeriods = 10;
 
 /**
- * Paces the messages to one peer that no commit waits for (ADR 67). After a pause two frames leave
- * at once, as a lone command's append and commit notice need; then one leaves every `lingerMs`.
+ * Batches the messages to one peer that no commit waits for, which reduces the number of frames
+ * under load. After an idle period, two frames are sent at once, for a single command's append and
+ * commit notice. After that, one frame is sent every `lingerMs`.
  */
 export class Linger {
-  /** Such a message is in the outbox. */
+  /** True if the outbox contains a message that may be delayed. */
   private isPending = false;
   private isTimerSet = false;
-  // Monotonic times.
+  // The following times are in monotonic milliseconds.
   private sentAt = -Infinity;
   private dueAt = -Infinity;
   private suspendedUntil = -Infinity;
@@ -28,7 +29,7 @@ export class Linger {
     this.isPending = true;
   }
 
-  /** A frame has emptied the outbox. */
+  /** Records that a frame has emptied the outbox, and computes when the next one is due. */
   sent(): void {
     if (!this.isPending) return;
     const now = this.clock.monotonic();
@@ -38,12 +39,12 @@ export class Linger {
     this.isPending = false;
   }
 
-  /** A reader on the peer waits for entries and for their commit. */
+  /** Stops delaying messages for a while, because a read on the peer is waiting for them. */
   suspend(): void {
     this.suspendedUntil = this.clock.monotonic() + suspendedPeriods * this.lingerMs;
   }
 
-  /** True when the messages are to wait; `onDue` is then called when the wait may be over. */
+  /** Returns true if the messages should be delayed. A timer then calls `onDue`. */
   maybeWait(): boolean {
     const now = this.clock.monotonic();
     const leftMs = Math.floor(this.dueAt - now);

@@ -1,15 +1,15 @@
 import type { Beat } from '../frame/round-frame.js';
 
-/** What this node believes of a peer's process. */
+/** The state of a peer's process as this node sees it. */
 type PeerState = 'unknown' | 'alive' | 'silent' | 'gone';
 
-/** What a piece of evidence changed. */
+/** The change in a peer's liveness that a frame, failure or tick caused. */
 export type LivenessChange = 'none' | 'up' | 'restarted' | 'down';
 
 /**
- * Whether a peer's process answers. Silence is counted in ticks of this node, at most one for each
- * turn of its own loop, so that a node that was busy or paused does not take its own absence for
- * that of the others. `gone` (nobody listens on the peer's subject) needs no patience at all.
+ * Failure detector for one peer. Silence is counted in this node's ticks, at most one per event
+ * loop turn, so a node that was itself busy or paused does not blame its peers. A peer whose
+ * subject has no subscriber is `gone` immediately.
  */
 export class Liveness {
   state: PeerState = 'unknown';

@@ -3,9 +3,9 @@ import type { OwnBeat } from '../leadership/own-beat.js';
 import type { Peers } from './peers.js';
 
 /**
- * The nodes remember for one another how far their logs have come. A disk that was put back as it
- * was earlier does not know what it voted and acknowledged since; the first frame of anybody who
- * does, says so. Kept beside the log from time to time, so that it outlives a restart.
+ * Stores marks of how far each peer's log has been written. A node whose disk was rolled back
+ * cannot know that it lost votes and entries, but it finds out from the first frame of a peer that
+ * has a later mark. The marks are persisted periodically so that they survive a restart.
  */
 export class Marks {
   private ticks = 0;
@@ -24,9 +24,9 @@ export class Marks {
     if (this.ticks % this.keepTicks === 0) void this.keep();
   }
 
-  /** What cannot be written is one witness less: the next time will do. */
+  /** Persists the peers' log marks. A failed write is ignored and retried at the next interval. */
   async keep(): Promise<void> {
-    // Of a peer that was not heard since the start, the mark of before stays.
+    // Keep the stored mark of any peer that has not been heard from since startup.
     const marks = new Map([...this.log.keptMarks(), ...this.peers.marks()]);
     const now = [...marks.values()].map((mark) => Buffer.from(mark).toString('latin1')).join();
     if (now === this.kept) return;

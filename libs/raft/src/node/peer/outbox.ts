@@ -11,17 +11,17 @@ import {
 import type { QuietNotice } from '../frame/round-frame.js';
 import { LatelySent } from './lately-sent.js';
 
-/** Called when an append had to be dropped: the core must probe for it again. */
+/** Called when an append is dropped, so that the Raft core probes the peer again. */
 type AppendDropped = (partition: PartitionId, peer: NodeName) => void;
 
-/** What a message counts for besides its entries. */
+/** The fixed size counted for each message, in addition to its entries. */
 const messageBytes = 48;
 
 /**
- * Messages gathered for one peer. Heartbeats and their answers keep only the newest of each
- * partition, so a stalled peer costs a bounded vector; everything else stands in order. Beyond
- * `bytesMax` new messages are dropped, which Raft survives: an append is reported, so that its core
- * goes back to probing instead of waiting for an answer.
+ * The messages queued for one peer. Only the latest heartbeat and heartbeat response of each
+ * partition are kept, so they cannot pile up for a stalled peer. Other messages stay in order.
+ * Beyond `bytesMax` new messages are dropped, which Raft tolerates. A dropped append is reported,
+ * so that the leader probes again instead of waiting for a response.
  */
 export class Outbox {
   private readonly heartbeats = new Map<PartitionId, Message>();
@@ -32,12 +32,12 @@ export class Outbox {
   private readonly lately = new LatelySent();
   private partitions: PartitionId[] = [];
   private messages: Message[] = [];
-  /** First of `messages` that is not yet in a frame. */
+  /** Index of the first element of `messages` that has not been written to a frame. */
   private head = 0;
   private bytes = 0;
-  /** Messages that start something, for which the loss of the frame should be noticed. */
+  /** Number of queued messages whose loss must be detected, so they cannot be sent in a reply. */
   private requests = 0;
-  /** `messages` from here on may linger; the one before may not. */
+  /** Index just after the last urgent message in `messages`. Later messages may be delayed. */
   private urgentEnd = 0;
   dropped = 0;
 
@@ -51,13 +51,13 @@ export class Outbox {
     return this.head === this.messages.length && this.vectorSize === 0;
   }
 
-  /** Answers only: they may ride on a reply. */
+  /** True if the outbox holds only responses, which may be sent in a reply frame. */
   get isAnswersOnly(): boolean {
     const isTold = this.quiets.size === 0 && this.stopped.size === 0;
     return this.requests === 0 && this.heartbeats.size === 0 && isTold;
   }
 
-  /** True when every message here may linger. */
+  /** True if every queued message may be delayed. */
   get mayLinger(): boolean {
     return this.urgentEnd <= this.head && this.vectorSize === 0;
   }
@@ -79,7 +79,7 @@ export class Outbox {
     }
   }
 
-  /** What was said a few ticks ago may have to be said again. */
+  /** Advances the timer that suppresses redundant heartbeats. */
   tick(): void {
     this.lately.tick();
   }
@@ -92,16 +92,15 @@ export class Outbox {
     this.awakes.add(partition);
   }
 
-  /** The replica of this partition here has stopped. */
+  /** Queues a notice that this node's replica of the partition has stopped. */
   postStopped(partition: PartitionId): void {
     this.stopped.add(partition);
   }
 
   /**
-   * Moves messages into `writer` until it holds `target` bytes or more. The largest message is
-   * kept under `max` by the core's batch limit; one that is not is dropped. Partitions whose
-   * appends went into the frame are added to `appends`, those that were asked to be quiet to
-   * `quieted`, those that stopped here to `stopped`.
+   * Moves messages into `writer` until it holds at least `target` bytes. The core's batch limit
+   * keeps a single message below `max`, and a larger one is dropped. `sent` records the partitions
+   * whose appends, quiesce notices and stop notices went into the frame.
    */
   fill(writer: ByteWriter, target: number, max: number, sent: FrameContents): void {
     const start = writer.length;
@@ -115,7 +114,7 @@ export class Outbox {
       writeMessageItem(writer, partition, message);
       const tooLarge = writer.length > max;
       if (tooLarge) writer.length = before;
-      if (tooLarge && before > start) break; // It may fit in a frame of its own.
+      if (tooLarge && before > start) break; // The message may fit in a frame of its own.
       this.take(message);
       if (tooLarge) this.drop(partition, message);
       else sent.note(partition, message);
@@ -133,7 +132,7 @@ export class Outbox {
     );
   }
 
-  /** In order; no later message takes its place. */
+  /** Queues a message in order, or drops it if the outbox is full. */
   private queue(partition: PartitionId, message: Message): void {
     const bytes = sizeOf(message);
     if (this.bytes + bytes > this.bytesMax) {
@@ -193,7 +192,7 @@ export class Outbox {
   }
 }
 
-/** What a request frame carried that must be known if it is lost. */
+/** The partitions that must be notified or retried if a request frame is lost. */
 export class FrameContents {
   readonly appends: PartitionId[] = [];
   readonly quieted: PartitionId[] = [];
@@ -211,7 +210,7 @@ function sizeOf(message: Message): number {
   return bytes;
 }
 
-/** Nobody need know if it is lost. */
+/** Returns true for responses and commit notices, whose loss the sender need not detect. */
 const isAnswer = ({ kind }: Message): boolean =>
   kind === 'appendResponse' ||
   kind === 'commit' ||

@@ -10,7 +10,7 @@ import { Linger } from './linger.js';
 import { Liveness } from './liveness.js';
 import { FrameContents, Outbox } from './outbox.js';
 
-/** What a link asks of its node. */
+/** The settings and callbacks that a peer link needs from its node. */
 export interface LinkHost {
   readonly self: NodeName;
   readonly clock: Clock;
@@ -20,10 +20,10 @@ export interface LinkHost {
   readonly gatheredBytesMax: number;
   readonly requestTimeoutMs: number;
   readonly silenceTicks: number;
-  /** Ticks without a word from the peer after which it is asked for one. */
+  /** Ticks of silence after which the peer is sent a liveness probe. */
   readonly beatTicks: number;
   beat(): Beat;
-  /** Lingering messages are due. */
+  /** Called when delayed messages are due to be sent. */
   onDue(): void;
   onReply(link: PeerLink, frame: Uint8Array): void;
   onLost(link: PeerLink, failure: SendFailure, contents: FrameContents): void;
@@ -32,35 +32,37 @@ export interface LinkHost {
 
 interface HeldRequest {
   readonly respond: (reply: Uint8Array) => void;
-  /** Answered once this batch is durable; null: as soon as the turn ends. */
+  /**
+   * The batch that must be durable before the reply is sent, or null to reply when the turn ends.
+   */
   batch: AppendBatch | null;
-  /** False until the turn in which it arrived has ended. */
+  /** True once the event loop turn in which the request arrived has ended. */
   placed: boolean;
 }
 
-/** One writer for all links: a frame is handed to the transport before the next is begun. */
+/** All links share one writer, because each frame is passed to the transport before the next. */
 const writer = new ByteWriter(256 * 1024);
 
 /**
- * The traffic with one peer. Everything that one round has for it leaves in one frame: as the reply
- * to a request of the peer if that is waiting for one and nothing here needs to know of a loss,
- * else as a request of our own. At most `framesInFlightMax` requests are unanswered; when they are,
- * messages gather in the outbox and the next frame is larger.
+ * Exchanges frames with one peer. All messages of a round go in one frame. The frame is sent as the
+ * reply to a waiting request if its loss need not be detected, and as a new request otherwise. At
+ * most `framesInFlightMax` requests are unanswered. At that limit, messages accumulate in the
+ * outbox and the next frame is larger.
  *
- * Messages that no commit waits for may linger: they leave with the next urgent one, when they fill
- * a frame, or when `Linger` says so.
+ * Messages that no commit waits for may be delayed. They are sent with the next urgent message,
+ * when they fill a frame, or when the `LingerTimer` fires.
  */
 export class PeerLink {
   readonly ends: Ends;
   readonly liveness: Liveness;
-  /** What every frame to the peer says about its log and about ours. */
+  /** The log marks that every frame to this peer echoes. */
   private readonly witness: { kept: Uint8Array | null; checked: number };
   private readonly outbox: Outbox;
   private readonly linger: Linger;
   private readonly held: HeldRequest[] = [];
-  /** What the unanswered requests carry. */
+  /** The contents of the request frames that have not been answered yet. */
   private readonly outstanding = new Set<FrameContents>();
-  /** A request was sent beside the window since the last tick. */
+  /** True if a liveness probe has been sent since the last tick. */
   private probed = false;
   private ticksSinceSent = 0;
 
@@ -79,12 +81,15 @@ export class PeerLink {
     );
   }
 
-  /** How far the peer's log has come, in its own hand. */
+  /** The latest mark that the peer has sent of its own log. */
   get mark(): Uint8Array | null {
     return this.witness.kept;
   }
 
-  /** The peer's word is kept until it has answered for it: it may be the proof of a loss. */
+  /**
+   * Stores a peer's new log mark, but only after the peer has verified the previous one, which may
+   * be the evidence that it lost data.
+   */
   hear(mark: Uint8Array, checked: number): void {
     const { kept } = this.witness;
     const isAnswered = kept === null || checked === markId(kept);
@@ -92,8 +97,8 @@ export class PeerLink {
   }
 
   /**
-   * This node has answered for a mark of its own that the peer said back. After a start the peer is
-   * told at once: until then it notes no later mark.
+   * Records that this node has verified a mark of its own log that the peer echoed. After startup
+   * the peer is notified at once, because it stores no later mark until then.
    */
   answered(mark: Uint8Array): void {
     const isFirst = this.witness.checked === 0;
@@ -131,14 +136,14 @@ export class PeerLink {
     this.outbox.postStopped(partition);
   }
 
-  /** Keeps a request of the peer until its effects are durable. */
+  /** Holds the reply to a peer's request until the request's effects are durable. */
   hold(respond: (reply: Uint8Array) => void): void {
     this.held.push({ respond, batch: null, placed: false });
   }
 
   /**
-   * The turn ends: requests that arrived in it wait for `batch`, if there is one. Then sends what
-   * is to be sent.
+   * Ends an event loop turn and sends pending messages. Replies to the requests received in this
+   * turn wait until `batch`, if any, is durable.
    */
   endTurn(batch: AppendBatch | null): void {
     for (let at = this.held.length - 1; at >= 0; at -= 1) {
@@ -150,7 +155,7 @@ export class PeerLink {
     this.flush();
   }
 
-  /** Sends gathered messages as far as the window allows, and answers what is due. */
+  /** Sends queued messages up to the in-flight limit, and replies to the requests that are due. */
   flush(): void {
     while (!this.outbox.isEmpty && !this.maybeLinger()) {
       const windowFull = this.outstanding.size >= this.host.framesInFlightMax;
@@ -162,21 +167,21 @@ export class PeerLink {
     while (this.isDue(this.held[0])) this.answer();
   }
 
-  /** Asks the peer for a sign of life if it has been silent for a while. */
+  /** Sends a liveness probe if the peer has been silent for a while. */
   tick(): void {
     this.outbox.tick();
     this.ticksSinceSent += 1;
     this.probed = false;
     const { beatTicks } = this.host;
-    // A peer that is down is asked less often.
+    // A peer that is down is probed less often.
     const patience = this.liveness.isDown ? 4 * beatTicks : beatTicks;
     if (this.liveness.ticksSinceHeard < beatTicks || this.ticksSinceSent < patience) return;
     this.probe();
   }
 
   /**
-   * Asks now, beside the window, once a tick at most: requests that a dying peer never answered may
-   * fill it, an earlier probe may be one of them, and that must not hide that nobody is there.
+   * Sends a liveness probe, at most once per tick. The probe ignores the in-flight limit, because
+   * requests that a failed peer never answered may have exhausted it.
    */
   probe(): void {
     if (this.probed) return;
@@ -184,18 +189,18 @@ export class PeerLink {
     this.request();
   }
 
-  /** Nobody is there: requests without an answer will not get one. */
+  /** Abandons all unanswered requests to a peer that is gone, and returns their contents. */
   abandonOutstanding(): readonly FrameContents[] {
     const lost = [...this.outstanding];
     this.outstanding.clear();
     return lost;
   }
 
-  /** True when the outbox is to wait; a timer then asks for the turn that sends it. */
+  /** Returns true if sending should be delayed. A timer then schedules the turn that sends. */
   private maybeLinger(): boolean {
     const { outbox, host } = this;
     if (!outbox.mayLinger || outbox.gatheredBytes >= host.frameBytesTarget) return false;
-    // A reply takes the outbox along, and nobody learns of its loss: appends must leave before it.
+    // A reply would carry the queued appends, and its loss is not detected, so send them first.
     if (this.held.length > 0 && !outbox.isAnswersOnly) return false;
     return this.linger.maybeWait();
   }

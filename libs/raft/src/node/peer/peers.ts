@@ -12,35 +12,35 @@ import type { FrameContents } from './outbox.js';
 import { PeerLink } from './peer-link.js';
 import type { LinkHost } from './peer-link.js';
 
-/** What arrives from peers, handed to the rest of the node. */
+/** Callbacks through which peer traffic reaches the rest of the node. */
 interface PeerEvents {
   beat(): Beat;
   onMessage(partition: PartitionId, message: Message): void;
   onQuiet(from: NodeName, notice: QuietNotice): void;
   onAwake(partition: PartitionId): void;
-  /** The replica of `from` has stopped for good, though its node lives. */
+  /** Called when a peer's replica has stopped permanently although the peer is still running. */
   onStopped(from: NodeName, partition: PartitionId): void;
   onUnreachable(partition: PartitionId, peer: NodeName): void;
-  /** A quiet notice may not have arrived. */
+  /** Called when a quiesce notice may have been lost. */
   onQuietLost(partition: PartitionId): void;
   onPeerChange(peer: NodeName, change: LivenessChange): void;
   /**
-   * A mark of this node's own log, from a peer's memory. Called before what else is in a frame.
-   * False while its log has lost what the mark names, and that is not made good yet.
+   * Verifies a mark of this node's log that a peer echoed, before the rest of the frame is
+   * processed. Returns false if the log has lost that mark and the loss is not yet recorded.
    */
   isAnswered(from: NodeName, mark: Uint8Array): boolean;
-  /** A request that is not part of a round: a snapshot's, or a question of a damaged replica. */
+  /** Called for a snapshot or recovery request, which is sent outside the round frames. */
   onSideFrame(from: NodeName, frame: Uint8Array, respond: (reply: Uint8Array) => void): void;
   onMalformed(from: NodeName, error: DecodeError): void;
-  /** How far a peer's log had come in an earlier life of this node. */
+  /** Returns the peer's log mark that this node persisted before its last restart. */
   keptMark(peer: NodeName): Uint8Array | null;
-  /** Input has arrived, or messages have lingered long enough: a turn is due. */
+  /** Called when input has arrived or delayed messages are due, to schedule a turn. */
   onInput(): void;
 }
 
 /**
- * All links of this node, made when they are first needed. Frames are decoded and stepped as they
- * arrive; what they lead to leaves at the end of the turn.
+ * This node's links to its peers, created on demand. Frames are decoded and processed as they
+ * arrive, and the resulting messages are sent at the end of the event loop turn.
  */
 export class Peers {
   private readonly links = new Map<NodeName, PeerLink>();
@@ -74,7 +74,10 @@ export class Peers {
     };
   }
 
-  /** Greets the members: each is to know of this start, even if it is gone a moment later. */
+  /**
+   * Starts listening and probes every member, so that all learn of this start even if the node
+   * crashes right afterwards.
+   */
   async listen(members: readonly NodeName[]): Promise<void> {
     await this.transport.listen((from, frame, respond) => this.onRequest(from, frame, respond));
     this.meet(members);
@@ -95,8 +98,8 @@ export class Peers {
   }
 
   /**
-   * From now on these are asked for signs of life, also where no partition gives a reason: each
-   * node is to know how far the log of every other has come.
+   * Creates links to the given members, even those that share no partition with this node, so that
+   * every node holds a log mark of every other node.
    */
   meet(members: readonly NodeName[]): void {
     for (const member of members) if (member !== this.self) this.of(member);
@@ -106,12 +109,12 @@ export class Peers {
     return this.links.get(peer)?.liveness.isDown ?? false;
   }
 
-  /** It answers: what was never heard of does not. */
+  /** Returns true if the peer is responding. A peer that was never heard from is not alive. */
   isAlive(peer: NodeName): boolean {
     return this.links.get(peer)?.liveness.state === 'alive';
   }
 
-  /** Everybody who is alive lets one node lead everything. */
+  /** True if all live nodes agree to place all leaders on one node. */
   get mayGather(): boolean {
     if (!this.events.beat().gathers) return false;
     for (const { liveness } of this.links.values()) {
@@ -120,26 +123,29 @@ export class Peers {
     return true;
   }
 
-  /** Alive as far as anybody knows, and not leaving. */
+  /** Returns true if the peer is neither known to be down nor draining. */
   mayLead(peer: NodeName): boolean {
     const liveness = this.links.get(peer)?.liveness;
     return liveness?.isDown !== true && liveness?.beat?.draining !== true;
   }
 
-  /** Does not answer just now, and nothing says that it is gone or leaving. */
+  /** Returns true if the peer is unresponsive, but not known to be gone or draining. */
   mayReturn(peer: NodeName): boolean {
     const liveness = this.links.get(peer)?.liveness;
     return liveness?.state === 'silent' && liveness.beat?.draining !== true;
   }
 
-  /** How far the others' logs have come, as far as this node has heard. */
+  /** Returns the latest log mark received from each peer. */
   marks(): ReadonlyMap<NodeName, Uint8Array> {
     const marks = new Map<NodeName, Uint8Array>();
     for (const { peer, mark } of this.links.values()) if (mark !== null) marks.set(peer, mark);
     return marks;
   }
 
-  /** No commit waits for a commit notice, or for an append to a follower behind the quorum. */
+  /**
+   * Queues a message. Commit notices, and appends to a follower that the quorum does not need, may
+   * be delayed because no commit waits for them.
+   */
   post({ id, replica, machine }: Partition, message: Message): void {
     const { kind, to } = message;
     const isSpare = kind === 'commit' || (kind === 'append' && replica.commitsWithout(to));
@@ -203,7 +209,7 @@ export class Peers {
     this.events.onInput();
   }
 
-  /** What a frame carried has not arrived, as far as anybody can tell. */
+  /** Handles a frame that is presumed lost, so that its appends and notices are sent again. */
   private forgo(contents: FrameContents, peer: NodeName): void {
     for (const partition of contents.appends) this.events.onUnreachable(partition, peer);
     for (const partition of contents.quieted) this.events.onQuietLost(partition);

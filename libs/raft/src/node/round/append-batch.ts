@@ -3,22 +3,22 @@ import type { PartitionWrite } from '../../storage/log-port.js';
 import type { Partition } from '../partition/partition.js';
 
 /**
- * The commit index on disk is a hint: after a restart what it covers need not be heard of again
- * before it is applied. It rides with a write when it has moved by so many entries, so that a
- * partition that writes one entry at a time does not pay for two records.
+ * The commit index is persisted only after it advances by this many entries, so that a partition
+ * that writes one entry at a time does not write two records each time. The stored value only lets
+ * a restarted node apply entries before it hears from the leader.
  */
 const commitHintEntries = 64;
 
-/** A Ready in a batch: what it writes, which may be nothing, and whom to tell afterwards. */
+/** One Ready in a write batch, with the data to write, if any, and the partition to notify. */
 interface BatchItem extends PartitionWrite {
   readonly owner: Partition;
   readonly ready: Ready;
 }
 
 /**
- * The Readys that one durable write makes true, in the order in which they were taken. Readys with
- * nothing to write stand here too when an earlier one of their partition does: acknowledgements
- * keep their order.
+ * The Readys that one durable write persists, in the order in which they were taken. A Ready with
+ * nothing to write is included if an earlier Ready of its partition is, so that acknowledgements
+ * stay in order.
  */
 export class AppendBatch {
   readonly items: BatchItem[] = [];
@@ -33,7 +33,9 @@ export class AppendBatch {
     owner.openBatch = this;
   }
 
-  /** Puts a Ready behind those of its partition without writing anything. */
+  /**
+   * Adds a Ready with nothing to write, to be acknowledged after its partition's earlier Readys.
+   */
   acknowledge(owner: Partition, ready: Ready): void {
     const { entries, snapshot } = ready;
     this.items.push({ partition: owner.id, hardState: null, snapshot, entries, owner, ready });
@@ -41,7 +43,10 @@ export class AppendBatch {
   }
 }
 
-/** Term and vote are due when they change. */
+/**
+ * Returns the hard state if it must be written, because the term or vote changed or the commit
+ * index advanced far enough.
+ */
 function dueHardState(partition: Partition): HardState | null {
   const { hardState: now, hardStateWritten: before, commit } = partition;
   if (now === null) return null;

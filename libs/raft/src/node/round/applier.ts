@@ -1,19 +1,19 @@
 import type { Entry } from '../../core/index.js';
 import type { Partition } from '../partition/partition.js';
 
-/** What the applier tells its node. */
+/** The limits and callbacks that the applier needs from its node. */
 interface ApplyHost {
   readonly entriesPerTurn: number;
   readonly entriesPerPartitionTurn: number;
-  /** `count` entries up to `partition.appliedIndex` were consumed. */
+  /** Called after `count` entries, up to `partition.appliedIndex`, have been applied. */
   onApplied(partition: Partition, count: number): void;
-  /** `apply` threw: this replica stops. */
+  /** Called when the state machine throws, which stops the replica. */
   onApplyFailed(partition: Partition, error: unknown): void;
 }
 
 /**
- * Feeds committed entries to the state machines in fair slices: at most so many entries in a turn,
- * and at most so many of one partition before the next one is served.
+ * Applies committed entries to the state machines fairly. It limits both the total entries per
+ * event loop turn and the entries of each partition per turn.
  */
 export class Applier {
   private waiting: Partition[] = [];
@@ -29,14 +29,14 @@ export class Applier {
     this.resume(partition);
   }
 
-  /** Puts a partition in line, say after its state machine was restored. */
+  /** Queues a partition that has entries to apply, for example after a snapshot restore. */
   resume(partition: Partition): void {
     if (partition.applyScheduled || partition.applying.isEmpty) return;
     partition.applyScheduled = true;
     this.waiting.push(partition);
   }
 
-  /** Applies one turn's share. */
+  /** Applies as many entries as one event loop turn allows. */
   slice(): void {
     let budget = this.host.entriesPerTurn;
     const { waiting } = this;

@@ -8,20 +8,20 @@ import type { Turns } from '../turns.js';
 import { AppendBatch } from './append-batch.js';
 import type { Applier } from './applier.js';
 
-/** What a round asks of the rest of the node. */
+/** The limits and callbacks that the main loop needs from the rest of the node. */
 interface RoundHost {
   readonly proposalsPerRoundMax: number;
   readonly proposalBytesPerRoundMax: number;
   nextReadContext(): number;
   readRetryAt(): number;
-  /** Messages of one Ready, to be sent with the frames of this turn. */
+  /** Queues the messages of one Ready, to be sent in this turn's frames. */
   post(partition: Partition, messages: Ready['messages']): void;
-  /** The turn ends: send. Requests that arrived in it wait for `batch`, if there is one. */
+  /** Sends this turn's messages. Replies to this turn's requests wait until `batch` is durable. */
   endTurn(batch: AppendBatch | null): void;
-  /** A batch became durable and its messages are posted: send. */
+  /** Sends the messages that were waiting for a batch to become durable. */
   flush(): void;
   onRoleChange(partition: Partition): void;
-  /** The log holds the snapshot of this Ready; the state machine does not yet. */
+  /** Called when a Ready's snapshot is in the log and must be restored into the state machine. */
   onSnapshotStored(partition: Partition, ready: Ready): void;
   onPartitionFailed(partition: Partition, error: unknown): void;
   onLogFailed(error: unknown): void;
@@ -36,16 +36,16 @@ interface RoundParts {
 }
 
 /**
- * The loop of a node. A turn takes everything that has arrived, for all partitions:
+ * The main loop of a Raft node. Each turn processes all pending input for all partitions:
  *
  *     proposals and reads → cores → Readys → messages that depend on nothing unsaved are sent
  *                                          → one durable write for all partitions
  *                                          → committed entries are applied, a slice at a time
- *     write durable       → messages that waited for it are sent, cores learn of it
+ *     write durable       → messages that waited for it are sent, and the cores are notified
  *
- * One write is under way at a time. Messages are taken in while it is, what they lead to gathers
- * for the next write; proposals wait outside, so that load makes batches larger, not queues longer.
- * Only partitions that something happened to are visited.
+ * Only one write runs at a time. Meanwhile messages are still processed, and their results are
+ * collected for the next write. Proposals stay queued until the write ends, so higher load produces
+ * larger batches. A turn visits only the partitions that had input.
  */
 export class Rounds {
   private dirty: Partition[] = [];
@@ -53,7 +53,7 @@ export class Rounds {
   private gathering = new AppendBatch();
   private writing: AppendBatch | null = null;
   private lastWrite: Promise<void> = Promise.resolve();
-  /** The last turn applied nothing, for the sake of a write. Never two turns in a row. */
+  /** True if the last turn skipped applying to start a write. That never happens twice in a row. */
   private isApplyPutOff = false;
   private scheduled = false;
   private stopped = false;
@@ -68,7 +68,7 @@ export class Rounds {
     return quiet && !this.scheduled && this.parts.applier.isIdle;
   }
 
-  /** Something happened to this partition's core. */
+  /** Schedules a partition to be checked for a Ready in the next turn. */
   touch(partition: Partition): void {
     if (!partition.dirty) {
       partition.dirty = true;
@@ -77,7 +77,7 @@ export class Rounds {
     this.schedule();
   }
 
-  /** This partition has proposals queued. */
+  /** Schedules a partition's queued proposals to be passed to its Raft core. */
   touchProposals(partition: Partition): void {
     if (!partition.proposing) {
       partition.proposing = true;
@@ -92,12 +92,12 @@ export class Rounds {
     this.parts.turns.next(this.turn);
   }
 
-  /** No turn runs any more; what is being written is left to finish. */
+  /** Stops the loop. A write in progress is allowed to finish. */
   stop(): void {
     this.stopped = true;
   }
 
-  /** Resolves when the write that is under way has ended. */
+  /** Resolves when the current log write has finished. */
   settled(): Promise<void> {
     return this.lastWrite;
   }
@@ -107,7 +107,7 @@ export class Rounds {
     if (this.stopped) return;
     if (this.writing === null) this.proposeQueued();
     this.collect();
-    // A write that can begin goes first: disk and peers then work while the next turn applies.
+    // Start a pending write first, so that the disk and peers work while the next turn applies.
     const canWrite = this.writing === null && this.gathering.items.length > 0;
     this.isApplyPutOff = canWrite && !this.isApplyPutOff;
     if (!this.isApplyPutOff) {
@@ -140,11 +140,13 @@ export class Rounds {
       if (result.accepted) {
         proposals.accepted(datas.length, result.index, result.term);
         this.parts.stats.proposed(datas.length);
-        if (proposals.queued > 0) this.touchProposals(partition); // The next round takes more.
+        // The next round takes the remaining proposals.
+        if (proposals.queued > 0) this.touchProposals(partition);
       } else if (result.reason === 'notLeader' || result.reason === 'removed') {
         const { leader } = partition;
         proposals.dropQueued(leader === null ? 'noLeader' : 'notLeader', leader);
-      } // Else they wait, for entries to be applied or for a transfer to end.
+      }
+      // Otherwise the proposals stay queued until entries are applied or a transfer ends.
     } catch (error) {
       this.host.onPartitionFailed(partition, error);
       return;
@@ -186,7 +188,7 @@ export class Rounds {
     if (ready.committed.length > 0) this.parts.applier.enqueue(partition, ready.committed);
   }
 
-  /** Has nothing to write itself: as soon as all before it is durable. */
+  /** Acknowledges a Ready with nothing to write once its partition's earlier writes are durable. */
   private acknowledgeInOrder(partition: Partition, ready: Ready): void {
     if (partition.openBatch !== null) partition.openBatch.acknowledge(partition, ready);
     else this.acknowledge(partition, ready);
@@ -218,7 +220,7 @@ export class Rounds {
     else if (this.gathering.items.length > 0) this.schedule();
   }
 
-  /** A Ready and all before it of its partition are durable. */
+  /** Sends a durable Ready's remaining messages and reports the write to the Raft core. */
   private acknowledge(partition: Partition, ready: Ready): void {
     const last = ready.entries[ready.entries.length - 1];
     const { snapshot } = ready;
@@ -243,13 +245,13 @@ function answerReads(partition: Partition, state: ReadState): void {
   partition.reads.answered(state.context, state.index);
 }
 
-/** Notes role, leader and term; true when one of them changed. */
+/** Copies the role, leader and term from a Ready. Returns true if any of them changed. */
 function followRole(partition: Partition, { softState, hardState }: Ready): boolean {
   const before = partition.term;
   if (hardState !== null) partition.term = hardState.term;
   if (softState === null) return partition.term !== before;
   partition.role = softState.role;
-  partition.leader = softState.leader; // May be null: nobody leads that this replica knows of.
+  partition.leader = softState.leader; // The leader is null if this replica knows none.
   return true;
 }
 
@@ -259,7 +261,7 @@ function noteHardState(partition: Partition, now: HardState): void {
   if (before?.term !== now.term || before.vote !== now.vote) partition.hardState = now;
 }
 
-/** What was to be applied lies behind the snapshot; the state machine waits for it. */
+/** Pauses applying until a snapshot is restored, and discards the queued entries it covers. */
 function beginInstall(partition: Partition): void {
   partition.state = 'installing';
   partition.applying.clear();

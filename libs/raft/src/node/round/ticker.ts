@@ -2,9 +2,9 @@ import type { Clock } from '@metad/foundation';
 import type { Turns } from '../turns.js';
 
 /**
- * The one timer of a node. A tick that comes late is not made up for, and input that arrived while
- * the loop was busy is taken first: a node that was busy or paused must not conclude that the
- * others were silent.
+ * The node's single tick timer. Missed ticks are not made up, and input that arrived while the
+ * event loop was busy is processed before the tick. A node that was busy or paused therefore does
+ * not conclude that its peers were silent.
  */
 export class Ticker {
   private cancel: (() => void) | null = null;
@@ -13,7 +13,7 @@ export class Ticker {
     private readonly clock: Clock,
     private readonly turns: Turns,
     private readonly tickMs: number,
-    /** Told by how many milliseconds the tick came late: how long the loop was busy. */
+    /** Called on each tick with the milliseconds by which the event loop delayed it. */
     private readonly onTick: (lateMs: number) => void,
   ) {}
 

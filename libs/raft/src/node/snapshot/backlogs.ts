@@ -5,7 +5,7 @@ import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
 
 interface BacklogHost {
-  /** The state machine holds the state as of `index`. */
+  /** Called when the state machine has caught up to `index`. */
   onInstalled(partition: Partition, index: LogIndex): void;
   onFailed(partition: Partition, error: unknown): void;
 }
@@ -18,10 +18,10 @@ interface Backlog {
 type Image = AsyncIterable<Uint8Array>;
 
 /**
- * Brings state machines to where their core believes them to be when a node starts. They are behind
- * it where the replayer applies entries, or where the newest snapshot is damaged and an older one
- * was restored. Such a partition is `installing`, as with a snapshot from a peer: its replica votes
- * and appends, and applies nothing yet. Entries that the replayer fails to apply are applied here.
+ * Catches state machines up to their Raft core's applied index at startup. A state machine is
+ * behind if the replayer applies its entries, or if the latest snapshot was damaged and an older
+ * one was restored. Meanwhile the partition is `installing`: it votes and appends, but applies no
+ * new entries. If the replayer fails, this class applies the entries itself.
  */
 export class Backlogs {
   private shared: ReadonlyMap<PartitionId, LogIndex> = new Map();
@@ -41,12 +41,12 @@ export class Backlogs {
     this.shared = this.options.replayer?.share(sound) ?? this.shared;
   }
 
-  /** The last entry that the replayer applies; null: none of this partition. */
+  /** Returns the last index that the replayer applies for a partition, or null if it skips it. */
   sharedTo(partition: PartitionId): LogIndex | null {
     return this.shared.get(partition) ?? null;
   }
 
-  /** Brings the partition's state machine to `to`. */
+  /** Starts catching the partition's state machine up to index `to`. */
   begin(partition: Partition, to: LogIndex): void {
     partition.state = 'installing';
     this.waiting.push({ partition, to });
@@ -58,7 +58,7 @@ export class Backlogs {
     this.options.replayer?.close();
   }
 
-  /** Restores one image while the replayer makes the next, so there are two at most. */
+  /** Restores one snapshot while the replayer builds the next, so at most two are in memory. */
   private async work(): Promise<void> {
     this.isWorking = true;
     let installed = Promise.resolve();
@@ -82,7 +82,7 @@ export class Backlogs {
     }
   }
 
-  /** Never rejects. */
+  /** Restores the replayed state, or applies the entries directly. Errors go to `onFailed`. */
   private async install(backlog: Backlog, image: Image | null): Promise<void> {
     const { partition, to } = backlog;
     try {
@@ -93,11 +93,11 @@ export class Backlogs {
     }
   }
 
-  /** Returns false when the image is damaged; the state machine is unchanged then. */
+  /** Restores a replayed snapshot. Returns false, with the state unchanged, if it is damaged. */
   private async takeOver({ partition, to }: Backlog, image: Image): Promise<boolean> {
     const { id, machine, stored, replica } = partition;
     const term = stored.termAt(to);
-    invariant(term !== null, 'entries behind the snapshot are in the log');
+    invariant(term !== null, 'the entries after the snapshot must be in the log');
     try {
       await machine.restore({ index: to, term, conf: replica.status().conf }, image);
       this.tell(id, null);

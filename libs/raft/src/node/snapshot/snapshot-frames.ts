@@ -5,10 +5,9 @@ import type { StoredSnapshot } from '../../storage/snapshot-port.js';
 import { FRAME_KIND, FRAME_VERSION } from '../frame/round-frame.js';
 
 /**
- * How a snapshot travels: `offer` names it and asks how much of it the receiver already holds, one
- * `chunk` after another follows from there, `finish` makes it take effect. Each is a request of its
- * own with a small answer, so a transfer that breaks off is resumed by offering again, and normal
- * traffic never waits behind more than one chunk.
+ * A request in a snapshot transfer. `offer` identifies the snapshot and asks how much of it the
+ * receiver has, `chunk` sends the next piece, and `finish` installs it. Each is a separate request,
+ * so a new offer resumes an interrupted transfer and other traffic waits for at most one chunk.
  */
 export type SnapshotRequest =
   | { readonly op: 'offer'; readonly partition: PartitionId; readonly snapshot: StoredSnapshot }
@@ -17,7 +16,7 @@ export type SnapshotRequest =
       readonly partition: PartitionId;
       readonly checksum: number;
       readonly chunk: number;
-      /** Valid until the handler returns. */
+      /** The chunk's data, which is valid only until the frame handler returns. */
       readonly bytes: Uint8Array;
     }
   | {
@@ -28,7 +27,7 @@ export type SnapshotRequest =
       readonly term: Term;
     };
 
-/** `next`: the chunk that is wanted next. `refused`: not now, or not this snapshot. */
+/** The receiver's reply in a snapshot transfer: the next chunk that it wants, or a rejection. */
 export interface SnapshotAnswer {
   readonly status: 'next' | 'refused';
   readonly next: number;
@@ -62,10 +61,10 @@ export function encodeRequest(request: SnapshotRequest): Uint8Array {
   return writer.view();
 }
 
-/** Throws `DecodeError`. */
+/** Decodes a snapshot transfer request. Throws `DecodeError` if it is malformed. */
 export function decodeRequest(frame: Uint8Array): SnapshotRequest {
   const reader = new ByteReader(frame, 1);
-  if (reader.u8() !== FRAME_VERSION) reader.fail('a frame version this node does not know');
+  if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const op = OPS[reader.u8()] ?? reader.fail('an unknown snapshot request');
   const partition = partitionId(reader.varint());
   switch (op) {
@@ -96,11 +95,11 @@ export function encodeAnswer(answer: SnapshotAnswer): Uint8Array {
   return writer.view();
 }
 
-/** Throws `DecodeError`. */
+/** Decodes the reply to a snapshot transfer request. Throws `DecodeError` if it is malformed. */
 export function decodeAnswer(frame: Uint8Array): SnapshotAnswer {
   const reader = new ByteReader(frame);
   if (reader.u8() !== FRAME_KIND.snapshot) reader.fail('not a snapshot answer');
-  if (reader.u8() !== FRAME_VERSION) reader.fail('a frame version this node does not know');
+  if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const status = reader.u8() === 0 ? 'next' : 'refused';
   return { status, next: reader.varint() };
 }

@@ -7,19 +7,19 @@ import { SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 
-/** What snapshots tell the rest of the node. */
+/** Callbacks through which snapshot handling notifies the rest of the node. */
 interface SnapshotHost {
   partition(id: PartitionId): Partition | null;
-  /** The state machine holds the snapshot at `index`. */
+  /** Called when the state machine has restored the snapshot at `index`. */
   onInstalled(partition: Partition, index: LogIndex): void;
   onFailed(partition: Partition, error: unknown): void;
   onTransferred(partition: Partition, peer: NodeName, delivered: boolean): void;
-  /** A snapshot has arrived in full: a message for the core. */
+  /** Passes `installSnapshot` to the Raft core once a snapshot has been received in full. */
   onMessage(partition: Partition, message: Message): void;
   onMalformed(): void;
 }
 
-/** Everything about snapshots on one node: taking, sending, receiving and installing them. */
+/** Takes, sends, receives and installs the snapshots of one node. */
 export class SnapshotKeeper {
   private readonly writer: SnapshotWriter;
   private readonly sender: SnapshotSender;
@@ -39,7 +39,8 @@ export class SnapshotKeeper {
       wants: (id, snapshot) => {
         const partition = host.partition(id);
         if (partition === null || !partition.isLive) return false;
-        if (partition.state === 'installing') return false; // One after the other.
+        // A partition installs one snapshot at a time.
+        if (partition.state === 'installing') return false;
         return partition.appliedIndex < snapshot.meta.index;
       },
       onReceived: (id, message) => {
@@ -74,7 +75,7 @@ export class SnapshotKeeper {
     }
   }
 
-  /** Puts a snapshot that the log has accepted into the state machine. */
+  /** Restores a snapshot into the state machine after the log has recorded it. */
   install(partition: Partition, meta: SnapshotMeta): void {
     const { snapshots } = this.options;
     const restored = partition.machine.restore(meta, snapshots.read(partition.id, meta.index));

@@ -8,30 +8,32 @@ import type {
 import { decodeRequest, encodeAnswer } from './snapshot-frames.js';
 import type { SnapshotAnswer, SnapshotRequest } from './snapshot-frames.js';
 
-/** Receipts that are open at the same time; further offers are refused and come again. */
+/** Maximum snapshots received concurrently. Further offers are rejected and retried later. */
 const receiptsMax = 4;
-/** A receipt that takes nothing in while so many offers are refused for it is given up. */
+/** A stalled incoming transfer is abandoned after it has blocked this many other offers. */
 const passedOverMax = 16;
 
 interface OpenReceipt {
   readonly snapshot: StoredSnapshot;
   readonly receipt: SnapshotReceipt;
   next: number;
-  /** Offers for others that were refused since it took something in. */
+  /** Number of other offers that this transfer has blocked since its last chunk. */
   passedOver: number;
 }
 
 interface ReceiverHost {
   readonly self: NodeName;
-  /** True when this node has a replica that could use a snapshot at that index now. */
+  /** Returns true if this node has a replica that can use the offered snapshot now. */
   wants(partition: PartitionId, snapshot: StoredSnapshot): boolean;
-  /** The snapshot is complete and durable: let the core decide about it. */
+  /**
+   * Called when a snapshot is complete and durable. The Raft core decides whether to install it.
+   */
   onReceived(partition: PartitionId, message: MessageOf<'installSnapshot'>): void;
 }
 
 const REFUSED: SnapshotAnswer = { status: 'refused', next: 0 };
 
-/** Takes snapshots in, one request at a time for each partition. */
+/** Receives snapshots from leaders, handling one request at a time for each partition. */
 export class SnapshotReceiver {
   private readonly open = new Map<PartitionId, OpenReceipt>();
   private readonly busy = new Set<PartitionId>();
@@ -44,7 +46,7 @@ export class SnapshotReceiver {
   onFrame(from: NodeName, frame: Uint8Array, respond: (reply: Uint8Array) => void): void {
     const request = decodeRequest(frame);
     const { partition } = request;
-    // The sender waits for each answer, so a second request is a duplicate, or another sender.
+    // A sender waits for each reply, so a concurrent request is a duplicate or from another node.
     if (this.busy.has(partition)) {
       respond(encodeAnswer(REFUSED));
       return;
@@ -111,8 +113,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Gives up what nobody goes on with: whoever sent it leads no more, and the replica may have
-   * caught up by its log.
+   * Abandons incoming transfers that have stalled or are no longer needed. The sender may have lost
+   * leadership, or the replica may have caught up from the log.
    */
   private async makeRoom(): Promise<void> {
     for (const [partition, opened] of [...this.open]) {
@@ -123,7 +125,7 @@ export class SnapshotReceiver {
     }
   }
 
-  /** Something is wrong with this receipt: forget it, the next offer begins anew. */
+  /** Discards a partition's incoming transfer, so that the next offer starts from the beginning. */
   private async giveUp(partition: PartitionId): Promise<SnapshotAnswer> {
     const opened = this.open.get(partition);
     this.open.delete(partition);

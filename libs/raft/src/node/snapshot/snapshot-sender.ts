@@ -6,10 +6,10 @@ import type { Partition } from '../partition/partition.js';
 import { decodeAnswer, encodeRequest } from './snapshot-frames.js';
 import type { SnapshotAnswer, SnapshotRequest } from './snapshot-frames.js';
 
-/** How often a transfer is offered again before the core is told that it failed. */
+/** Number of attempts to send a snapshot before the failure is reported to the Raft core. */
 const attemptsMax = 5;
 
-/** Told once for each `send`. */
+/** Called once when a snapshot transfer succeeds or fails. */
 type TransferDone = (partition: Partition, peer: NodeName, delivered: boolean) => void;
 
 interface Transfer {
@@ -18,9 +18,9 @@ interface Transfer {
 }
 
 /**
- * Brings the newest snapshot of a partition to a peer that fell behind the log. A few transfers at
- * a time, one chunk of each under way, the next one a turn after the answer: normal traffic keeps
- * its latency. A transfer that breaks off goes on where the receiver stands.
+ * Sends a partition's latest snapshot to a peer that needs compacted entries. To keep the latency
+ * of other traffic low, few transfers run at once, each has one chunk in flight, and each yields to
+ * the event loop between chunks. An interrupted transfer resumes where it stopped.
  */
 export class SnapshotSender {
   private readonly queue: Transfer[] = [];
@@ -35,7 +35,8 @@ export class SnapshotSender {
 
   send(partition: Partition, message: MessageOf<'installSnapshot'>): void {
     const key = `${partition.id}>${message.to}`;
-    if (this.underWay.has(key)) return; // The core will hear of the one that is under way.
+    // The transfer in progress will report its result to the core.
+    if (this.underWay.has(key)) return;
     this.underWay.add(key);
     this.queue.push({ partition, message });
     this.next();
@@ -55,7 +56,7 @@ export class SnapshotSender {
     });
   }
 
-  /** Never rejects. */
+  /** Sends a snapshot with retries. Resolves true if it was delivered, and never rejects. */
   private async deliver(transfer: Transfer): Promise<boolean> {
     for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
       const { partition, message } = transfer;
@@ -65,7 +66,7 @@ export class SnapshotSender {
       try {
         if (await this.attempt(transfer, snapshot)) return true;
       } catch {
-        // A damaged chunk or answer: the next attempt reads both anew.
+        // A chunk or reply was damaged. The next attempt reads it again.
       }
       await delay(this.options.clock, this.limits.heartbeatMs * (attempt + 1));
     }
@@ -98,10 +99,10 @@ export class SnapshotSender {
     return this.options.snapshots.readChunk(partition, snapshot.meta.index, chunk);
   }
 
-  /** Null when no answer came. Rejects when it cannot be read. */
+  /** Sends one request. Resolves with null if no reply arrives, and rejects if it is malformed. */
   private async ask(to: NodeName, request: SnapshotRequest): Promise<SnapshotAnswer | null> {
     const { transport } = this.options;
-    const timeoutMs = 5 * this.limits.electionMs; // The receiver syncs before it answers.
+    const timeoutMs = 5 * this.limits.electionMs; // The receiver syncs to disk before it replies.
     const reply = await new Promise<Uint8Array | null>((resolve) => {
       transport.request(to, encodeRequest(request), timeoutMs, (_failure, answer) =>
         resolve(answer),

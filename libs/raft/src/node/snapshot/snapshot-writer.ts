@@ -4,13 +4,13 @@ import type { SnapshotMeta } from '../../core/index.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
 
-/** Older snapshots kept, so that a transfer under way can be finished. */
+/** Number of snapshots kept per partition, so that the transfer of an older one can finish. */
 const snapshotsKept = 2;
 
 /**
- * Takes snapshots of partitions that have applied enough since the last one, a few at a time, and
- * then lets the log go up to there: not what a late follower would still like to read, and not what
- * a subscriber holds, unless that is further behind than the lag budget.
+ * Takes snapshots of partitions that have applied enough entries, a few at a time, and then
+ * compacts their logs. Compaction keeps trailing entries for slow followers, and the entries that
+ * subscribers still need, up to `lagEntriesMax`.
  */
 export class SnapshotWriter {
   private readonly queue: Partition[] = [];
@@ -30,7 +30,9 @@ export class SnapshotWriter {
     this.next();
   }
 
-  /** The voters take turns, lest all of them are busy with the same partition at once. */
+  /**
+   * Returns true if a snapshot is due. Voters take turns, so that they are not all busy at once.
+   */
   private isDue(partition: Partition): boolean {
     const { appliedIndex, snapshotIndex, snapshotEntriesWorth } = partition;
     const pause = Math.max(this.limits.snapshotEntries, snapshotEntriesWorth);
@@ -52,7 +54,7 @@ export class SnapshotWriter {
     });
   }
 
-  /** Never rejects: a snapshot that cannot be written is tried again some entries later. */
+  /** Takes a snapshot. A failure is counted and retried after more entries, and never rejects. */
   private async take(partition: Partition): Promise<void> {
     if (partition.state !== 'running' && partition.state !== 'quiet') return;
     try {
@@ -68,7 +70,7 @@ export class SnapshotWriter {
   private async write(partition: Partition): Promise<void> {
     const meta = await this.writeImage(partition);
     if (partition.state === 'installing' || partition.state === 'stopped') return;
-    // One from the leader was faster, and the log goes on from there.
+    // A newer snapshot from the leader was installed meanwhile.
     if (meta.index <= partition.snapshotIndex) return;
     this.options.log.compact(partition.id, meta, this.compactableTo(partition, meta.index));
     partition.snapshotIndex = meta.index;
@@ -84,7 +86,7 @@ export class SnapshotWriter {
       const { index } = image;
       partition.snapshotEntriesWorth = image.entriesWorth ?? 0;
       const term = partition.stored.termAt(index);
-      invariant(index === applied && term !== null, 'an image is of what was just applied');
+      invariant(index === applied && term !== null, 'a snapshot must be taken at the applied index');
       const meta = { index, term, conf };
       const chunks = this.inSlices(image.chunks());
       await snapshots.write(partition.id, meta, chunks);
@@ -102,7 +104,7 @@ export class SnapshotWriter {
     return logIndex(Math.min(upTo, snapshotAt));
   }
 
-  /** Cuts chunks to size and lets other work have its turn between them. */
+  /** Splits snapshot data into chunks of limited size, and yields to other work between them. */
   private async *inSlices(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
     const { snapshotChunkBytes: bytesMax } = this.limits;
     for await (const chunk of chunks) {
