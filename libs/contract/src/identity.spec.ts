@@ -2,9 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import { isProvedName, looksProved, provedName } from './identity.js';
 import { subjectText, subjectToken } from './subjects.js';
 
-describe('a name that was proved', () => {
+describe('an authenticated identity', () => {
   it.each(['billing', 'Zoë  von *.>', 'a\u0000b\ud800', 'x'.repeat(1_000), '%', '😀'.repeat(90)])(
-    'is one line of bounded text that a subject can carry: %j',
+    'is a single line of bounded length that fits in a subject: %j',
     (name) => {
       const proved = provedName('certificate', name);
       expect(isProvedName(proved)).toBe(true);
@@ -15,7 +15,7 @@ describe('a name that was proved', () => {
   );
 
   it.each(['ann', 'token:', 'token:a\nb', 'other:ann', `nats:${'x'.repeat(129)}`, '%E0%A4%A'])(
-    'is not taken for one where it cannot be: %j',
+    'is not recognized in a malformed string: %j',
     (text) => expect(isProvedName(subjectText(text))).toBe(false),
   );
 });
@@ -29,6 +29,6 @@ it.each([
   ['ann@laptop', false],
   ['the token: ci', false],
   ['tokens:ci', false],
-])('the claim %j looks proved: %s', (claim, expected) => {
+])('the claimed name %j has a reserved prefix: %s', (claim, expected) => {
   expect(looksProved(claim)).toBe(expected);
 });

@@ -5,14 +5,14 @@ import { isList, listElements } from './list-elements.js';
 const textsOf = (list: string | Uint8Array, countMax = 128): string[] | null =>
   listElements(Buffer.from(list), countMax)?.map((each) => Buffer.from(each).toString()) ?? null;
 
-describe('the elements of a JSON list', () => {
+describe('splitting a JSON array', () => {
   it.each([
     ['[]', []],
     [' [ \n] ', []],
     ['[{"a":1},{"b":[2,{"c":3}]}]', ['{"a":1}', '{"b":[2,{"c":3}]}']],
     ['[ {"a":"]},{[\\"\\\\"} , 2]', ['{"a":"]},{[\\"\\\\"} ', '2']],
     ['[{"a":1},{bad},{"b":2}]', ['{"a":1}', '{bad}', '{"b":2}']],
-  ])('%j are found without parsing them', (list, elements) => {
+  ])('finds the elements of %j without parsing them', (list, elements) => {
     expect(textsOf(list)).toEqual(elements);
   });
 
@@ -35,16 +35,16 @@ describe('the elements of a JSON list', () => {
     '[{"a":[1},{"b":2}]',
     '[1] x',
     '[',
-  ])('are not told where there is no list: %s', (text) => {
+  ])('returns null for a malformed array: %s', (text) => {
     expect(textsOf(text)).toBeNull();
   });
 
-  it('are no more than one beyond the limit', () => {
+  it('stops one element after the limit', () => {
     expect(textsOf(`[${'1,'.repeat(1_000)}1]`, 3)).toEqual(['1', '1', '1', '1']);
     expect(textsOf('[1,2,3]', 3)).toHaveLength(3);
   });
 
-  it('are those that JSON finds, whatever they hold', () => {
+  it('finds the same elements as JSON.parse', () => {
     const blanks = fc.constantFrom(undefined, 1, '\t', ' \n');
     fc.assert(
       fc.property(fc.array(fc.jsonValue()), blanks, (list, space) => {
@@ -56,7 +56,7 @@ describe('the elements of a JSON list', () => {
     );
   });
 
-  it('are JSON only if the list is, however it was spoiled', () => {
+  it('yields valid JSON elements only if the whole array is valid', () => {
     const pieces = fc.constantFrom('[', ']', '{', '}', ',', '"', '\\', ':', ' ', '1', '"a"');
     const spoiled = fc.array(pieces, { maxLength: 12 }).map((some) => `[${some.join('')}]`);
     fc.assert(
@@ -70,13 +70,13 @@ describe('the elements of a JSON list', () => {
     );
   });
 
-  it('are of what begins as a list', () => {
+  it('recognizes input that starts as an array', () => {
     const begin = ['[', ' \n[1]', '{"a":[]}', '', '  '].map((text) => isList(Buffer.from(text)));
     expect(begin).toEqual([true, true, false, false, false]);
   });
 });
 
-/** Null where it is no JSON; there is no null among the pieces. */
+/** Returns null for invalid JSON. The test data contains no null elements. */
 function parseOrNull(text: string): unknown {
   try {
     return JSON.parse(text) as unknown;

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { formatPosition, formatPositions, parsePosition } from './position.js';
 
 describe('a position', () => {
-  it('is read as it was written', () => {
+  it('survives formatting and parsing', () => {
     const text = 'm1.c7f3.0.0,2147483647.9007199254740991';
     const { incarnation, indexes } = parsePosition(text);
     expect(formatPositions(incarnation, indexes)).toBe(text);
@@ -24,7 +24,7 @@ describe('a position', () => {
     'm1.x.1.1,m1.x.2.1',
     'm2.x.1.1',
     '',
-  ])('is refused with the name of its field: %j', (text) => {
+  ])('is rejected with the field name if it is malformed: %j', (text) => {
     expect(() => parsePosition(text, 'params.at')).toThrow(
       expect.objectContaining({
         code: 'INVALID_ARGUMENT',

@@ -6,7 +6,7 @@ import { faultsOf, readWith } from './schema-faults.js';
 const reasons = (schema: z.ZodType, value: unknown) =>
   faultsOf(schema, value, 'data').map(({ field, reason }) => `${field} ${reason}`);
 
-describe('what is wrong with a request', () => {
+describe('request validation errors', () => {
   const record = z.strictObject({
     node: z.string().min(1),
     port: z.int().min(1).max(65_535),
@@ -20,13 +20,13 @@ describe('what is wrong with a request', () => {
     ttlMs: z.int('must be a whole number of milliseconds').optional(),
   });
 
-  it('is that fields are required, whatever else they would have to be', () => {
+  it('report a missing field as required, whatever its type', () => {
     const fields = Object.keys(record.shape).filter((name) => name !== 'ttlMs');
     expect(reasons(record, {})).toEqual(fields.map((name) => `data.${name} is required`));
     expect(reasons(record, undefined)).toEqual(['data is required']);
   });
 
-  it('is told in the words of a person', () => {
+  it('use readable messages', () => {
     const wrong = { node: 7, port: 1.5, labels: [], tags: [], state: 'lost', isLive: 'yes' };
     const also = { id: 'x', since: 'now', at: true, ttlMs: null };
     expect(reasons(record, { ...wrong, ...also })).toEqual([
@@ -48,7 +48,7 @@ describe('what is wrong with a request', () => {
     ]);
   });
 
-  it('is that a field is not known, with the nearest one that is', () => {
+  it('suggest the closest name for an unknown field', () => {
     const schema = z.strictObject({ node: z.string().optional(), tenantId: z.string().optional() });
     expect(reasons(schema, { nod: 'a', tenant: 'b', colour: 'c' })).toEqual([
       'data.nod is not a known field; did you mean node?',
@@ -57,7 +57,7 @@ describe('what is wrong with a request', () => {
     ]);
   });
 
-  it('is that no variant fits', () => {
+  it('report a value that matches no variant of a union', () => {
     const schema = z.discriminatedUnion('keyspace', [
       z.strictObject({ keyspace: z.literal('hash') }),
       z.strictObject({ keyspace: z.literal('range') }),
@@ -66,7 +66,7 @@ describe('what is wrong with a request', () => {
     expect(reasons(schema, {})).toEqual(['data.keyspace is required']);
   });
 
-  it('is told of 20 fields, and of each with a name of bearable length', () => {
+  it('list at most 20 fields and truncate long field names', () => {
     const many = Object.fromEntries(Array.from({ length: 1_000 }, (_, at) => [`f${at}`, 1]));
     const refusal = (value: object): MetadError => {
       try {

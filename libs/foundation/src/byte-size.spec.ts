@@ -15,7 +15,7 @@ describe('a size in bytes', () => {
     ['64MB', null],
     ['', null],
     ['999999999999999TiB', null],
-  ])('is read from "%s"', (text, bytes) => {
+  ])('is parsed from "%s"', (text, bytes) => {
     expect(readByteSize(text)).toBe(bytes);
   });
 
@@ -25,7 +25,7 @@ describe('a size in bytes', () => {
     [64 * 1_024 ** 2, '64MiB'],
     [1.25 * 1_024 ** 3, '1.25GiB'],
     [123_456_789, '118MiB'],
-  ])('is written from %d', (bytes, text) => {
+  ])('is formatted from %d', (bytes, text) => {
     expect(byteSizeText(bytes)).toBe(text);
   });
 });

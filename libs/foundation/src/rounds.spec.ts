@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Rounds } from './rounds.js';
 
-/** A clock on which time passes when the test says so. */
+/** A fake clock that the test advances manually. */
 class HandClock {
   private readonly timers = new Map<object, { readonly at: number; readonly call: () => void }>();
   private time = 0;
@@ -23,8 +23,8 @@ class HandClock {
   }
 }
 
-describe('rounds', () => {
-  it('begin anew some time after the last has ended, also where it failed', async () => {
+describe('a periodic task', () => {
+  it('runs again an interval after the previous run ended, even if that run failed', async () => {
     const clock = new HandClock();
     const ends: ((error?: Error) => void)[] = [];
     const troubles: unknown[] = [];
@@ -45,7 +45,7 @@ describe('rounds', () => {
     expect(ends).toHaveLength(2);
   });
 
-  it('stop, and wait for the one that is under way', async () => {
+  it('waits for the current run when it is stopped', async () => {
     const clock = new HandClock();
     let [begun, ended] = [0, 0];
     let end = (): void => undefined;
@@ -62,7 +62,7 @@ describe('rounds', () => {
     expect(begun).toBe(1);
   });
 
-  it('go on after a failure that somebody hears of, also where it is thrown at once', async () => {
+  it('continues after a handled error, including a synchronous one', async () => {
     const clock = new HandClock();
     const troubles: unknown[] = [];
     const round = (): void => {
@@ -75,7 +75,7 @@ describe('rounds', () => {
     await expect(clock.pass(100)).rejects.toThrow('no');
   });
 
-  it('may stop themselves', async () => {
+  it('can stop itself', async () => {
     const clock = new HandClock();
     let count = 0;
     const rounds: Rounds = new Rounds(clock, 100, () => {

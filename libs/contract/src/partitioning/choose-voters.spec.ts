@@ -10,14 +10,14 @@ const nodes = (count: number, zones = 1): Place[] =>
 const partitions = Array.from({ length: 400 }, (_, at) => partitionId(at));
 
 describe('chooseVoters', () => {
-  it('lets an odd number vote where there is a choice', () => {
+  it('chooses an odd number of voters where possible', () => {
     const counts = [1, 2, 3, 4, 5, 6, 15].map(
       (count) => chooseVoters(partitionId(7), nodes(count)).length,
     );
     expect(counts).toEqual([1, 2, 3, 3, 5, 5, 5]);
   });
 
-  it('gives every node about as many votes', () => {
+  it('makes every node a voter in about the same number of partitions', () => {
     const all = partitions.flatMap((id) => chooseVoters(id, nodes(10)));
     for (const { node } of nodes(10)) {
       const votes = all.filter((one) => one === node).length;
@@ -26,7 +26,7 @@ describe('chooseVoters', () => {
     }
   });
 
-  it('puts no two voters into one zone while another has none', () => {
+  it('puts no two voters in one zone while another zone has none', () => {
     const places = nodes(9, 3);
     const zoneOf = new Map(places.map(({ node, zone }) => [node, zone]));
     for (const id of partitions) {
@@ -36,7 +36,7 @@ describe('chooseVoters', () => {
     }
   });
 
-  it('changes at most one voter when a node comes', () => {
+  it('changes at most one voter when a node is added', () => {
     for (const id of partitions) {
       const before = chooseVoters(id, nodes(8));
       const after = chooseVoters(id, nodes(9));

@@ -16,7 +16,7 @@ describe('key hash', () => {
     expect(hashLowSigned('ü')).not.toBe(hashLowSigned('u'));
   });
 
-  it('loads once however often it is asked', () => {
+  it('loads only once when called repeatedly', () => {
     expect(loadHasher()).toBe(loadHasher());
   });
 });

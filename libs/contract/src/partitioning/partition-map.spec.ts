@@ -11,7 +11,7 @@ const mapOf = (partitions: number) => PartitionMap.ofEqualShares(partitions);
 describe('partition map', () => {
   beforeAll(() => loadHasher());
 
-  it('is cut as the contract says', () => {
+  it('has the ranges that the contract specifies', () => {
     expect(mapOf(4).rangeOf(0 as Point)).toEqual({ start: 0, end: 536_870_912, partition: 1 });
     expect(mapOf(16).ownerOf(getPartitionKey('tenant-42/order-1001'))).toBe(1);
     expect(mapOf(8).ownerOf(getPartitionKey('hello/foo/100'))).toBe(3);
@@ -36,11 +36,11 @@ describe('partition map', () => {
     );
   });
 
-  it('knows its partitions', () => {
+  it('lists its partitions', () => {
     expect(mapOf(3).partitions()).toEqual([1, 2, 3].map(partitionId));
   });
 
-  it('refuses a map with a gap', () => {
+  it('rejects a map with a gap', () => {
     const { data } = mapOf(2);
     const broken = { ...data, ranges: data.ranges.slice(1) };
     expect(() => PartitionMap.from(broken)).toThrow('ranges must be contiguous');

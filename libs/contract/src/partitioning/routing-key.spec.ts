@@ -18,12 +18,12 @@ describe('routing key', () => {
     expect(getPartitionKey('tenants/globex/resources/db-1')).not.toBe(tenant);
   });
 
-  it('takes a key without slash whole, and a leading slash as an empty prefix', () => {
+  it('hashes a key without a slash whole, and treats a leading slash as an empty prefix', () => {
     expect(getPartitionKey('alone')).toBe(getPrefixPartitionKey('alone'));
     expect(getPartitionKey('/x')).toBe(getPrefixPartitionKey(''));
   });
 
-  it('always lands on a point', () => {
+  it('always hashes to a point in the hash space', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (key) => {
         const point = getPartitionKey(key);

@@ -13,7 +13,7 @@ describe('the envelope of a query', () => {
     }
   };
 
-  it('can be left out', () => {
+  it('is optional', () => {
     const { namespace, params: read, limit } = parseRequest('prod', params, {});
     expect([namespace, read, limit]).toEqual(['prod', { tenantId: 'acme' }, undefined]);
   });
@@ -28,11 +28,11 @@ describe('the envelope of a query', () => {
     [{ params: [] }, 'params'],
     [{ colour: 1 }, 'colour'],
     [{ constructor: 1 }, 'constructor'],
-  ])('%.50j has a fault in %s', (request, name) => {
+  ])('%.50j has an error in %s', (request, name) => {
     expect(faultsOf(request)).toEqual([name]);
   });
 
-  it('names every fault of envelope and parameters', () => {
+  it('lists every invalid option and parameter', () => {
     const request = { params: { tenant: 'acme' }, limit: 0, consistency: 'bounded' };
     expect(faultsOf(request)).toEqual(['limit', 'maxLagMs', 'params.tenant']);
   });

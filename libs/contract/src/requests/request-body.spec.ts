@@ -20,26 +20,26 @@ describe('a request body', () => {
     expect(parse('{"commandId":"a","data":{}}').value).toEqual({ commandId: 'a', data: {} });
   });
 
-  it.each(['{', 'null', '[]', '"x"', '12', '{"a":}'])('is refused when it is %s', (text) => {
+  it.each(['{', 'null', '[]', '"x"', '12', '{"a":}'])('is rejected when it is %s', (text) => {
     expect(refusal(text).code).toBe('INVALID_ARGUMENT');
   });
 
-  it('is refused when it is not UTF-8', () => {
+  it('is rejected when it is not UTF-8', () => {
     expect(refusal(Uint8Array.of(0x7b, 0xff, 0x7d)).message).toContain('not UTF-8');
   });
 
-  it('is refused above the limit, which the error names', () => {
+  it('is rejected above the size limit, which the error names', () => {
     const error = refusal(`{"data":"${'x'.repeat(2000)}"}`);
     expect(error.code).toBe('TOO_LARGE');
     expect(error.details).toEqual({ limit: 'requestBytesMax', max: 1024 });
   });
 
-  it('names a property that would touch a prototype, however it is spelled', () => {
+  it('is rejected for a __proto__ property, however it is escaped', () => {
     expect(fields(refusal('{"data":{"__proto__":{"admin":true}}}'))).toEqual(['data.__proto__']);
     expect(fields(refusal('{"data":{"_\\u005fproto__":1}}'))).toEqual(['data.__proto__']);
   });
 
-  it('names a number that would become another', () => {
+  it('is rejected for a number that would lose precision', () => {
     const text = '{"data":{"id":9223372036854775807,"ids":[1,18446744073709551616],"far":1e999}}';
     expect(fields(refusal(text)).sort()).toEqual(['data.far', 'data.id', 'data.ids.1']);
     expect(refusal(text).message).toContain('send it as a string');
@@ -59,7 +59,7 @@ describe('a request body', () => {
     );
   });
 
-  it('is refused when it nests absurdly deep', () => {
+  it('is rejected when it is nested too deeply', () => {
     const text = `{"data":${'['.repeat(60)}${']'.repeat(60)}}`;
     expect(refusal(text).message).toContain('nests deeper');
   });

@@ -65,7 +65,7 @@ describe('the byte codec', () => {
     }
   });
 
-  it('reads back every string, whatever its alphabet', () => {
+  it('reads back strings in any alphabet', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme', maxLength: 200 }), (text) => {
         expect(new ByteReader(packed((writer) => writer.string(text))).string()).toBe(text);
@@ -73,7 +73,7 @@ describe('the byte codec', () => {
     );
   });
 
-  it('refuses a varint that never ends, and one beyond the safe integers', () => {
+  it('rejects an unterminated varint and one beyond the safe integers', () => {
     expect(() => new ByteReader(new Uint8Array(20).fill(0xff)).varint()).toThrow('not an integer');
     const beyond = Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f);
     expect(() => new ByteReader(beyond).varint()).toThrow(DecodeError);
@@ -91,7 +91,7 @@ describe('the entry codec', () => {
     );
   });
 
-  it('answers bytes that were cut or bent with an error of its own or with entries', () => {
+  it('either decodes truncated or corrupted bytes or throws DecodeError', () => {
     fc.assert(
       fc.property(run, fc.nat(), fc.nat(), (entries, cut, flip) => {
         const bytes = packed((writer) => writeEntries(writer, entries));
@@ -106,7 +106,7 @@ describe('the entry codec', () => {
     );
   });
 
-  it('keeps no frame alive: neighbours share a slab that is small', () => {
+  it('copies entry data out of the frame into small shared slabs', () => {
     const data = new Uint8Array(1000).fill(7);
     const entries = Array.from({ length: 64 }, (_, at) => ({
       index: logIndex(at + 1),

@@ -206,6 +206,6 @@ class RaftReplica implements Replica {
     invariant(log.appliedIndex <= log.handedIndex, 'nothing is applied before it is handed out');
     invariant(log.handedIndex <= log.commitIndex, 'nothing is handed out before it is committed');
     invariant(log.commitIndex <= log.lastIndex, 'nothing is committed beyond the log');
-    invariant((leadership !== null) === (role === 'a replica must have leader state exactly when it is the leader'), 'leaders and only they have peers');
+    invariant((leadership !== null) === (role === 'leader'), 'only the leader has leader state');
   }
 }

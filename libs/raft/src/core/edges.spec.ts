@@ -7,12 +7,12 @@ import { createReplica } from './index.js';
 import type { Entry, Message, Refusal, Replica } from './index.js';
 import { readsMax } from './leading/reads.js';
 
-// What no sane group does to a replica, and a hostile or confused one may.
+// Tests of inputs that only a faulty or malicious peer, or a faulty driver, would produce.
 
 const [n1, n2, n3] = ['n1', 'n2', 'n3'].map(nodeName) as [never, never, never];
 const stranger = nodeName('n9');
 
-/** A leader of three, n1, in term 1, and its replica n2. */
+/** Creates a group of three in which n1 leads in term 1 and n2 follows. */
 function group(): { leader: Replica; follower: Replica } {
   const made = new ReplicaGroup([n1, n2, n3]);
   made.members.get(n1)?.replica.campaign();
@@ -30,7 +30,7 @@ function answers(replica: Replica, message: Message): readonly Message[] {
 }
 
 describe('a leader', () => {
-  it('does not care for answers of strangers', () => {
+  it('ignores responses from non-members', () => {
     const { leader } = group();
     const from = { from: stranger, to: n1, term: term(1) };
     const none = { hintIndex: logIndex(0), hintTerm: term(0) };
@@ -40,7 +40,7 @@ describe('a leader', () => {
     expect(leader.status().commit).toBe(1);
   });
 
-  it('holds a bounded number of reads, and refuses the rest', () => {
+  it('limits pending reads and rejects the rest', () => {
     const { leader } = group();
     for (let context = 1; context <= readsMax + 1; context += 1) leader.readIndex(context);
     expect(leader.takeReady().readStates).toEqual([{ context: readsMax + 1, index: 0 }]);
@@ -48,7 +48,7 @@ describe('a leader', () => {
     expect(leader.takeReady().readStates).toEqual([{ context: 0, index: 0 }]);
   });
 
-  it('ends no transfer or snapshot that is not under way', () => {
+  it('ignores the end of a transfer or snapshot that is not in progress', () => {
     const { leader, follower } = group();
     leader.reportSnapshot(n2, true);
     leader.reportUnreachable(stranger);
@@ -58,14 +58,14 @@ describe('a leader', () => {
     expect(leader.status().progress.get(n2)).toMatchObject({ state: 'replicate', match: 1 });
   });
 
-  it('counts uncommitted bytes, a follower has none', () => {
+  it('counts uncommitted bytes, unlike a follower', () => {
     const { leader, follower } = group();
     leader.propose([new Uint8Array(10)]);
     expect(raftOf(leader).leadership?.uncommittedBytes).toBe(58);
     expect(raftOf(follower).leadership).toBe(null);
   });
 
-  it('does not campaign, nor forgets itself', () => {
+  it('neither campaigns nor forgets that it is the leader', () => {
     const { leader } = group();
     leader.campaign();
     leader.forgetLeader();
@@ -74,7 +74,7 @@ describe('a leader', () => {
 });
 
 describe('a follower', () => {
-  it('refuses votes and reads that come from the past, or to the wrong one', () => {
+  it('rejects votes and reads that are stale or sent to the wrong replica', () => {
     const { follower } = group();
     const old = { from: n3, to: n2, term: term(0) };
     const last = { lastIndex: logIndex(9), lastTerm: term(9), transfer: true };
@@ -89,7 +89,7 @@ describe('a follower', () => {
     expect(answers(follower, { kind: 'timeoutNow', ...old })).toEqual([]);
   });
 
-  it('says where its log begins when nothing in it can match', () => {
+  it('reports the start of its log when no entry can match', () => {
     const conf = confOf([n1, n2]);
     const log = new MemoryLog(conf, logIndex(5), term(3));
     const hardState = { term: term(3), vote: null, commit: logIndex(5) };
@@ -109,7 +109,7 @@ describe('a follower', () => {
     ]);
   });
 
-  it('expects that its disk keeps what it remembers', () => {
+  it('throws if its stored log contradicts its hard state', () => {
     const conf = confOf([n1, n2]);
     const log = new MemoryLog(conf);
     const hardState = { term: term(1), vote: null, commit: logIndex(3) };
@@ -119,7 +119,7 @@ describe('a follower', () => {
     expect(() => createReplica(replicaOptions(n2, later, { hardState: early }))).toThrow('term');
   });
 
-  it('holds the driver to its order', () => {
+  it('throws if the driver calls it out of order', () => {
     const { leader } = group();
     leader.propose([new Uint8Array(1)]);
     leader.takeReady();
@@ -129,7 +129,7 @@ describe('a follower', () => {
   });
 });
 
-describe('a replica refuses, and goes on as before, when a peer', () => {
+describe('a replica rejects the message and is unchanged when a peer', () => {
   const head = { from: n1, to: n2, term: term(1) };
   const anchor = { prevIndex: logIndex(1), prevTerm: term(1), commit: logIndex(1) };
   const at = (index: number, of: number, change: Entry['change'] = null): Entry => ({
@@ -198,7 +198,7 @@ describe('a replica refuses, and goes on as before, when a peer', () => {
     expect(follower.hasReady()).toBe(false);
   });
 
-  it('acknowledges what its leader does not have', () => {
+  it('acknowledges entries that the leader does not have', () => {
     const { leader } = group();
     const none = { hintIndex: logIndex(0), hintTerm: term(0), rejected: false };
     const from = { from: n2, to: n1, term: term(1) };

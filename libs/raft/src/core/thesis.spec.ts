@@ -6,8 +6,8 @@ import { confOf, perform, replicaOptions } from '../testing/replica-group.js';
 import { createReplica } from './index.js';
 import type { Entry, HardState, Message, MessageOf, Replica } from './index.js';
 
-// The rules of Ongaro's thesis, one test for each, named by its section. What they expect stands
-// here in words of its own and in no file that could be written anew.
+// One test for each rule of Ongaro's thesis, named by its section. The expectations are written out
+// here, not in a file that could be regenerated.
 
 const [n1, n2, n3] = ['n1', 'n2', 'n3'].map(nodeName) as [NodeName, NodeName, NodeName];
 
@@ -19,7 +19,7 @@ const entry = (index: number, of: number): Entry => ({
   data: new Uint8Array(1),
 });
 
-/** One replica of three, on a disk that holds entries of these terms. */
+/** One replica of a group of three, whose stored log has entries with the given terms. */
 class Member {
   readonly log = new MemoryLog(confOf([n1, n2, n3]));
   hardState: HardState;
@@ -38,12 +38,12 @@ class Member {
     this.replica = this.start();
   }
 
-  /** The process dies; another one begins with what is on the disk. */
+  /** Simulates a crash and a restart from the stored state. */
   restart(): void {
     this.replica = this.start();
   }
 
-  /** Takes a message in; everything that it leads to is durable before it is sent. */
+  /** Processes a message, persisting its effects before any response is sent. */
   hear(message: Message): readonly Message[] {
     this.replica.step(message);
     return this.work();
@@ -59,7 +59,7 @@ class Member {
     return sent;
   }
 
-  /** Wins an election with the vote of n2, in the term after its own. */
+  /** Wins an election in the next term with the vote of n2. */
   elect(): number {
     this.replica.campaign();
     this.work();
@@ -115,7 +115,7 @@ const termsOf = ({ log }: Member): number[] =>
   Array.from({ length: log.lastIndex() }, (_, at) => Number(log.termAt(logIndex(at + 1))));
 
 describe('elections', () => {
-  it('3.4: a replica votes once in a term, also when it was restarted in between', () => {
+  it('3.4: a replica votes once per term, even across a restart', () => {
     const member = new Member(n2, [1]);
     expect(member.hear(vote(n1, 5, [1, 1]))).toMatchObject([{ to: n1, granted: true }]);
     member.restart();
@@ -124,7 +124,7 @@ describe('elections', () => {
     expect(member.hear(vote(n3, 6, [9, 1]))).toMatchObject([{ to: n3, granted: true }]);
   });
 
-  it('3.6.1: a vote goes to a log that is at least as complete: the last term, then length', () => {
+  it('3.6.1: a vote goes only to a log that is at least as up to date, by last term and then length', () => {
     const isGranted = (last: readonly [number, number]): boolean => {
       const [answer] = new Member(n2, [1, 2, 2]).hear(vote(n3, 9, last));
       return answer?.kind === 'voteResponse' && answer.granted;
@@ -135,7 +135,7 @@ describe('elections', () => {
     expect(isGranted([9, 1])).toBe(false);
   });
 
-  it('9.6: asking whether an election could be won changes neither term nor vote', () => {
+  it('9.6: a pre-vote changes neither term nor vote', () => {
     const member = new Member(n2, [1]);
     const { hardState } = member;
     member.hear({ ...vote(n3, 9, [9, 9]), kind: 'preVote' });
@@ -145,7 +145,7 @@ describe('elections', () => {
 });
 
 describe('replication', () => {
-  it('3.5: entries are taken only behind an entry that both logs have', () => {
+  it('3.5: entries are accepted only after an entry that both logs have', () => {
     const member = new Member(n2, [1, 1]);
     const refused = member.hear(append(3, [2, 2], 0, entry(3, 3)));
     expect(refused).toMatchObject([{ kind: 'appendResponse', rejected: true, index: 2 }]);
@@ -156,15 +156,15 @@ describe('replication', () => {
     expect(termsOf(member)).toEqual([1, 2, 3]);
   });
 
-  it('3.5: an append that comes late cuts nothing off that came after it', () => {
+  it('3.5: a delayed append does not truncate later entries', () => {
     const member = new Member(n2, [1]);
     member.hear(append(2, [1, 1], 0, entry(2, 2), entry(3, 2)));
     member.hear(append(2, [1, 1], 0, entry(2, 2)));
     expect(termsOf(member)).toEqual([1, 2, 2]);
   });
 
-  it('3.5: a follower commits no further than the entries that it was just told to have', () => {
-    const member = new Member(n2, [1, 1, 1]); // What lies behind entry 1 may be another history.
+  it('3.5: a follower commits no further than the last entry of the append', () => {
+    const member = new Member(n2, [1, 1, 1]); // The entries after index 1 may conflict.
     member.hear(append(2, [1, 1], 3));
     expect(member.replica.status().commit).toBe(1);
     member.hear(append(2, [1, 1], 3, entry(2, 2)));
@@ -174,13 +174,13 @@ describe('replication', () => {
 });
 
 describe('commitment', () => {
-  it('3.6.2: an entry of an earlier term is not committed because a majority has it', () => {
+  it('3.6.2: an entry from an earlier term is not committed just because a majority has it', () => {
     const leader = new Member(n1, [1, 2]);
     const now = leader.elect();
     leader.hear(matched(n2, now, 2));
     leader.hear(matched(n3, now, 2));
     expect(leader.replica.status().commit).toBe(0);
-    leader.hear(matched(n2, now, 3)); // An entry of its own term commits all before it.
+    leader.hear(matched(n2, now, 3)); // A current-term entry commits all earlier ones.
     expect(leader.replica.status().commit).toBe(3);
   });
 
@@ -189,14 +189,14 @@ describe('commitment', () => {
     const now = leader.elect();
     leader.hear(matched(n2, now, 1));
     leader.replica.propose([new Uint8Array(1)]);
-    const ready = leader.replica.takeReady(); // Taken, and not written yet.
+    const ready = leader.replica.takeReady(); // The Ready is taken but not persisted yet.
     leader.replica.step(matched(n2, now, 2));
     expect(leader.replica.status().commit).toBe(1);
     perform(leader, ready);
     expect(leader.replica.status().commit).toBe(2);
   });
 
-  it('6.4: no read is answered before an entry of the own term is committed', () => {
+  it('6.4: no read is answered before an entry of the current term is committed', () => {
     const leader = new Member(n1, [1]);
     const now = leader.elect();
     leader.replica.readIndex(7);
@@ -217,7 +217,7 @@ describe('commitment', () => {
 });
 
 describe('membership', () => {
-  it('4.1: one change at a time, and none before an entry of the own term is committed', () => {
+  it('4.1: one change at a time, and none before an entry of the current term is committed', () => {
     const leader = new Member(n1, [1]);
     const now = leader.elect();
     const change = { steps: [{ action: 'remove' as const, node: n3 }], autoLeave: true };

@@ -52,7 +52,7 @@ beforeEach(async () => {
   };
   await append(1, 10);
   await append(11, 20);
-  await append(15, 30); // What was there from 15 on is void.
+  await append(15, 30); // Overwrites the entries from index 15 on.
 });
 afterEach(async () => {
   thread.close();
@@ -74,14 +74,14 @@ const begin = (options: Partial<ReplayThreadOptions> = {}): ReplayThread =>
 
 const task = { partition: p1, from: logIndex(0), to: logIndex(30) };
 
-describe('the thread that replays', () => {
-  it('hands over the pieces of an image in their order', async () => {
+describe('the replay thread', () => {
+  it('returns the pieces of a snapshot in order', async () => {
     const pieces: Uint8Array[] = [];
     for await (const piece of await begin().replay(task)) pieces.push(piece);
     expect(pieces).toEqual([Uint8Array.of(1, 30)]);
   });
 
-  it('is told where the entries lie, and reads them beside the log that is open', () => {
+  it('reads entries from their file locations while the log is open', () => {
     begin();
     const places = structuredClone(log.places(p1, logIndex(12), logIndex(22)));
     const found = [...entriesIn(places as NonNullable<typeof places>, realFileSystem)].flat();
@@ -94,17 +94,17 @@ describe('the thread that replays', () => {
   it.each([
     ['ends in the middle', `port.postMessage({ kind: 'piece', bytes: new Uint8Array(1) });`],
     ['throws', `throw new Error('out of luck');`],
-  ])('leaves a replay to the node when it %s, and begins anew', async (_what, before) => {
+  ])('fails the replay when it %s, and restarts for the next one', async (_what, before) => {
     begin({ program: program(`${before} process.exit(3);`) });
     await expect(thread.replay(task)).rejects.toThrow(/exited with code 3|out of luck/);
     await expect(thread.replay(task)).rejects.toThrow(/exited with code 3|out of luck/);
   });
 
-  it('is not begun without room for what it may take', async () => {
+  it('is not started without enough memory', async () => {
     await expect(begin({ room: () => 1e8 }).replay(task)).rejects.toThrow('not enough memory');
   });
 
-  it('tells whoever waits when it is closed', async () => {
+  it('rejects a pending replay when it is closed', async () => {
     begin({ program: program('') });
     const replay = thread.replay(task);
     const closed = expect(replay).rejects.toThrow('closed');
@@ -114,7 +114,7 @@ describe('the thread that replays', () => {
   });
 });
 
-describe('what the thread takes upon itself', () => {
+describe('the work assigned to the replay thread', () => {
   const recovered = (partition: number, commit: number): RecoveredPartition => ({
     partition: partitionId(partition),
     hardState: { term: term(1), vote: null, commit: logIndex(commit) },
@@ -125,12 +125,12 @@ describe('what the thread takes upon itself', () => {
   const shareOf = (options: Partial<ReplayThreadOptions>, ...commits: number[]) =>
     Object.fromEntries(begin(options).share(commits.map((commit, at) => recovered(at, commit))));
 
-  it('is half of all entries, but for the newest of each partition', () => {
+  it('is half of all entries, except for the newest of each partition', () => {
     expect(shareOf({}, 0, 1_000, 1_001, 1_002, 1_003)).toEqual({ 1: 990, 3: 992 });
     expect(shareOf({}, 0, 5_000, 100, 100)).toEqual({ 2: 90, 3: 90 });
   });
 
-  it('is nothing when there is little, when it is not wanted, or a rule is not known', () => {
+  it('is empty for a short log, when disabled, or for an unsupported partition', () => {
     expect(shareOf({}, 0, 50, 50)).toEqual({});
     expect(shareOf({ entriesMin: 0 }, 0, 5_000, 5_000)).toEqual({});
     expect(shareOf({ takes: () => false }, 0, 5_000, 5_000)).toEqual({});

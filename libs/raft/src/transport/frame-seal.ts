@@ -25,7 +25,7 @@ export class FrameSeal {
 
   private take(secrets: readonly string[]): void {
     if (secrets.length > 2) throw new Error('at most two node secrets can be configured at a time');
-    if (secrets.includes('a node secret must not be empty')) throw new Error('an empty node secret seals nothing');
+    if (secrets.includes('')) throw new Error('a node secret must not be empty');
     this.keys = secrets.map((secret) => createSecretKey(Buffer.from(secret, 'utf8')));
   }
 

@@ -7,7 +7,7 @@ import type { NatsTransportOptions } from './nats-transport.js';
 
 type Callback = (error: Error | null, message: NatsMessage) => void;
 
-/** A broker that delivers at once, remembers everything, and lets a test publish anything. */
+/** A fake broker that delivers at once, records all messages, and lets a test publish its own. */
 class Broker {
   readonly published: NatsMessage[] = [];
   private readonly subscriptions: { subject: string; callback: Callback }[] = [];
@@ -52,7 +52,7 @@ const stillClock = (now = 1_000): Clock => ({
 });
 const never: Clock['after'] = () => () => {};
 
-/** Two ends of one link; `b` answers with what it heard. */
+/** Creates two connected transports, of which `b` echoes every request. */
 async function pair(
   ofA: Partial<NatsTransportOptions> = {},
   ofB: Partial<NatsTransportOptions> = {},
@@ -89,7 +89,7 @@ const secret = 'sixteen characters';
 const other = 'another secret here';
 
 describe('node traffic over NATS', () => {
-  it('refuses a frame of another cluster, history, sender or receiver, by name', async () => {
+  it('rejects a frame with the wrong cluster, incarnation, sender or receiver, and counts the reason', async () => {
     const cases: [Partial<NatsTransportOptions>, Partial<NatsTransportOptions>, string][] = [
       [
         { cluster: 'c2', subjects: { ...subjects, raft: (_c, n) => subjects.raft('c1', n) } },
@@ -108,12 +108,12 @@ describe('node traffic over NATS', () => {
     }
   });
 
-  it('takes a history that one side does not know yet for any', async () => {
+  it('accepts any incarnation while one side does not know its own', async () => {
     const { ask } = await pair({ incarnation: () => '' }, { incarnation: () => 'h1' });
     expect(ask('x')).toEqual(['x']);
   });
 
-  it('refuses what was meant for somebody else', async () => {
+  it('rejects a frame addressed to another node', async () => {
     const { broker, b, heard, ask } = await pair();
     ask('x');
     const [request] = broker.published;
@@ -124,7 +124,7 @@ describe('node traffic over NATS', () => {
     expect(b.stats().refused).toEqual({ receiver: 1 });
   });
 
-  it('refuses frames without an inbox to answer to, and inboxes under its own prefix', async () => {
+  it('rejects frames whose reply subject is not an inbox or is under its own prefix', async () => {
     const { broker, b, heard, ask } = await pair();
     ask('x');
     const { data } = broker.published[0] as NatsMessage;
@@ -136,11 +136,11 @@ describe('node traffic over NATS', () => {
     expect(b.stats().refused).toEqual({ reply: 4 });
   });
 
-  it('will not start with an inbox to which no other node would answer', async () => {
+  it('does not start with an inbox to which other nodes would not reply', async () => {
     await expect(pair({ inbox: 'metad.v1.inbox' })).rejects.toThrow('must start with _INBOX');
   });
 
-  it('refuses garbage and versions it does not know', async () => {
+  it('rejects malformed frames and unknown versions', async () => {
     const { broker, b, ask, heard } = await pair();
     ask('x');
     const subject = subjects.raft('c1', 'n2');
@@ -153,7 +153,7 @@ describe('node traffic over NATS', () => {
     expect(b.stats().refused).toEqual({ version: 1, malformed: 2 });
   });
 
-  it('accepts sealed frames of a known secret, the first or the second', async () => {
+  it('accepts frames signed with either of its secrets', async () => {
     for (const [ofA, ofB] of [
       [[secret], [secret]],
       [[secret], [secret, other]],
@@ -167,7 +167,7 @@ describe('node traffic over NATS', () => {
     }
   });
 
-  it('goes on while the secrets of one side after the other are replaced', async () => {
+  it('keeps working while the secrets are rotated on one side after the other', async () => {
     const { a, b, ask } = await pair({ secrets: [secret] }, { secrets: [secret] });
     const steps = [[secret, other], [other, secret], [other]];
     for (const secrets of steps) {
@@ -180,7 +180,7 @@ describe('node traffic over NATS', () => {
     expect(ask('x')).toEqual(['x']);
   });
 
-  it('refuses frames without seal, with another secret, or changed on the way', async () => {
+  it('rejects frames that are unsigned, signed with another secret, or modified', async () => {
     for (const secrets of [[], [other]]) {
       const { b, ask, heard } = await pair({ secrets }, { secrets: [secret] });
       ask('x');
@@ -196,7 +196,7 @@ describe('node traffic over NATS', () => {
     expect(b.stats().refused).toEqual({ signature: 1 });
   });
 
-  it('says once a minute that its secret is not that of the others', async () => {
+  it('warns once a minute that its secret differs from that of its peers', async () => {
     const faults: string[] = [];
     let ms = 0;
     const onFault = (fault: string): void => void faults.push(fault);
@@ -207,7 +207,7 @@ describe('node traffic over NATS', () => {
     expect(faults[0]).toMatch(/METAD_NODE_SECRET/);
   });
 
-  it('refuses a sealed frame that is played again', async () => {
+  it('rejects a replayed signed frame', async () => {
     const { broker, b, ask, heard } = await pair({ secrets: [secret] }, { secrets: [secret] });
     ask('x');
     broker.publish(broker.published[0] as NatsMessage);
@@ -215,7 +215,7 @@ describe('node traffic over NATS', () => {
     expect(b.stats().refused).toEqual({ replay: 1 });
   });
 
-  it('refuses counters from before it started, and tells the sender where to go on', async () => {
+  it('rejects counters from before it started, and tells the sender where to continue', async () => {
     const late = { clock: { ...stillClock(5_000), after: never } };
     const { b, ask, heard } = await pair({ secrets: [secret] }, { secrets: [secret], ...late });
     expect(ask('too low')).toEqual(['too low']);
@@ -225,7 +225,7 @@ describe('node traffic over NATS', () => {
     expect(b.stats().refused).toEqual({ replay: 1 });
   });
 
-  it('refuses an answer that belongs to another question', async () => {
+  it('rejects a reply that belongs to another request', async () => {
     const { broker, a, ask } = await pair({ secrets: [secret] }, { secrets: [secret] });
     const first = ask('x');
     const answer = broker.published[1] as NatsMessage;
@@ -238,7 +238,7 @@ describe('node traffic over NATS', () => {
     expect(a.stats().refused).toEqual({ replay: 1 });
   });
 
-  it('takes no responders for gone', async () => {
+  it('reports a peer as gone when NATS has no responders', async () => {
     const { broker, a } = await pair();
     const results: string[] = [];
     a.request(nodeName('n9'), Buffer.from('y'), 1_000, (failure) => results.push(`${failure}`));

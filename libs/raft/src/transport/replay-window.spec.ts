@@ -9,17 +9,17 @@ describe('replay window', () => {
     expect([101, 102, 103].map((counter) => window.accept(counter))).toEqual([false, false, false]);
   });
 
-  it('accepts what was overtaken, within the window', () => {
+  it('accepts reordered counters within the window', () => {
     const window = new ReplayWindow(0);
     expect(window.accept(1_000)).toBe(true);
     expect(window.accept(500)).toBe(true);
     expect(window.accept(500)).toBe(false);
     expect(window.accept(2_000)).toBe(true);
-    expect(window.accept(900)).toBe(false); // Too old to know.
+    expect(window.accept(900)).toBe(false); // The counter is older than the window.
     expect(window.accept(1_500)).toBe(true);
   });
 
-  it('never accepts the floor or below it', () => {
+  it('never accepts a counter at or below the floor', () => {
     const window = new ReplayWindow(1_000);
     expect(window.accept(1_000)).toBe(false);
     expect(window.accept(999)).toBe(false);

@@ -45,7 +45,7 @@ describe('the window of appends in flight', () => {
     );
   });
 
-  it('does not keep what was answered long ago', () => {
+  it('does not retain acknowledged batches', () => {
     const window = new Inflights(1_000, 1_000_000);
     for (let at = 1; at <= 500; at += 1) window.add(logIndex(at), 1);
     window.freeTo(logIndex(499));
@@ -54,7 +54,7 @@ describe('the window of appends in flight', () => {
     expect(window.count).toBe(0);
   });
 
-  it('refuses to be overfilled', () => {
+  it('throws when a batch is added to a full window', () => {
     const window = new Inflights(1, 500);
     window.add(logIndex(1), 1);
     expect(() => window.add(logIndex(2), 1)).toThrow('nothing is sent beyond the window');

@@ -13,8 +13,8 @@ const kind = fc.constantFrom(
 );
 const op = fc.record({ kind, at: fc.nat(40), hint: fc.nat(40) });
 
-describe('what a leader knows about a peer', () => {
-  it('never forgets a match, sends only what follows it, and can always go on', () => {
+describe('the replication progress of a peer', () => {
+  it('never lowers the match index, sends only later entries, and never gets stuck', () => {
     fc.assert(
       fc.property(fc.array(op, { maxLength: 60 }), (ops) => {
         const window = { inflightAppendsMax: 4, inflightBytesMax: 1_000 };
@@ -41,7 +41,7 @@ describe('what a leader knows about a peer', () => {
     );
   });
 
-  it('narrows down where the logs agree with every refusal that is not an old one', () => {
+  it('lowers the next index on every rejection that is not stale', () => {
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 60 }), fc.nat(60), (next, hint) => {
         const window = { inflightAppendsMax: 4, inflightBytesMax: 1_000 };

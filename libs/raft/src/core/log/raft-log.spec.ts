@@ -22,7 +22,7 @@ interface Write {
   readonly snapshot: SnapshotMeta | null;
 }
 
-/** The log under test beside a list that says what it should hold, and a disk that lags behind. */
+/** The log under test, a model of its expected entries, and a disk that lags behind. */
 class Bench {
   readonly stored = new MemoryLog(conf);
   readonly log = new RaftLog(this.stored, logIndex(0), logIndex(0), term(0));
@@ -92,7 +92,7 @@ class Bench {
       expect(read.length).toBeGreaterThan(0);
       from += read.length;
     }
-    // What is called stable is on disk, as it is in the log.
+    // Every stable entry must be on disk and equal to the entry in the log.
     for (const entry of model) {
       if (entry.index <= log.stableIndex) expect(this.stored.termAt(entry.index)).toBe(entry.term);
     }
@@ -119,13 +119,13 @@ function perform(bench: Bench, [what, a, b]: readonly [string, number, number]):
   if (what === 'finish') bench.finish();
   if (what === 'apply') bench.apply();
   if (what === 'commit') log.commitTo(logIndex(Math.min(log.commitIndex + a, log.lastIndex)));
-  // As a follower does: what it has is not installed again.
+  // Like a follower, skip a snapshot whose entries the log already has.
   const target = log.commitIndex + 1 + a;
   if (what === 'restore' && target > log.lastIndex) bench.restore(a);
 }
 
 describe('the log of a replica', () => {
-  it('holds what was appended, whatever is on disk, and calls stable only what is there', () => {
+  it('holds all appended entries, and marks only those on disk as stable', () => {
     fc.assert(
       fc.property(fc.array(op, { maxLength: 80 }), (ops) => {
         const bench = new Bench();
@@ -156,7 +156,7 @@ describe('the log of a replica', () => {
     );
   });
 
-  it('points, when logs conflict, at the last entry whose term is not too high', () => {
+  it('gives the last entry whose term is not too high as the conflict hint', () => {
     const bench = new Bench();
     bench.append(1, 3);
     bench.term = 4;
@@ -167,7 +167,7 @@ describe('the log of a replica', () => {
     expect(bench.log.conflictHint(logIndex(3), term(0))).toBe(0);
   });
 
-  it('knows nothing below a snapshot that is being installed', () => {
+  it('has no entries before a snapshot that is being installed', () => {
     const bench = new Bench();
     bench.append(1, 3);
     bench.restore(5);
@@ -177,7 +177,7 @@ describe('the log of a replica', () => {
     expect(bench.log.lastPending()).toBe(null);
   });
 
-  it('refuses what would break it', () => {
+  it('throws on operations that would break its invariants', () => {
     const bench = new Bench();
     bench.append(1, 3);
     expect(() => bench.log.append([entryAt(5, 1)])).toThrow('no holes');
@@ -190,7 +190,7 @@ describe('the log of a replica', () => {
     expect(() => bench.log.written(logIndex(3), term(1), logIndex(0))).toThrow('in the order');
   });
 
-  it('does not begin with less than it remembers to have committed or applied', () => {
+  it('throws at startup if the stored log ends before the commit or applied index', () => {
     const begin = (commit: number, applied: number) => (): RaftLog =>
       new RaftLog(new MemoryLog(conf), logIndex(commit), logIndex(applied), term(0));
     expect(begin(1, 0)).toThrow('reach its commit index');

@@ -20,7 +20,7 @@ const first: ConfState = {
   autoLeave: false,
 };
 
-/** Every subset that is a majority of each half. */
+/** Returns every subset that is a majority of both the incoming and the outgoing voters. */
 function quorumsOf(conf: ConfState): readonly ReadonlySet<NodeName>[] {
   const isMajority = (voters: readonly NodeName[], set: ReadonlySet<NodeName>): boolean =>
     voters.length === 0 || voters.filter((voter) => set.has(voter)).length * 2 > voters.length;
@@ -29,7 +29,7 @@ function quorumsOf(conf: ConfState): readonly ReadonlySet<NodeName>[] {
   }).filter((set) => isMajority(conf.voters, set) && isMajority(conf.votersOutgoing, set));
 }
 
-/** The configurations along a list of changes, refused ones left out. */
+/** Returns the configurations that a list of changes produces, skipping invalid changes. */
 function follow(changes: readonly ConfChange[]): readonly ConfState[] {
   const confs = [first];
   for (const next of changes) {
@@ -43,7 +43,7 @@ const isSortedSet = (list: readonly string[]): boolean =>
   list.every((name, at) => at === 0 || (list[at - 1] as string) < name);
 
 describe('membership changes', () => {
-  it('keep a quorum in common with the configuration before them', () => {
+  it('keep every quorum overlapping with those of the previous configuration', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 8 }), (changes) => {
         const confs = follow(changes);
@@ -59,7 +59,7 @@ describe('membership changes', () => {
     );
   });
 
-  it('leave a voter at all times, and nobody both voter and learner', () => {
+  it('always leave a voter, and never make a node both voter and learner', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 8 }), (changes) => {
         for (const conf of follow(changes)) {
@@ -87,7 +87,7 @@ describe('membership changes', () => {
     );
   });
 
-  it('end, after leaving, in the voters that were asked for', () => {
+  it('result in the requested voters after the joint configuration ends', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 2, maxLength: 5 }), (steps) => {
         const joint = changedConf(first, { steps, autoLeave: true });

@@ -14,7 +14,7 @@ const conf = (voters: string, learners = ''): ConfState => ({
   autoLeave: false,
 });
 
-/** The step from `from` to these voters, while these nodes are ready and those are down. */
+/** Computes the step from `from` to the wanted voters, given which nodes are ready or down. */
 function step(from: ConfState, voters: string, { ready = '', down = '', learners = '' }): string {
   const wanted = { voters: namesIn(voters), learners: namesIn(learners) };
   return told(
@@ -31,31 +31,31 @@ function told(next: NextStep): string {
   return next.change.steps.map(({ action, node }) => `${action} ${node}`).join(', ');
 }
 
-describe('the next step of a partition towards the members that it should have', () => {
-  it('lets those who come learn first, unless they are known to be down', () => {
+describe('the next membership step towards the wanted replicas', () => {
+  it('adds new members as learners first, unless they are known to be down', () => {
     expect(step(conf('a b c'), 'a b d', { ready: 'a b c' })).toBe('addLearner d');
     expect(step(conf('a b c'), 'a b c', { learners: 'd', down: 'd' })).toBe('wait for d');
   });
 
-  it('changes all voters at once, when those who are to vote are ready', () => {
+  it('changes all voters at once when the new voters are ready', () => {
     expect(step(conf('a b c', 'd'), 'a b d', { ready: 'a b c' })).toBe('wait for d');
     expect(step(conf('a b c', 'd'), 'a b d', { ready: 'a b d' })).toBe('addVoter d, remove c');
     const demoted = { ready: 'a b d', learners: 'c' };
     expect(step(conf('a b c', 'd'), 'a b d', demoted)).toBe('addVoter d, addLearner c');
   });
 
-  it('never leaves a partition to voters of whom too few are ready', () => {
+  it('waits if too few of the wanted voters are ready', () => {
     expect(step(conf('a b c'), 'a', { ready: 'b c' })).toBe('wait for a');
     expect(step(conf('a b c d'), 'a b c', { ready: 'a d' })).toBe('wait for b c');
     expect(step(conf('a b c d'), 'a b c', { ready: 'a b' })).toBe('remove d');
   });
 
-  it('lets go who should learn no more, and is settled then', () => {
+  it('removes unwanted learners and is then settled', () => {
     expect(step(conf('a b c', 'd'), 'a b c', { ready: 'a b c' })).toBe('remove d');
     expect(step(conf('a b c'), 'a b c', {})).toBe('settled');
   });
 
-  it('waits while a change is under way', () => {
+  it('waits while a change is in progress', () => {
     const joint = { ...conf('a b c'), votersOutgoing: namesIn('a b d') };
     expect(step(joint, 'a b c', { ready: 'a b c d' })).toBe('wait for ');
   });

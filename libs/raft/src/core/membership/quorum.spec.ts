@@ -22,13 +22,13 @@ const asMap = <T>(list: readonly T[]): Map<NodeName, T> =>
 const isMajority = (voters: readonly NodeName[], has: (voter: NodeName) => boolean): boolean =>
   voters.filter(has).length * 2 > voters.length;
 
-/** By the definition: a majority of each half. */
+/** Reference definition of a quorum: a majority of both the incoming and the outgoing voters. */
 const isQuorum = (state: ConfState, has: (voter: NodeName) => boolean): boolean =>
   isMajority(state.voters, has) &&
   (state.votersOutgoing.length === 0 || isMajority(state.votersOutgoing, has));
 
 describe('quorums', () => {
-  it('reach the largest value that a quorum has, and no larger one', () => {
+  it('yield the largest value that a quorum has reached', () => {
     fc.assert(
       fc.property(conf, values, (state, list) => {
         const peers = asMap(list);
@@ -39,7 +39,7 @@ describe('quorums', () => {
     );
   });
 
-  it('are won by a quorum of grants, lost when none is possible any more, else open', () => {
+  it('report an election as won, lost or pending according to the votes', () => {
     const votes = fc.array(fc.constantFrom(true, false, undefined), {
       minLength: names.length,
       maxLength: names.length,

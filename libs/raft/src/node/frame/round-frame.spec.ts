@@ -142,7 +142,7 @@ function read(frame: Uint8Array, said = beat): Item[] {
 }
 
 describe('a round frame', () => {
-  it('brings back every kind of message and notice', () => {
+  it('round-trips every kind of message and notice', () => {
     fc.assert(
       fc.property(fc.array(item, { maxLength: 30 }), (items) => {
         expect(read(write(items))).toEqual(items);
@@ -150,7 +150,7 @@ describe('a round frame', () => {
     );
   });
 
-  it('never fails but by DecodeError, whatever the bytes are', () => {
+  it('throws only DecodeError for arbitrary bytes', () => {
     fc.assert(
       fc.property(fc.array(item, { minLength: 1 }), fc.nat(), fc.nat(255), (items, at, value) => {
         const frame = write(items);
@@ -171,11 +171,11 @@ describe('a round frame', () => {
     expect(write(items).length - write([]).length).toBeLessThan(12);
   });
 
-  it('keeps its format: these bytes must be readable for ever', () => {
+  it('keeps its wire format compatible', () => {
     const marks = `${'07'.repeat(MARK_BYTES)}05000000${'09'.repeat(MARK_BYTES)}`;
     const items = '0102080700' + '0203070a' + '0304';
     const frame = Buffer.from(`010103efbeadde03b009${marks}${items}`, 'hex');
-    // Nodes of this age never gather leaderships, so nobody beside them does.
+    // The release that wrote these bytes never concentrates leaders, so its peers do not either.
     expect(read(frame, { ...beat, gathers: false })).toEqual([
       {
         tag: 'message',

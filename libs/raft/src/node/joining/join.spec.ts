@@ -17,42 +17,42 @@ const hello = (node: string, fields: Partial<Hello> = {}): Hello => ({
 });
 const disks = { n1: 'disk-of-n1', n2: 'disk-of-n2', n3: 'disk-of-n3' };
 const began = { disks, partitions: 8 };
-/** What a member says of a history that goes on. */
+/** Returns the handshake fields of a member of a running cluster. */
 const goingOn = (now: Disks, asOf = 9) => ({ hasLog: true, disks: now, began, asOf });
 
 describe('a node with an empty disk', () => {
-  it('begins a history when all initial members are empty and it is the first of them', () => {
+  it('bootstraps the cluster when all initial members are empty and it is first by name', () => {
     expect(judge(hello('n1'), [hello('n3'), hello('n2')])).toMatchObject({
       members: { disks },
       began: null,
     });
   });
 
-  it('leaves that to the first, so that no two histories begin', () => {
+  it('leaves bootstrapping to the first member, so that only one cluster forms', () => {
     expect(judge(hello('n2'), [hello('n1'), hello('n3')])).toBeNull();
   });
 
-  it('waits while one of them is silent: its disk may hold what was acknowledged', () => {
+  it('waits while an initial member is unreachable, because its disk may hold acknowledged data', () => {
     expect(judge(hello('n1'), [hello('n2')])).toBeNull();
     expect(judge(hello('n1'), [])).toBeNull();
   });
 
-  it('begins none that it is not an initial member of', () => {
+  it('does not bootstrap a cluster of which it is not an initial member', () => {
     expect(judge(hello('n0'), [hello('n1'), hello('n2'), hello('n3')])).toBeNull();
     expect(judge(hello('n0'), [hello('n1'), hello('n2')])).toBeNull();
   });
 
-  it('waits while a peer has a log and cannot tell yet whose it is', () => {
+  it('waits while a peer has a log but does not know its members yet', () => {
     expect(judge(hello('n1'), [hello('n2'), hello('n3', { hasLog: true })])).toBeNull();
   });
 
-  it('waits under a name that belongs to another disk, however few answer', () => {
+  it('waits if its name is registered with another disk, however few peers answer', () => {
     const own = hello('n3', { identity: 'an-empty-disk' });
     expect(judge(own, [hello('n2', goingOn(disks))])).toBeNull();
     expect(judge(hello('constructor'), [hello('n2', goingOn(disks))])).toBeNull();
   });
 
-  it('takes part where its disk belongs, and has never held anything', () => {
+  it('joins if its disk is registered and has never held data', () => {
     const first = hello('n1', { disks, began });
     expect(judge(hello('n3'), [first, hello('n2')])).toMatchObject({
       members: { disks },
@@ -60,7 +60,7 @@ describe('a node with an empty disk', () => {
     });
   });
 
-  it('takes part as a newcomer once it was admitted', () => {
+  it('joins as a new member once it is admitted', () => {
     const now = { ...disks, n3: 'an-empty-disk' };
     const own = hello('n3', { identity: 'an-empty-disk' });
     const behind = hello('n1', goingOn(disks, 3));
@@ -70,7 +70,7 @@ describe('a node with an empty disk', () => {
     });
   });
 
-  it('minds no other newcomer that was told of other members', () => {
+  it('ignores another joining node that is configured with different members', () => {
     const now = { ...disks, n4: 'disk-of-n4' };
     const other = hello('n5', { members: ['n1', 'n2', 'n3', 'n5'] });
     expect(judge(hello('n4'), [other, hello('n2', goingOn(now))])).toMatchObject({
@@ -79,7 +79,7 @@ describe('a node with an empty disk', () => {
     });
   });
 
-  it('waits while nobody can say how the history began', () => {
+  it('waits while no peer knows the bootstrap settings', () => {
     const restarting = { ...goingOn(disks), began: null };
     expect(judge(hello('n3'), [hello('n1', restarting)])).toBeNull();
   });
@@ -88,12 +88,12 @@ describe('a node with an empty disk', () => {
     [{ cluster: 'other' }, 'METAD_CLUSTER is metad here and other there'],
     [{ members: ['n1', 'n2'] }, 'METAD_MEMBERS is n1,n2,n3 here and n1,n2 there'],
     [{ partitions: 16 }, 'METAD_PARTITIONS is 8 here and 16 there'],
-  ])('refuses a peer that was configured otherwise, by name: %j', (fields, about) => {
+  ])('rejects a peer with a different configuration, and names the setting: %j', (fields, about) => {
     const refusal = new NotAdmitted(`n2 is configured for another cluster: ${about}`);
     expect(() => judge(hello('n1'), [hello('n2', fields)])).toThrow(refusal);
   });
 
-  it('begins by itself when it is the only member', () => {
+  it('bootstraps alone when it is the only member', () => {
     expect(judge(hello('n1', { members: ['n1'] }), [])).toMatchObject({
       members: { disks: { n1: 'disk-of-n1' } },
       began: null,
@@ -105,13 +105,13 @@ describe('a node with a log', () => {
   const old = hello('n3', { hasLog: true, asOf: 5 });
   const replaced = { ...disks, n3: 'another' };
 
-  it('is kept out when its disk was replaced, or it was removed', () => {
+  it('is rejected when its disk was replaced or it was removed', () => {
     expect(() => judge(old, [hello('n2', goingOn(replaced))], disks)).toThrow(/different disk/);
     const { n3: _gone, ...others } = disks;
     expect(() => judge(old, [hello('n2', goingOn(others))], disks)).toThrow(/it was removed/);
   });
 
-  it('believes its own log rather than a peer that was away', () => {
+  it('trusts its own log over a peer with an outdated member list', () => {
     const late = hello('n2', goingOn({ ...disks, n3: 'before' }, 4));
     expect(judge(old, [late], disks)).toMatchObject({ members: { disks }, began: null });
   });
@@ -130,16 +130,16 @@ describe('after a restore', () => {
     ...of('second', 'first'),
   });
 
-  it('the disks of before are kept out, however far they came', () => {
+  it('old disks are rejected, however long their logs are', () => {
     expect(() => judge(old('n2'), [old('n3'), restored], disks)).toThrow(/restored or recovered/);
   });
 
-  it('the new history minds none of them', () => {
+  it('the restored cluster ignores the old nodes', () => {
     const joined = judge(restored, [old('n2'), old('n3')], { n1: 'new' });
     expect(joined).toMatchObject({ members: { disks: { n1: 'new' } }, began: null });
   });
 
-  it('an empty disk joins the new history', () => {
+  it('an empty disk joins the restored cluster', () => {
     const now = { ...restored, disks: { n1: 'new', n2: 'empty' } };
     const own = hello('n2', { identity: 'empty' });
     expect(judge(own, [old('n3'), now])).toMatchObject({ members: { disks: now.disks }, began });

@@ -15,7 +15,7 @@ const led = (id: number, load = 0, candidates = [n1, n2, n3]) => ({
 const planTransfer = (...plan: Parameters<typeof planCountTransfer>) =>
   planCountTransfer(...plan) ?? planLoadTransfer(...plan);
 
-/** Lets every node plan in turn until nobody wants to move; returns the moves and the end state. */
+/** Lets every node plan in turn until no move is left. Returns the moves and the final state. */
 function settle(loads: readonly number[], leaderAt: number[]): { moves: number; leader: number[] } {
   const nodes = [n1, n2, n3];
   const leader = [...leaderAt];
@@ -44,12 +44,12 @@ function settle(loads: readonly number[], leaderAt: number[]): { moves: number; 
 }
 
 describe('leadership plan', () => {
-  it('moves a leadership from the fullest node to the emptiest', () => {
+  it('moves a leader from the node with the most to the node with the fewest', () => {
     const shares = [share(n1, 4), share(n2, 2), share(n3, 1)];
     expect(planTransfer(n1, shares, [led(7), led(8)])).toEqual({ partition: 7, to: n3 });
   });
 
-  it('gives nothing below the average, however empty another node is', () => {
+  it('gives away nothing at or below the average, however few leaders another node has', () => {
     const shares = [share(n1, 5), share(n2, 10), share(n3, 0)];
     expect(planTransfer(n1, shares, [led(7)])).toBeNull();
     expect(planTransfer(n2, shares, [led(8)])).toEqual({ partition: 8, to: n3 });
@@ -59,23 +59,23 @@ describe('leadership plan', () => {
     expect(planTransfer(n1, [share(n1, 2), share(n2, 1), share(n3, 1)], [led(1)])).toBeNull();
   });
 
-  it('gives nothing to a node whose replica is not caught up', () => {
+  it('transfers nothing to a node whose replica is not caught up', () => {
     const shares = [share(n1, 4), share(n2, 2), share(n3, 0)];
     expect(planTransfer(n1, shares, [led(1, 0, [n1, n2])])).toEqual({ partition: 1, to: n2 });
   });
 
-  it('moves load to a node that leads one less, but not for a small difference', () => {
+  it('moves load to a node with one leader fewer, but not for a small difference', () => {
     const busy = [share(n1, 2, 100), share(n2, 1, 10)];
     expect(planTransfer(n1, busy, [led(1, 50), led(2, 50)])).toEqual({ partition: 1, to: n2 });
     const close = [share(n1, 2, 100), share(n2, 1, 80)];
     expect(planTransfer(n1, close, [led(1, 50), led(2, 50)])).toBeNull();
   });
 
-  it('does not hand one heavy partition round in circles', () => {
+  it('does not move one heavy partition back and forth', () => {
     expect(planTransfer(n1, [share(n1, 1, 100), share(n2, 0, 0)], [led(1, 100)])).toBeNull();
   });
 
-  it('gathers on the node that leads most, by name among equals', () => {
+  it('concentrates leaders on the node that has the most, breaking ties by name', () => {
     const shares = [share(n1, 2), share(n2, 3), share(n3, 3)];
     expect(planGathering(n1, shares, [led(7)])).toEqual({ partition: 7, to: n2 });
     expect(planGathering(n3, shares, [led(8)])).toEqual({ partition: 8, to: n2 });
@@ -88,7 +88,7 @@ describe('leadership plan', () => {
     expect(planTransfer(n1, [share(n2, 0)], [led(1)])).toBeNull();
   });
 
-  it('always settles, with counts that differ by at most one', () => {
+  it('always converges to counts that differ by at most one', () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(100), fc.nat(2)), { minLength: 1, maxLength: 24 }),

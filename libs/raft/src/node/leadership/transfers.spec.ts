@@ -7,7 +7,7 @@ import { Transfers } from './transfers.js';
 
 const [n1, n2] = [nodeName('n1'), nodeName('n2')];
 
-/** One partition of a node that drains, and what its election looks like from there. */
+/** Sets up one partition of a draining node, with that node's view of the election. */
 class Stage {
   now = 0;
   readonly given: NodeName[] = [];
@@ -45,8 +45,8 @@ class Stage {
   }
 }
 
-describe('a farewell', () => {
-  it('lasts until what was given is taken: it may come back', async () => {
+describe('draining a node', () => {
+  it('waits until another node has taken over, because the election may fail', async () => {
     const stage = new Stage();
     let isOver = false;
     const farewell = stage.transfers
@@ -68,7 +68,7 @@ describe('a farewell', () => {
     await farewell;
   });
 
-  it('does not wait for ever for somebody to be elected', async () => {
+  it('does not wait forever for a new leader', async () => {
     const stage = new Stage();
     Object.assign(stage.partition, { role: 'follower', leader: null });
     let isOver = false;

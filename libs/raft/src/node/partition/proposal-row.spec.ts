@@ -24,7 +24,7 @@ function indexesOf(first: Proposal | null): number[] {
   return indexes;
 }
 
-describe('a row of proposals', () => {
+describe('a list of proposals', () => {
   it('behaves as a list sorted by index', () => {
     fc.assert(
       fc.property(fc.array(op, { maxLength: 100 }), (ops) => {
@@ -52,7 +52,7 @@ describe('a row of proposals', () => {
     );
   });
 
-  it('keeps the order in which proposals without an index came', () => {
+  it('keeps queued proposals in arrival order', () => {
     const row = new ProposalRow();
     const [a, b] = [proposalAt(0), proposalAt(0)];
     row.push(a);

@@ -30,7 +30,7 @@ function table(nodeMax = 100, partitionMax = 100) {
 }
 
 describe('proposals', () => {
-  it('tell the proposer of the very entry, and hand its attachment to apply', () => {
+  it('notify the proposer of the applied entry, and pass its attachment to apply', () => {
     const { proposals, propose, said, admission } = table();
     propose('a');
     propose('b');
@@ -42,7 +42,7 @@ describe('proposals', () => {
     expect([proposals.inFlight, admission.inFlight]).toEqual([1, 1]);
   });
 
-  it('say replaced when an entry of another term is applied at their index', () => {
+  it('are dropped as replaced when an entry of another term is applied at their index', () => {
     const { proposals, propose, said, admission } = table();
     propose('a');
     proposals.accepted(1, logIndex(5), term(1));
@@ -51,7 +51,7 @@ describe('proposals', () => {
     expect(admission.inFlight).toBe(0);
   });
 
-  it('follow two proposals at one index to the end of both', () => {
+  it('are both settled when two share an index', () => {
     const { proposals, propose, said, admission } = table();
     propose('old');
     proposals.accepted(1, logIndex(5), term(1));
@@ -63,14 +63,14 @@ describe('proposals', () => {
     expect([proposals.inFlight, admission.inFlight]).toEqual([0, 0]);
   });
 
-  it('are refused beyond the limit of the partition and of the node', () => {
+  it('are rejected beyond the partition limit and the node limit', () => {
     const narrow = table(100, 2);
     expect(['a', 'b', 'c'].map((name) => narrow.propose(name))).toEqual([true, true, false]);
     const busy = table(1, 100);
     expect(['a', 'b'].map((name) => busy.propose(name))).toEqual([true, false]);
   });
 
-  it('are dropped for certain while queued, and unknown once in the log', () => {
+  it('are definitely dropped while queued, and have an unknown outcome once in the log', () => {
     const { proposals, propose, said, admission } = table();
     propose('logged');
     proposals.accepted(1, logIndex(5), term(1));
@@ -82,7 +82,7 @@ describe('proposals', () => {
     expect([proposals.inFlight, admission.inFlight]).toEqual([0, 0]);
   });
 
-  it('end at their deadline', () => {
+  it('expire at their deadline', () => {
     const { proposals, propose, said } = table();
     propose('early', 10);
     propose('late', 20);
@@ -92,7 +92,7 @@ describe('proposals', () => {
     expect(said).toEqual(['early unknown', 'queued dropped overloaded null']);
   });
 
-  it('behind a snapshot are unknown', () => {
+  it('have an unknown outcome when a snapshot replaces their entries', () => {
     const { proposals, propose, said } = table();
     propose('a');
     propose('b');
@@ -102,7 +102,7 @@ describe('proposals', () => {
     expect(proposals.inFlight).toBe(1);
   });
 
-  it('are handed over in portions by count and bytes, at least one', () => {
+  it('are batched by count and bytes, with at least one per batch', () => {
     const { proposals, propose } = table();
     for (const name of ['aaaa', 'bbbb', 'cccc']) propose(name);
     expect(proposals.peek(2, 1_000)).toHaveLength(2);

@@ -49,12 +49,12 @@ async function logOf(last: number, lastTerm = 1): Promise<MemoryNodeLog> {
 interface Peer {
   readonly log: MemoryNodeLog;
   readonly conf: ConfState;
-  /** Where that was written, if it is known to be committed. */
+  /** The log index of the configuration, if it is known to be committed. */
   readonly settledIndex?: number;
 }
 
-// The replica on n1 is damaged; n2 and n3 answer it, each by a log and what it knows of members.
-describe('a refill', () => {
+// The replica on n1 is damaged. n2 and n3 answer it from their own logs and configurations.
+describe('replica recovery', () => {
   let own: MemoryNodeLog;
   let partition: Partition;
   let options: RaftNodeOptions;
@@ -149,10 +149,10 @@ describe('a refill', () => {
     setTerm = (own) => (at = term(own));
   });
 
-  it('of a newcomer raises no term that it cannot have voted in', async () => {
+  it('does not raise the term of a joining replica that cannot have voted in it', async () => {
     options = { ...options, members: () => [n1, n2, n3] };
     const terms: number[] = [];
-    // New; then after a crash in which it may have lost a vote of its own term, the newest.
+    // First a new replica, then one that crashed and may have lost a vote in the latest term.
     for (const own of [0, 3, 4]) {
       setTerm(own);
       refill = refillOf({ ...partition, reason: NEWCOMER } as Partition);
@@ -162,17 +162,17 @@ describe('a refill', () => {
     expect(terms).toEqual([4, 4, 5]);
   });
 
-  it('needs no answer of those that a committed change has left behind', async () => {
+  it('needs no answer from nodes that a committed change has removed', async () => {
     const later = conf([n1, n2, n4]);
     peers = new Map([n2, n4].map((name) => [name, { log: own, conf: later }]));
     await step();
-    expect(restarts).toEqual([]); // As far as anybody knows, n1 and n3 may have agreed on more.
+    expect(restarts).toEqual([]); // n1 and n3 may have committed more entries together.
     peers = new Map([n2, n4].map((name) => [name, { log: own, conf: later, settledIndex: 2 }]));
     await step();
     expect(restarts).toHaveLength(1);
   });
 
-  it('waits for a leader to bring what one that may be elected has', async () => {
+  it('waits for a leader to send the entries if a voter has them', async () => {
     await step();
     expect(restarts).toEqual([{ term: 1_004, floor: { index: 5, term: 1 } }]);
     await step(100);
@@ -180,12 +180,12 @@ describe('a refill', () => {
     expect(endOf(own).index).toBe(2);
   });
 
-  it('begins in a term that is durable, far above all others', async () => {
+  it('restarts in a durable term far above all others', async () => {
     await step();
     expect(hardStateOf(own)).toEqual({ term: 1_004, vote: null, commit: 1 });
   });
 
-  it('is whole with no more committed than its log was given', async () => {
+  it('completes with a commit index no higher than its stored log', async () => {
     await step();
     const { log } = peers.get(n2) as Peer;
     const entries = log.partition(p1).entries(logIndex(3), logIndex(6), 1_000) ?? [];
@@ -195,7 +195,7 @@ describe('a refill', () => {
     expect(healed?.commit).toBe(5);
   });
 
-  it('goes on from what it knows to be committed, applied or not', async () => {
+  it('continues from its known commit index, applied or not', async () => {
     own = await logOf(5);
     Object.assign(partition, { stored: own.partition(p1), appliedIndex: logIndex(0) });
     Object.assign(options, { log: own });
@@ -209,7 +209,7 @@ describe('a refill', () => {
     expect(endOf(own).index).toBe(9);
   });
 
-  it('goes on from what it has applied, where its commit index is of another log', async () => {
+  it('continues from its applied index if its commit index belongs to a different log', async () => {
     own = await logOf(5, 2);
     Object.assign(partition, { stored: own.partition(p1) });
     Object.assign(options, { log: own });
@@ -220,7 +220,7 @@ describe('a refill', () => {
     expect(endOf(own)).toEqual({ index: 9, term: 3 });
   });
 
-  it('begins nothing in a partition that has been stopped meanwhile', async () => {
+  it('does not restart a partition that has stopped meanwhile', async () => {
     const { append } = own;
     own.append = (...writes) => {
       partition.state = 'stopped';
@@ -230,7 +230,7 @@ describe('a refill', () => {
     expect(restarts).toEqual([]);
   });
 
-  it('takes over what only a learner has, from what it has applied on', async () => {
+  it('copies entries that only a learner has, starting after its applied index', async () => {
     peers.set(n2, { log: await logOf(9), conf: conf([n1, n3], [n2]) });
     await step();
     expect(tailsAsked[0]).toBe(2);
@@ -241,14 +241,14 @@ describe('a refill', () => {
     expect(failures).toEqual([]);
   });
 
-  it('would rather have a voter for the one with the most complete log', async () => {
+  it('prefers a voter as the holder of the most up-to-date log', async () => {
     peers.set(n2, { log: await logOf(4), conf: conf([n1, n3], [n2]) });
     await step();
     expect(restarts).toEqual([{ term: 1_004, floor: { index: 4, term: 1 } }]);
     expect(tailsAsked).toEqual([]);
   });
 
-  it('ends its part before it takes over a log, and only while nobody leads', async () => {
+  it('suspends the replica before copying a log, and only while there is no leader', async () => {
     await step();
     peers.set(n2, { log: await logOf(9), conf: conf([n1, n3], [n2]) });
     leader = n3;
@@ -257,7 +257,7 @@ describe('a refill', () => {
     leader = null;
     partition.openBatch = {} as Partition['openBatch'];
     await step(20);
-    expect(refill.isFilling).toBe(true); // A write of its core is still under way.
+    expect(refill.isFilling).toBe(true); // A write of the Raft core is still in progress.
     partition.openBatch = null;
     partition.state = 'installing';
     await step(20);
@@ -271,7 +271,7 @@ describe('a refill', () => {
     expect(restarts.at(-1)).toEqual({ term: 2_004, floor: { index: 9, term: 1 } });
   });
 
-  it('leaves its log as it is when the other one does not go on from it', async () => {
+  it('keeps its own log if the other log does not continue from it', async () => {
     const log = await logOf(9);
     const compacted = { ...base, index: logIndex(6), term: term(1) };
     log.compact(p1, compacted, logIndex(6));
@@ -281,7 +281,7 @@ describe('a refill', () => {
     expect(restarts).toHaveLength(1);
   });
 
-  it('takes no entry of a term above all that it was told of', async () => {
+  it('copies no entry whose term is above all reported terms', async () => {
     peers.set(n2, { log: await logOf(9, 8), conf: conf([n1, n3], [n2]) });
     await step();
     expect(tailsAsked.length).toBeGreaterThan(0);
@@ -289,7 +289,7 @@ describe('a refill', () => {
     expect(restarts).toHaveLength(1);
   });
 
-  it('passes a failure of the log on', async () => {
+  it('reports a log failure', async () => {
     peers.set(n2, { log: await logOf(9), conf: conf([n1, n3], [n2]) });
     own.append = () => Promise.reject(new LogFailure('no space left on device'));
     await step();

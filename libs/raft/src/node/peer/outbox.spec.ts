@@ -56,7 +56,7 @@ describe('an outbox', () => {
     expect(box.isEmpty).toBe(true);
   });
 
-  it('closes a frame at its target and goes on in the next, in order', () => {
+  it('closes a frame at its target size and continues in order in the next', () => {
     const { box, fill } = outbox();
     for (const index of [1, 2, 3, 4, 5]) box.post(p1, append(index, 400));
     const frames = [fill().messages, fill().messages];
@@ -72,7 +72,7 @@ describe('an outbox', () => {
     expect(fill(5_000, 5_000).messages).toEqual([append(2, 4_900)]);
   });
 
-  it('drops what no frame can hold, and has its core probe again', () => {
+  it('drops a message too large for any frame, and makes the core probe again', () => {
     const { box, fill, dropped } = outbox();
     box.post(p1, append(1, 6_000));
     expect(fill(5_000, 5_000).messages).toEqual([]);
@@ -80,7 +80,7 @@ describe('an outbox', () => {
     expect(dropped).toEqual([1]);
   });
 
-  it('drops appends beyond its bytes instead of growing', () => {
+  it('drops appends beyond its byte limit', () => {
     const { box, dropped } = outbox(1_000);
     for (let at = 0; at < 10; at += 1) box.post(p1, append(at + 1, 400));
     expect(box.gatheredBytes).toBeLessThanOrEqual(1_000);
@@ -88,7 +88,7 @@ describe('an outbox', () => {
     expect(box.dropped).toBe(8);
   });
 
-  it('leaves out the heartbeats that follow an append, for four ticks at most', () => {
+  it('skips the heartbeats that follow an append, for at most four ticks', () => {
     const { box, fill } = outbox();
     const sent = () => {
       box.post(p1, heartbeat(1));
@@ -103,7 +103,7 @@ describe('an outbox', () => {
     expect(sent()).toEqual(['heartbeat']);
   });
 
-  it('never leaves out a heartbeat that asks for a new confirmation of reads', () => {
+  it('never skips a heartbeat that starts a new ReadIndex round', () => {
     const { box, fill } = outbox();
     const asking = (readRound: number): Message => ({ ...heartbeat(1), readRound }) as Message;
     const sent = (message: Message) => {
@@ -116,7 +116,7 @@ describe('an outbox', () => {
     expect(sent({ ...asking(2), term: term(2) })).toBe(1);
   });
 
-  it('knows whether it holds answers only, which may ride on a reply', () => {
+  it('reports whether it holds only responses, which may be sent in a reply', () => {
     const { box, fill } = outbox();
     box.post(p1, answer);
     expect(box.isAnswersOnly).toBe(true);

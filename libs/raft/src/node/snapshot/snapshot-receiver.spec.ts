@@ -21,8 +21,8 @@ const snapshotAt = (index: number, chunks = 2): StoredSnapshot => ({
   checksum: index,
 });
 
-// A leader that dies in the middle of a transfer never says that it will not go on.
-describe('a receiver of snapshots', () => {
+// A leader that crashes during a transfer never cancels it.
+describe('a snapshot receiver', () => {
   let applied: number;
   let receiver: SnapshotReceiver;
   let received: number[];
@@ -53,18 +53,18 @@ describe('a receiver of snapshots', () => {
     });
   });
 
-  it('takes in four at a time', async () => {
+  it('accepts four transfers at a time', async () => {
     for (const partition of [1, 2, 3, 4]) expect(await offer(partition, 10)).toBe('next');
     expect(await offer(5, 10)).toBe('refused');
   });
 
-  it('gives up those whose replicas have caught up by their logs', async () => {
+  it('abandons transfers whose replicas have caught up from the log', async () => {
     for (const partition of [1, 2, 3, 4]) await offer(partition, 10);
     applied = 10;
     expect(await offer(5, 20)).toBe('next');
   });
 
-  it('gives up those that nobody has gone on with for long', async () => {
+  it('abandons transfers that have stalled', async () => {
     for (const partition of [1, 2, 3, 4]) await offer(partition, 10);
     let refused = 0;
     while ((await offer(5, 20)) === 'refused') refused += 1;
@@ -72,7 +72,7 @@ describe('a receiver of snapshots', () => {
     expect(refused).toBeLessThan(32);
   });
 
-  it('keeps one that goes on, however many others are offered', async () => {
+  it('keeps an active transfer, however many others are offered', async () => {
     for (const partition of [1, 2, 3, 4]) await offer(partition, 10);
     for (let turn = 0; turn < 10; turn += 1) await offer(5, 20);
     await put(1, 10, 0);
@@ -81,7 +81,7 @@ describe('a receiver of snapshots', () => {
     expect((await put(2, 10, 0)).status).toBe('refused');
   });
 
-  it('lets go of one that is complete too late', async () => {
+  it('discards a snapshot that is no longer needed when it completes', async () => {
     await offer(1, 10);
     await put(1, 10, 0);
     await put(1, 10, 1);

@@ -13,7 +13,7 @@ async function* imageChunks(): AsyncGenerator<Uint8Array> {
   yield Buffer.from('state');
 }
 
-describe('a snapshot of its own', () => {
+describe('a local snapshot', () => {
   let compacted: LogIndex[];
   let partition: Partition;
   let writer: SnapshotWriter;
@@ -58,13 +58,13 @@ describe('a snapshot of its own', () => {
     writer.maybeTake(partition);
   });
 
-  it('lets the log go as far as it covers', async () => {
+  it('compacts the log up to its index', async () => {
     finish();
     await settled();
     expect([compacted, partition.snapshotIndex, writer.failures]).toEqual([[12], 12, 0]);
   });
 
-  it('counts for nothing when a newer one was installed while it was written', async () => {
+  it('is ignored if a newer snapshot was installed while it was written', async () => {
     await settled();
     partition.snapshotIndex = logIndex(40);
     finish();
@@ -76,7 +76,7 @@ describe('a snapshot of its own', () => {
 describe('the voters of a partition', () => {
   const voters = [n1, nodeName('n2'), nodeName('n3')];
 
-  /** Indexes at which a node takes snapshots of an image that is worth `entries`. */
+  /** Returns the indexes at which a node takes snapshots that each cost as much as `entries`. */
   function taken(self: (typeof voters)[number], entries: number): number[] {
     const limits = { ...DEFAULT_NODE_LIMITS, snapshotEntries: 30, snapshotWritesMax: 0 };
     const writer = new SnapshotWriter({ self } as RaftNodeOptions, limits);
@@ -99,13 +99,13 @@ describe('the voters of a partition', () => {
     return found;
   }
 
-  it('take theirs in turns', () => {
+  it('take snapshots in turns', () => {
     const all = voters.flatMap((self) => taken(self, 0));
     expect(new Set(all).size).toBe(all.length);
     expect(all.length).toBeGreaterThan(60);
   });
 
-  it('let the log grow to the size of the image', () => {
+  it('wait until the log has grown to the cost of a snapshot', () => {
     const [first = 0, second = 0] = taken(n1, 100);
     expect(second - first).toBeGreaterThanOrEqual(100);
     expect(second - first).toBeLessThanOrEqual(200);
