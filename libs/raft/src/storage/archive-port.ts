@@ -1,33 +1,39 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { Entry } from '../core/index.js';
 
-/** A stretch of entries that the archive holds without a hole, both ends included. */
+/** A range of consecutive log entries that the archive holds. Both ends are inclusive. */
 export interface ArchiveRange {
   readonly first: LogIndex;
   readonly last: LogIndex;
 }
 
 /**
- * Committed entries that left the log, for rebuilds from the very beginning and for questions about
- * the past. A node archives what it compacts itself; what it received as a snapshot instead is a
- * gap here, which reading names and another node may fill.
+ * Stores committed entries after compaction removes them from the log, for rebuilds from the first
+ * entry and for history queries.
+ *
+ * A node archives only the entries that it compacts itself. Entries that it skipped by installing a
+ * snapshot leave a gap, which `read` reports and which another node's archive may cover.
  */
 export interface Archive {
-  /** The newest index held; 0 when there is none. */
+  /** Returns the highest archived index of the partition, or 0 if nothing is archived. */
   lastIndex(partition: PartitionId): LogIndex;
-  /** What is held, oldest first, neighbouring files joined: more than one range means gaps. */
+  /**
+   * Returns the archived index ranges, oldest first, with adjacent files merged. More than one
+   * range means that the archive has gaps.
+   */
   ranges(partition: PartitionId): readonly ArchiveRange[];
   /**
-   * Adds consecutive committed entries as one file, durable when it resolves. Fails without a
-   * trace: the entries are still in the log then, and may be written again.
+   * Archives consecutive committed entries as one file, which is durable when the promise resolves.
+   * A failed write leaves no file behind; the entries are still in the log and can be written
+   * again.
    */
   write(partition: PartitionId, runs: AsyncIterable<readonly Entry[]>): Promise<void>;
   /**
-   * Entries from `from` on, in order, to the end of what is held. Throws `ArchiveGap` where an
-   * entry is missing and `ArchiveCorruption` where bytes are damaged, after all that came before.
+   * Yields the archived entries in order, starting at index `from`. Throws `ArchiveGap` at a
+   * missing entry and `ArchiveCorruption` at damaged bytes, after yielding all earlier entries.
    */
   read(partition: PartitionId, from: LogIndex): AsyncGenerator<readonly Entry[]>;
-  /** Removes what the retention no longer keeps; returns the number of files. */
+  /** Deletes archive files older than the retention period and returns how many it deleted. */
   prune(): Promise<number>;
   stats(): ArchiveStats;
 }
@@ -37,7 +43,7 @@ export interface ArchiveStats {
   readonly bytes: number;
 }
 
-/** An entry that was asked for is not held, though later ones may be. */
+/** Thrown when a requested entry is not in the archive. Later entries may be present. */
 export class ArchiveGap extends Error {
   override readonly name = 'ArchiveGap';
 
@@ -45,15 +51,16 @@ export class ArchiveGap extends Error {
     readonly partition: PartitionId,
     /** The first index that is missing. */
     readonly missing: LogIndex,
-    /** The next index that is held; null when none is. */
+    /** The next archived index after the gap, or null if there is none. */
     readonly available: LogIndex | null,
   ) {
-    const next = available === null ? 'nothing after it is' : `the next is ${available}`;
+    const next =
+      available === null ? 'no later entry is archived' : `the next archived entry is ${available}`;
     super(`the archive of partition ${partition} does not hold entry ${missing}: ${next}`);
   }
 }
 
-/** Archived bytes are not what was written. */
+/** Thrown when an archive file is damaged. */
 export class ArchiveCorruption extends Error {
   override readonly name = 'ArchiveCorruption';
 }

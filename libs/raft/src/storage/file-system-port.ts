@@ -1,39 +1,39 @@
 /**
- * The little of a file system that storage needs. Adapters: the real one, and a simulated disk that
- * loses what was not synced, tears writes, flips bits, fills up and stalls. Paths are absolute.
- * Errors are thrown as they come (`code` as in Node: ENOSPC, EIO …).
+ * The file system operations that storage needs. There are two implementations: the real file
+ * system, and a simulated disk that loses unsynced data, tears writes, flips bits, fills up and
+ * stalls. Paths are absolute. Errors carry a Node.js `code` such as ENOSPC or EIO.
  */
 export interface FileSystem {
-  /** Makes a directory and those above it. Durable after `syncDirectory` of each one's parent. */
+  /** Creates a directory and its ancestors. Each is durable after `syncDirectory` on its parent. */
   ensureDirectory(path: string): void;
-  /** Names in a directory, sorted; empty when there is no such directory. */
+  /** Returns the sorted names in a directory, or an empty list if the directory does not exist. */
   list(path: string): string[];
   /**
-   * `create` makes an empty file in place of any old one, `write` opens one for both, `read`
-   * opens one for reading only. Throws ENOENT when there is none to open.
+   * Opens a file. Mode `create` replaces any existing file with an empty one. Modes `write` (read
+   * and write) and `read` (read only) throw ENOENT if the file does not exist.
    */
   open(path: string, mode: 'create' | 'write' | 'read'): DiskFile;
-  /** Atomic: readers see the old file or the new one. Durable after `syncDirectory`. */
+  /** Renames a file atomically. The rename is durable after `syncDirectory`. */
   rename(from: string, to: string): void;
-  /** Removes a file; nothing happens when there is none. Durable after `syncDirectory`. */
+  /** Removes a file if it exists. The removal is durable after `syncDirectory`. */
   remove(path: string): void;
   /** Makes creations, renames and removals in this directory durable. */
   syncDirectory(path: string): Promise<void>;
-  /** Bytes that this process may still write to the file system that holds `path`. */
+  /** Returns the bytes available to this process on the file system that contains `path`. */
   freeBytes(path: string): number;
   /**
-   * Takes a lock that dies with this process; returns its release. Throws `LockedError` when a
-   * living process holds it.
+   * Locks a directory until this process exits or calls the returned function. Throws `LockedError`
+   * if a live process holds the lock.
    */
   lock(path: string): () => void;
-  /** Who holds that lock, in words; null when nobody alive does. Changes nothing. */
+  /** Describes the live process that has locked the directory, or returns null. Writes nothing. */
   holder(path: string): string | null;
 }
 
 export interface DiskFile {
-  /** Writes all of `bytes` at `position`, or throws. Into the page cache: durable after a sync. */
+  /** Writes all of `bytes` at `position`, or throws. The data is durable only after a sync. */
   write(bytes: Uint8Array, position: number): void;
-  /** Fills `target` from `position`; returns the bytes read, fewer at the end of the file. */
+  /** Reads into `target` from `position`. Returns the bytes read, fewer at the end of the file. */
   read(target: Uint8Array, position: number): number;
   size(): number;
   truncate(size: number): void;
@@ -42,15 +42,15 @@ export interface DiskFile {
    * metadata and a sync of them costs one device write.
    */
   allocate(bytes: number): Promise<void>;
-  /** What was written is durable when this resolves. A rejection is final: never sync again. */
+  /** Makes all earlier writes durable. After a failed sync, never sync the file again. */
   sync(): Promise<void>;
-  /** The same on the calling thread: cheaper when the device is fast. */
+  /** Syncs the file on the calling thread, which is cheaper than `sync` on a fast device. */
   syncBlocking(): void;
-  /** Nothing but this may be called afterwards (`EBADF`); a second time it does nothing. */
+  /** Closes the file. Closing again does nothing; any other call afterwards throws EBADF. */
   close(): void;
 }
 
-/** Another living process uses this directory. Nothing was touched. */
+/** Thrown when another live process has locked the data directory. Nothing has been modified. */
 export class LockedError extends Error {
   override readonly name = 'LockedError';
 }
@@ -72,7 +72,7 @@ export function readWhole(fileSystem: FileSystem, path: string): Uint8Array | nu
   }
 }
 
-/** Puts a small file in place whole or not at all: temporary file, sync, rename, directory sync. */
+/** Writes a small file atomically and durably: temporary file, sync, rename, directory sync. */
 export async function writeWhole(
   fileSystem: FileSystem,
   directory: string,

@@ -1,35 +1,37 @@
-/** Identities of data directories, by the names of their nodes. */
+/** Maps each node name to the disk id (the identity of the data directory) of that node. */
 export type Disks = Readonly<Record<string, string>>;
 
-/** Who belongs to a cluster, as its own records say. */
+/** The members of a cluster and their disk ids, according to the cluster's member records. */
 export interface MemberList {
   readonly disks: Disks;
-  /** The entry of partition 0 up to which they are told; 0 where that is not known. */
+  /** The log index in partition 0 as of which this member list is current, or 0 if unknown. */
   readonly asOf: number;
-  /** The history that the entry belongs to; null where that is not known. */
+  /** The cluster incarnation to which the index `asOf` belongs, or null if unknown. */
   readonly incarnation: string | null;
-  /** Histories that this one goes back to. */
+  /** The earlier cluster incarnations from which this incarnation descends. */
   readonly former: readonly string[];
 }
 
 /**
- * The identity of a data directory: made at random with it, so that an emptied disk comes back as
- * another one. Votes and acknowledgements count for it, never for a name alone. Beside it stand the
- * disks of all members, from the moment on when this node takes part: until the cluster's own
- * records are applied they say who may speak.
+ * The identity of a data directory: a random id created with the directory, so that a wiped disk
+ * returns with a different id. Votes and acknowledgements count for a disk id, never for a node
+ * name alone.
+ *
+ * Once the node has joined a cluster, the disk ids of all members are stored with its own. They
+ * determine which peers are accepted until the cluster's member records have been applied.
  */
 export interface DiskIdentity {
   readonly own: string;
-  /** Null while this node has no part in any history. */
+  /** The stored member list, or null if this node has not joined a cluster yet. */
   readonly members: MemberList | null;
   /**
-   * Disks that were members' and never will be again, whatever an older list of members says: a
-   * log that is read again after a restart brings those back.
+   * Ids of disks that were permanently removed from the cluster. They stay excluded even if an
+   * older member list names them, as happens when the log is replayed after a restart.
    */
   readonly forgotten: ReadonlySet<string>;
   /**
-   * Durable when it resolves: before this node's first vote. Members of before those that it knows
-   * change nothing: a log that is read again tells of them.
+   * Stores a member list and removed disk ids durably. This must complete before the node's first
+   * vote. A list older than the stored one is ignored, because log replay reports old lists again.
    */
   remember(members: MemberList, forgotten?: readonly string[]): Promise<void>;
 }

@@ -1,128 +1,158 @@
+/**
+ * Defines the interface of a node's write-ahead log, which `wal/` implements on disk.
+ *
+ * Invariants:
+ * - An append with `sync` survives any crash once its promise has resolved.
+ * - Damaged records are never returned. A partition that may have lost an acknowledged record is
+ *   reported as corrupt, and must not vote or lead until it is refilled from its peers.
+ * - After a failed write or sync, every later append fails.
+ */
 import type { LogIndex, PartitionId, Term } from '@metad/foundation';
 import type { Entry, HardState, SnapshotMeta, StoredLog } from '../core/index.js';
 
-/** Said of a partition that is not in a log which has lost something: it may have been. */
+/**
+ * The damage reason for a partition that is absent from a log that has lost records. The lost
+ * records may have belonged to that partition.
+ */
 export const LOST = 'records of unknown partitions were lost in this log';
 
 /**
- * Said of a replica that came to a partition which others had before. It has forgotten nothing, but
- * knows nothing either: what is in its log may be long out of date, and so may its membership be.
+ * The damage reason for a replica that joins an existing partition. Such a replica has lost
+ * nothing, but its log and membership may be far out of date. This text is stored in the log and
+ * compared, so it must not change.
  */
 export const NEWCOMER = 'new here: it takes in what the others have';
 
 /**
- * What one partition adds to a durable write; it may be nothing. Order inside: snapshot,
- * truncation, entries, state.
+ * One partition's part of a log write, which may be empty. The parts are applied in this order:
+ * snapshot, truncation, entries, hard state.
  */
 export interface PartitionWrite {
   readonly partition: PartitionId;
   readonly hardState: HardState | null;
   /**
-   * Replaces the whole stored log, entries above its index too (a core that wants to keep those
-   * has them in `entries`). Its file is already durable.
+   * A snapshot that replaces the whole stored log, including entries above its index. To keep those
+   * entries, pass them again in `entries`. The snapshot file must already be durable.
    */
   readonly snapshot: SnapshotMeta | null;
-  /** Contiguous. A first index at or below the stored last index cuts the stored suffix first. */
+  /**
+   * Consecutive entries to append. Stored entries from their first index on are truncated first.
+   */
   readonly entries: readonly Entry[];
 }
 
-/** What recovery found of one partition. */
+/** The state of one partition after log recovery. */
 export interface RecoveredPartition {
   readonly partition: PartitionId;
   readonly hardState: HardState;
   readonly snapshot: SnapshotMeta;
   /**
-   * `sound`: serve. Else the stored log holds only what can be trusted, `hardState` has no vote and
-   * the highest term seen: neither vote nor lead, refill from peers, then `heal`.
+   * A `sound` partition can serve. For a `corrupt` one, the log holds only the trustworthy entries,
+   * and `hardState` has the highest term seen and no vote. It must not vote or lead until it is
+   * refilled from its peers and `heal` is called.
    */
   readonly state: 'sound' | 'corrupt';
-  /** What is lost, by file and offset; null when sound. */
+  /** Describes the damage, with file and offset. Null if the partition is intact. */
   readonly reason: string | null;
 }
 
-/** Where entries of one partition lie on disk, as plain data for another thread. */
+/** The disk locations of a range of one partition's entries, as plain data for another thread. */
 export interface EntryPlaces {
-  /** The directory of the segments. */
+  /** The directory that contains the log's segment files. */
   readonly directory: string;
-  /** The log's salt, which the checksums of records start from. */
+  /** The log's salt, which seeds the record checksums. */
   readonly salt: number;
   readonly partition: PartitionId;
-  /** Rows of `RecordSlots`. The first and last record may hold entries outside of the range. */
+  /**
+   * Record locations in the row format of `RecordSlots`. The first and last record may also hold
+   * entries outside the requested range.
+   */
   readonly records: Uint32Array;
 }
 
 /**
- * One write-ahead log per node for all partitions. Reads see what was given to `append` at once
- * (the tail is in memory); durability is known when the promise resolves. A failed write or fsync
- * rejects with `LogFailure` for ever after: the node must stop.
+ * A node's write-ahead log, shared by all its partitions. Appended entries are readable
+ * immediately, because the tail is in memory, and are durable when the promise of a synced `append`
+ * resolves. After a failed write or fsync every append rejects with `LogFailure`, and the node must
+ * stop.
  */
 export interface NodeLog {
-  /** Recovered partitions, sorted by id. Valid after open. */
+  /** Returns the partitions that were found when the log was opened, sorted by id. */
   recovered(): readonly RecoveredPartition[];
-  /** What opening found and did, for the operator. */
+  /** Returns what recovery found and repaired when the log was opened. */
   report(): RecoveryReport;
   /**
-   * Starts a partition that was not recovered, at index 0 or at a snapshot; with `damage` as one
-   * that must be refilled before it votes.
+   * Creates a partition that recovery did not find, starting at index 0 or at a snapshot. If
+   * `damage` is given, the partition must be refilled from its peers before it votes.
    */
   create(partition: PartitionId, snapshot: SnapshotMeta, damage?: string | null): void;
-  /** What a partition has lost: it must neither vote nor lead. Null when it is sound. */
+  /** Returns why a partition is corrupt and must not vote or lead, or null if it is intact. */
   damageOf(partition: PartitionId): string | null;
   /**
-   * Declares a damaged partition refilled: it holds again everything that it may ever have
-   * acknowledged, and `hardState.term` is above every term it may have voted in.
+   * Marks a corrupt partition as repaired. The partition must again hold every entry that it may
+   * have acknowledged, and `hardState.term` must exceed every term in which it may have voted.
    */
   heal(partition: PartitionId, hardState: HardState): Promise<void>;
   /**
-   * Declares a partition corrupt whose log can be read: it must be refilled like one that lost
-   * records. With `base`, because the log cannot be used from its beginning, all it holds goes.
+   * Marks a partition as corrupt although its log is readable, so that it must be refilled from its
+   * peers. If `base` is given, all its entries are discarded and the log restarts at that snapshot.
    */
   condemn(partition: PartitionId, base: SnapshotMeta | null, reason: string): Promise<void>;
-  /** How far this log is durable, in its own hand: for the other nodes, which say it back. */
+  /**
+   * Returns a durability mark: a signed token that says how far this log is durable. Peers store
+   * the mark and send it back, which reveals a disk that was rolled back.
+   */
   mark(): Uint8Array;
-  /** True when an earlier life of this log came further than what was there when it was opened. */
+  /**
+   * Returns true if this log issued the durability mark but no longer contains the marked write.
+   */
   hasLost(mark: Uint8Array): boolean;
   /**
-   * Such a mark has come back: the disk was put back as it was earlier, or forgot what it had
-   * synced. Every partition is corrupt, also one that is yet to be created.
+   * Marks every partition as corrupt, including those created later, because a peer returned a
+   * durability mark for a write that this log has lost. The disk was rolled back or lost synced
+   * data.
    */
   condemnAll(mark: Uint8Array, reason: string): Promise<void>;
-  /** The marks of other nodes, as `keepMarks` kept them last. */
+  /** Returns the durability marks of other nodes, as last stored by `keepMarks`. */
   keptMarks(): ReadonlyMap<string, Uint8Array>;
   keepMarks(marks: ReadonlyMap<string, Uint8Array>): Promise<void>;
-  /** The stored log of one partition; the same object on every call. */
+  /** Returns the stored log of one partition. Every call returns the same object. */
   partition(partition: PartitionId): StoredLog;
-  /** Where the entries [from, to] lie; null for a log in memory. */
+  /** Returns the disk locations of the entries [from, to], or null for an in-memory log. */
   places(partition: PartitionId, from: LogIndex, to: LogIndex): EntryPlaces | null;
   /** Writes all partitions' additions with one write and, if `sync`, one fdatasync. */
   append(writes: readonly PartitionWrite[], sync: boolean): Promise<void>;
   /**
-   * A snapshot at `snapshot.index` is durable: entries up to `upTo` ≤ its index may go. They go
-   * when the archive has them, so `firstIndex` may move later. Ask again after a restart.
+   * Allows the entries up to `upTo` to be discarded, because a durable snapshot covers them. They
+   * are discarded only after they are archived, so `firstIndex` may advance later. Repeat the call
+   * after a restart.
    */
   compact(partition: PartitionId, snapshot: SnapshotMeta, upTo: LogIndex): void;
-  /** Term of the last entry, or of the snapshot when there is none. */
+  /** Returns the term of the partition's last entry, or of its snapshot if it has no entries. */
   lastTerm(partition: PartitionId): Term;
   stats(): LogStats;
-  /** The soft limit of the disk is reached: refuse what grows state. Cheap; ends by itself. */
+  /**
+   * Returns true while the disk's soft limit is exceeded, in which case commands that grow the
+   * state must be rejected. The call is cheap, and the condition clears when space is freed.
+   */
   isStorageFull(): boolean;
   close(): Promise<void>;
 }
 
-/** What opening a log found and did. */
+/** The findings and repairs of log recovery at startup. */
 export interface RecoveryReport {
-  /** True when the directory was empty: under an old name, this node must not vote. */
+  /** True if the data directory was empty. A node that reuses an old name must then not vote. */
   readonly fresh: boolean;
   readonly segments: number;
   readonly records: number;
-  /** Bytes of a torn tail that were cut. */
+  /** Number of bytes discarded from an incomplete (torn) write at the end of the log. */
   readonly cutBytes: number;
   /**
-   * Records were lost that cannot be charged to a partition: one that is not recovered may have
-   * existed, so whatever is created now starts as corrupt.
+   * True if records were lost whose partition is unknown. A partition that recovery did not find
+   * may have existed, so every partition created from now on starts as corrupt.
    */
   readonly unattributed: boolean;
-  /** Damage and repairs in words. */
+  /** Human-readable descriptions of the damage found and the repairs made. */
   readonly findings: readonly string[];
 }
 
@@ -134,15 +164,17 @@ export interface LogStats {
   readonly segments: number;
   readonly bytesOnDisk: number;
   readonly tailBytes: number;
-  /** Bytes of entries that are still needed. */
+  /** Total size in bytes of the log entries that have not been compacted or truncated. */
   readonly liveBytes: number;
-  /** The soft limit of the disk is reached: refuse what grows state. Ends by itself. */
+  /** True while the disk's soft limit is exceeded and commands that grow the state are rejected. */
   readonly storageFull: boolean;
-  /** Why old entries cannot be archived or removed at present; null when they can. */
+  /**
+   * The error that currently prevents archiving or removing old entries, or null if there is none.
+   */
   readonly cleaningFault: string | null;
 }
 
-/** The log can no longer promise anything: a write or fsync failed. Fatal to the node. */
+/** Thrown when a write or fsync of the log has failed. The node must stop. */
 export class LogFailure extends Error {
   override readonly name = 'LogFailure';
 }

@@ -10,43 +10,50 @@ export interface StoredSnapshot {
   readonly checksum: number;
 }
 
-/** Snapshots of all partitions of a node; a snapshot is visible only when complete and durable. */
+/**
+ * Stores the snapshots of all partitions of a node. A snapshot becomes visible only when it is
+ * complete and durable.
+ */
 export interface SnapshotStore {
   latest(partition: PartitionId): StoredSnapshot | null;
   /**
-   * The newest retained one whose index is at most `atMost`: where a replay can begin. One that is
-   * seen to be damaged is passed over.
+   * Returns the newest retained snapshot whose index is at most `atMost`, as the starting point of
+   * a replay. Snapshots that are found to be damaged are skipped.
    */
   newestUpTo(partition: PartitionId, atMost: LogIndex): StoredSnapshot | null;
-  /** Streams chunks into a temporary file; visible after atomic rename and directory fsync. */
+  /** Writes a snapshot to a temporary file, then publishes it by rename and directory fsync. */
   write(
     partition: PartitionId,
     meta: SnapshotMeta,
     chunks: AsyncIterable<Uint8Array>,
   ): Promise<StoredSnapshot>;
   /**
-   * The body, chunk by chunk, each verified against its checksum, and all together at the end: use
-   * nothing of it before. Throws `SnapshotCorruption`.
+   * Yields a snapshot's chunks, verifying each chunk's checksum and finally the checksum of the
+   * whole body. Do not use the data until the iteration has ended. Throws `SnapshotCorruption`.
    */
   read(partition: PartitionId, index: LogIndex): AsyncIterable<Uint8Array>;
-  /** One raw chunk for transfer: verified bytes, or null when there is no such chunk. */
+  /** Returns one verified snapshot chunk for sending to a peer, or null if it does not exist. */
   readChunk(partition: PartitionId, index: LogIndex, chunk: number): Promise<Uint8Array | null>;
-  /** Begins or resumes the receipt of a snapshot; returns the number of chunks already held. */
+  /**
+   * Begins or resumes receiving a snapshot. The result's `held` counts the chunks already stored.
+   */
   receive(partition: PartitionId, snapshot: StoredSnapshot): Promise<SnapshotReceipt>;
-  /** Removes older snapshots than the newest `keep`. */
+  /** Deletes all snapshots of the partition except the newest `keep`. */
   prune(partition: PartitionId, keep: number): Promise<void>;
 }
 
 export interface SnapshotReceipt {
   readonly held: number;
   put(chunk: number, bytes: Uint8Array): Promise<void>;
-  /** Verifies the whole and makes it visible. Throws when the checksum does not match. */
+  /** Verifies the received snapshot and publishes it. Throws if the checksum does not match. */
   finish(): Promise<StoredSnapshot>;
-  /** Ends the receipt; `keep` leaves what has arrived for the next one of the same snapshot. */
+  /** Stops receiving the snapshot. With `keep`, the stored chunks remain for a later attempt. */
   abandon(keep?: boolean): Promise<void>;
 }
 
-/** A snapshot's bytes are not what was written. It must not be used; an older one may be. */
+/**
+ * Thrown when a snapshot is damaged and must not be used. An older snapshot may still be usable.
+ */
 export class SnapshotCorruption extends Error {
   override readonly name = 'SnapshotCorruption';
 }

@@ -14,11 +14,12 @@ import type { DiskFile } from '../file-system-port.js';
 import { checksum } from '../wal/format/checksum.js';
 
 /**
- * An archive file, version 1: a header, then blocks, each a run of entries compressed by raw
- * deflate. The file's name says what it holds; every block carries its checksum and its sizes.
+ * Archive file format, version 1: a header followed by blocks. Each block is a run of entries
+ * compressed with raw deflate, and carries its sizes and checksum. The file name gives the
+ * partition and the index range.
  *
- *   "METADARC" u16 version u32 partition
- *   block: u32 compressed bytes, u32 bytes, u32 CRC32C of both sizes and the compressed bytes
+ *     "METADARC" u16 version u32 partition
+ *     block: u32 compressed bytes, u32 bytes, u32 CRC32C of both sizes and the compressed bytes
  */
 const ARCHIVE_VERSION = 1;
 const HEADER_BYTES = 14;
@@ -29,7 +30,7 @@ const MAGIC = Uint8Array.from('METADARC', (letter) => letter.charCodeAt(0));
 
 const digits = (value: number): string => String(value).padStart(15, '0');
 
-/** What a file holds, and when it was written (milliseconds of the node's clock). */
+/** The index range of an archive file, and its write time in milliseconds on the node's clock. */
 interface ArchivedRange extends ArchiveRange {
   readonly partition: PartitionId;
   readonly writtenAt: number;
@@ -38,7 +39,7 @@ interface ArchivedRange extends ArchiveRange {
 export const archiveName = ({ partition, first, last, writtenAt }: ArchivedRange): string =>
   `p${partition}.${digits(first)}-${digits(last)}.${writtenAt}.arc`;
 
-/** What a file of the archive holds, by its name; null for any other file. */
+/** Parses the name of an archive file. Returns null if the name is not that of an archive file. */
 export function archivedIn(name: string): ArchivedRange | null {
   const match = /^p(\d+)\.(\d+)-(\d+)\.(\d+)\.arc$/.exec(name);
   if (match === null) return null;
@@ -62,7 +63,9 @@ export function archiveHeader(partition: PartitionId): Uint8Array {
   return writer.copy();
 }
 
-/** Compresses entries into one block. `raw` is scratch memory, in use until it resolves. */
+/**
+ * Compresses entries into one block. The scratch buffer `raw` is in use until the promise resolves.
+ */
 export async function packBlock(entries: readonly Entry[], raw: ByteWriter): Promise<Uint8Array> {
   raw.reset();
   writeEntries(raw, entries);
@@ -76,15 +79,15 @@ export async function packBlock(entries: readonly Entry[], raw: ByteWriter): Pro
   return block.view();
 }
 
-/** What the name of a file promises of its content. */
+/** The path of an archive file, with the partition and index range that its name declares. */
 interface ArchiveName extends ArchiveRange {
   readonly path: string;
   readonly partition: PartitionId;
 }
 
 /**
- * The runs of a file, block by block. Throws `ArchiveCorruption` at the first that is damaged, or
- * sound and not the one that belongs there, and where the file ends before its last entry.
+ * Yields the entries of an archive file, block by block. Throws `ArchiveCorruption` if a block is
+ * damaged or out of order, or if the file ends before its last entry.
  */
 export async function* readArchiveFile(
   file: DiskFile,

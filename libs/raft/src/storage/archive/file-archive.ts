@@ -18,7 +18,7 @@ interface ArchiveOptions {
   /** The node's data directory; the archive lives in `archive/` below it. */
   readonly directory: string;
   readonly clock: Clock;
-  /** For ever, or for so many milliseconds after an entry was archived. */
+  /** How long entries stay in the archive: 'keep' for ever, or a time in milliseconds. */
   readonly retention: 'keep' | number;
   readonly fileSystem?: FileSystem;
 }
@@ -30,14 +30,14 @@ interface ArchivedFile extends ArchiveRange {
 }
 
 /**
- * Opens the archive of a data directory. It is opened before the log that locks the directory, so
- * nothing is changed before the first write.
+ * Opens the archive of a data directory. This happens before the log locks the directory, so the
+ * archive modifies no file until its first write.
  */
 export function openArchive(options: ArchiveOptions): FileArchive {
   return new FileArchive(options.fileSystem ?? realFileSystem, options);
 }
 
-/** One file for each compaction: `p<partition>.<first>-<last>.<written at>.arc`. */
+/** An archive with one file per compaction, named `p<partition>.<first>-<last>.<time>.arc`. */
 class FileArchive implements Archive {
   private readonly directory: string;
   private readonly files = new Map<PartitionId, ArchivedFile[]>();
@@ -107,7 +107,7 @@ class FileArchive implements Archive {
     }
   }
 
-  /** What the last life was writing when it ended. */
+  /** Deletes temporary files that a previous process left in the archive directory. */
   private sweep(): void {
     this.fileSystem.ensureDirectory(this.directory);
     for (const name of this.fileSystem.list(this.directory)) {

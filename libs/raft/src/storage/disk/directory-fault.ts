@@ -6,15 +6,15 @@ type Known = readonly [code: DirectoryFault, what: string, remedy: string];
 const KNOWN: Readonly<Record<string, Known>> = {
   ENOSPC: ['NO_SPACE', 'its file system is full', 'free some space, then start again'],
   EDQUOT: ['NO_SPACE', 'its quota is used up', 'free some space, then start again'],
-  EACCES: ['NO_ACCESS', 'this process may not use it', 'check owner and permissions'],
-  EPERM: ['NO_ACCESS', 'this process may not use it', 'check owner and permissions'],
+  EACCES: ['NO_ACCESS', 'permission was denied', 'check owner and permissions'],
+  EPERM: ['NO_ACCESS', 'permission was denied', 'check owner and permissions'],
   EROFS: ['READ_ONLY', 'its file system is read-only', 'mount it writable'],
   ENOTDIR: ['NOT_A_DIRECTORY', 'a part of the path is a file', 'check METAD_DATA_DIR'],
-  EEXIST: ['NOT_A_DIRECTORY', 'a file is in its place', 'check METAD_DATA_DIR'],
-  EIO: ['DISK_FAULT', 'its disk reports an error', 'look at the system log; replace the disk'],
+  EEXIST: ['NOT_A_DIRECTORY', 'the path is a file, not a directory', 'check METAD_DATA_DIR'],
+  EIO: ['DISK_FAULT', 'its disk reports an error', 'look at the system log and replace the disk'],
 };
 
-/** The error's code as Node gives it, of the error itself or of what caused it. */
+/** Returns the Node.js error code (such as ENOSPC) of an error or of its cause. */
 function codeOf(fault: unknown): string | null {
   if (typeof fault !== 'object' || fault === null) return null;
   const { code, cause } = fault as NodeJS.ErrnoException;
@@ -22,8 +22,8 @@ function codeOf(fault: unknown): string | null {
 }
 
 /**
- * An error while a data directory is opened, in words for the operator: a `DirectoryError` for what
- * a machine can be out of or forbid, else the error as it came.
+ * Converts a system error from opening a data directory (disk full, no permission and so on) into a
+ * `DirectoryError` that tells the operator what to do. Returns other errors unchanged.
  */
 export function directoryFault(fault: unknown, directory: string): unknown {
   const known = KNOWN[codeOf(fault) ?? ''];
@@ -32,7 +32,7 @@ export function directoryFault(fault: unknown, directory: string): unknown {
   const detail = (fault as Error).message;
   return new DirectoryError(
     code,
-    `the data directory ${directory} cannot be opened: ${what} (${detail}). To do: ${remedy}`,
+    `the data directory ${directory} cannot be opened: ${what} (${detail}). To fix this, ${remedy}`,
     { cause: fault },
   );
 }

@@ -1,12 +1,15 @@
 import { checksum } from '../wal/format/checksum.js';
 import { readWhole, writeWhole, type FileSystem } from '../file-system-port.js';
 
-/** Whose data directory this is. Written once, in two copies; JSON, so that people can read it. */
+/**
+ * The contents of the file `metad.stamp`, which names the cluster and node that own a data
+ * directory. The file is written once, in two copies, as human-readable JSON.
+ */
 export interface DirectoryStamp {
   readonly format: number;
   readonly cluster: string;
   readonly node: string;
-  /** Seed of the checksums of this log: bytes of another log never pass. */
+  /** Random seed for this log's checksums, so that records of another log never validate. */
   readonly salt: number;
 }
 
@@ -24,7 +27,7 @@ export type DirectoryFault =
   | 'NOT_A_DIRECTORY'
   | 'DISK_FAULT';
 
-/** This directory is not one that this node may use, or can. No record was touched. */
+/** Thrown when a node cannot or must not use a data directory. No log record has been modified. */
 export class DirectoryError extends Error {
   override readonly name = 'DirectoryError';
 
@@ -56,12 +59,12 @@ function decode(bytes: Uint8Array): DirectoryStamp | null {
 
 interface FoundStamp {
   readonly stamp: DirectoryStamp | null;
-  /** Copies that exist, and those of them that are damaged. */
+  /** Number of stamp copies that exist. `damaged` counts those that fail their checksum. */
   readonly present: number;
   readonly damaged: number;
 }
 
-/** Reads the stamp from whichever copy is sound. */
+/** Reads the directory's stamp file from the first of its two copies that is intact. */
 export function readStamp(fileSystem: FileSystem, directory: string): FoundStamp {
   let stamp: DirectoryStamp | null = null;
   let present = 0;
@@ -90,47 +93,56 @@ export interface Owner {
   readonly node: string;
 }
 
-/** What holds whatever is lost: of a node's files nothing can be made anew. */
+/** Advice appended to errors about lost files in a data directory, which cannot be regenerated. */
 export const UNTIL_RESTORED =
-  'Until then leave the node stopped: the others serve on as long as they are a majority. If ' +
-  'there is nothing to put back, have it begin anew: remove the directory, start it, and run ' +
+  'Until then, leave the node stopped; the other nodes keep serving while they are a majority. ' +
+  'If you cannot restore it, remove the directory, start the node, and run ' +
   'metactl member replace <node>';
 
 const RESTORE_STAMP =
-  'put the file metad.stamp back, from the disk it was on or from any copy of the directory: it ' +
-  `never changes. ${UNTIL_RESTORED}`;
+  'restore the file metad.stamp from the original disk or from any copy of the directory (it ' +
+  `never changes). ${UNTIL_RESTORED}`;
 
-/** No copy of the stamp can be read, and there is a log: nobody may guess whose it is. */
+/**
+ * Creates the error for a directory that has a log but no readable stamp file. The owner of such a
+ * log is unknown and must not be guessed.
+ */
 export function lostStamp(found: FoundStamp, directory: string): DirectoryError {
   if (found.damaged > 0) {
     return new DirectoryError(
       'STAMP_DAMAGED',
-      `both copies of the stamp in ${directory} are damaged: ${RESTORE_STAMP}`,
+      `both copies of the stamp file in ${directory} are damaged: ${RESTORE_STAMP}`,
     );
   }
   return new DirectoryError(
     'NO_STAMP',
-    `${directory} holds a log but no stamp that says whose it is: ${RESTORE_STAMP}`,
+    `${directory} holds a log but no stamp file to identify its owner: ${RESTORE_STAMP}`,
   );
 }
 
-/** The stamp is written behind the first segment, so where it stands there was a log. */
+/**
+ * Creates the error for a directory that has a stamp file but no log. The stamp is written after
+ * the first segment, so the log must have existed.
+ */
 export function lostLog({ node }: DirectoryStamp, directory: string): DirectoryError {
   return new DirectoryError(
     'LOG_LOST',
-    `${directory} is that of node ${node} and its log is gone: it may have voted and ` +
-      'acknowledged what nobody remembers. Put log/ back from the disk it was on, or the whole ' +
-      'directory from a copy that was taken after the node had stopped for the last time: an ' +
-      `older one has forgotten what it voted and acknowledged since. ${UNTIL_RESTORED}`,
+    `${directory} belongs to node ${node}, but its log is gone, and with it the node's votes ` +
+      'and acknowledged writes. Restore log/ from the original disk, or restore the whole ' +
+      'directory from a copy taken after the node last stopped; an older copy lacks later ' +
+      `votes and writes. ${UNTIL_RESTORED}`,
   );
 }
 
-/** Throws `DirectoryError` unless the stamp is the owner's, as far as that is known. */
+/**
+ * Throws `DirectoryError` if the stamp has an unsupported format, or names a different cluster or
+ * node than `owner`. Fields that `owner` omits are not checked.
+ */
 export function checkStamp(stamp: DirectoryStamp, owner: Partial<Owner>, directory: string): void {
   if (stamp.format !== STAMP_FORMAT) {
     throw new DirectoryError(
       'OTHER_FORMAT',
-      `${directory} has format ${stamp.format}, this program knows ${STAMP_FORMAT}: ` +
+      `${directory} has format ${stamp.format}, but this version supports format ${STAMP_FORMAT}: ` +
         'start the version that wrote it',
     );
   }

@@ -7,13 +7,17 @@ import { DirectoryError, UNTIL_RESTORED } from './directory-stamp.js';
 import { realFileSystem } from './real-file-system.js';
 
 const NAME = 'identity';
-/** Beside it: the entry of partition 0 up to which that is told, and its histories. */
+/**
+ * Name of the file that records the index in partition 0, and the incarnations, to which the stored
+ * member list corresponds.
+ */
 const AS_OF = 'identity.as-of';
 const SHAPE = /^[0-9a-f]{24}\n([A-Za-z0-9_-]{1,64} [0-9a-f]{24}\n)*(![0-9a-f]{24}\n)*$/;
 
 /**
- * An identity in a file of the directory: its own, then a line for each member, then one with a `!`
- * for each disk that is a member's no more.
+ * Stores a disk identity in the data directory's `identity` file. The first line is this disk's id.
+ * One line per member follows, then one line starting with `!` per disk that has been removed from
+ * the cluster.
  */
 export class FileIdentity implements DiskIdentity {
   private constructor(
@@ -28,15 +32,18 @@ export class FileIdentity implements DiskIdentity {
     return this.known;
   }
 
-  /** Null where there is none. Throws `DirectoryError` when it is damaged, or cannot be read. */
+  /**
+   * Reads the identity file, or returns null if it does not exist. Throws `DirectoryError` if the
+   * file is damaged or unreadable.
+   */
   static read(directory: string, fileSystem: FileSystem = realFileSystem): FileIdentity | null {
     const text = textIn(directory, NAME, fileSystem);
     if (text === null) return null;
     if (!SHAPE.test(text)) {
       const message =
-        `${directory}/${NAME} is damaged: its first line must hold 24 hex digits. Put it back, ` +
-        'from the disk it was on or from any copy of the directory: that line never changes; ' +
-        `metactl log verify says what it was. ${UNTIL_RESTORED}`;
+        `${directory}/${NAME} is damaged: its first line must hold 24 hex digits. Restore the file ` +
+        'from the original disk or from any copy of the directory (that line never changes); ' +
+        `metactl log verify shows the expected value. ${UNTIL_RESTORED}`;
       throw new DirectoryError('IDENTITY_DAMAGED', message);
     }
     const [own = '', ...lines] = text.trimEnd().split('\n');
@@ -51,8 +58,9 @@ export class FileIdentity implements DiskIdentity {
   }
 
   /**
-   * Durable when it resolves. A log without an identity belongs to a disk that the others know:
-   * nobody may guess which. Throws `DirectoryError` then.
+   * Creates a random disk identity, which is durable when the promise resolves. Throws
+   * `DirectoryError` if the directory already has a log: the other nodes know that disk by an
+   * identity that must not be guessed.
    */
   static async make(
     directory: string,
@@ -60,8 +68,8 @@ export class FileIdentity implements DiskIdentity {
     fileSystem: FileSystem = realFileSystem,
   ): Promise<FileIdentity> {
     if (hasLog) {
-      const message = `${directory}/${NAME} is missing, and the log is there`;
-      const remedy = `metactl log verify says what it was. ${UNTIL_RESTORED}`;
+      const message = `${directory}/${NAME} is missing, although the directory holds a log`;
+      const remedy = `restore the file; metactl log verify shows the expected value. ${UNTIL_RESTORED}`;
       throw new DirectoryError('IDENTITY_DAMAGED', `${message}: ${remedy}`);
     }
     const own = randomBytes(12).toString('hex');
@@ -80,7 +88,7 @@ export class FileIdentity implements DiskIdentity {
     }
     this.forgotten = gone;
     if (ageOf(members) !== ageOf(known)) {
-      // Later, so that it never says too much.
+      // Write the index after the member list, so that it never overstates how recent the list is.
       await writeWhole(this.fileSystem, this.directory, AS_OF, Buffer.from(ageOf(members)));
     }
     this.known = members;
@@ -99,7 +107,7 @@ const linesOf = (members: MemberList | null): string =>
     .map((disk) => `${disk.join(' ')}\n`)
     .join('');
 
-/** Nothing where it is not known. */
+/** Formats the index and incarnations of a member list; returns '' if they are unknown. */
 const ageOf = (members: MemberList | null): string =>
   members === null || members.asOf === 0
     ? ''

@@ -4,10 +4,11 @@ import { hostname } from 'node:os';
 import { LockedError } from '../file-system-port.js';
 
 /**
- * A lock file with the identity of its holder: process id, the time that process started, and the
- * machine. Node has no flock; so a lock left behind by a crash is recognized because no process
- * with this id and start time lives. A holder on another machine (a shared volume) cannot be
- * checked: it counts as alive, and the message says which file to remove.
+ * The contents of a lock file: the holder's process id, process start time and host name.
+ *
+ * Node.js has no flock, so a lock left by a crash is detected by the absence of a process with that
+ * id and start time. A holder on another host (on a shared volume) cannot be checked. It is assumed
+ * to be alive, and the error message names the file to remove.
  */
 interface Holder {
   readonly pid: number;
@@ -16,7 +17,7 @@ interface Holder {
   readonly nonce: string;
 }
 
-/** When a process started, in the kernel's words; empty where /proc does not exist. */
+/** Returns a process's start time as given in /proc, or '' if /proc is not available. */
 function startOf(pid: number): string {
   try {
     const stat = fs.readFileSync(`/proc/${pid}/stat`, 'utf8');
@@ -50,13 +51,13 @@ function readHolder(path: string): Holder | null {
 
 const named = ({ pid, host }: Holder): string => `process ${pid} on ${host}`;
 
-/** The living process that holds the lock, in words; null when there is none. */
+/** Describes the live process that holds the lock file, or returns null if there is none. */
 export function lockHolder(path: string): string | null {
   const holder = readHolder(path);
   return holder !== null && isAlive(holder) ? named(holder) : null;
 }
 
-/** Takes the lock or throws `LockedError`; returns its release. */
+/** Acquires the lock file or throws `LockedError`. Returns a function that releases the lock. */
 export function lockWithFile(path: string): () => void {
   const self = {
     pid: process.pid,
@@ -76,7 +77,7 @@ export function lockWithFile(path: string): () => void {
   };
 }
 
-/** Links our file to the name of the lock: the kernel lets only one succeed. */
+/** Acquires the lock by hard-linking our file to its path, which only one process can do. */
 function claim(path: string, own: string, nonce: string): void {
   for (let attempt = 0; attempt < 3; attempt += 1) {
     try {
@@ -89,15 +90,15 @@ function claim(path: string, own: string, nonce: string): void {
     if (holder !== null && isAlive(holder)) throw locked(path, holder);
     putAside(path, holder, `${path}.stale.${nonce}`);
   }
-  throw new LockedError(`${path} changes hands while it is taken: try again`);
+  throw new LockedError(`cannot acquire the lock file ${path} because other processes keep taking it: try again`);
 }
 
-/** Removes a dead holder's lock, unless somebody else has replaced it meanwhile. */
+/** Removes a dead process's lock file, unless another process has replaced it meanwhile. */
 function putAside(path: string, dead: Holder | null, aside: string): void {
   try {
     fs.renameSync(path, aside);
   } catch {
-    return; // Somebody else put it aside first.
+    return; // Another process removed the stale lock first.
   }
   const moved = readHolder(aside);
   if (moved !== null && moved.nonce !== dead?.nonce && isAlive(moved)) fs.linkSync(aside, path);

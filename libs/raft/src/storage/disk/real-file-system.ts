@@ -6,7 +6,7 @@ import { lockHolder, lockWithFile } from './lock-file.js';
 const ZEROS = new Uint8Array(1024 * 1024);
 const OPEN_FLAGS = { create: 'w+', write: 'r+', read: 'r' } as const;
 
-/** A promise of one callback call of `node:fs`. */
+/** Wraps one callback-style call of `node:fs` in a promise. */
 function done(call: (callback: (fault: Error | null) => void) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     call((fault) => (fault === null ? resolve() : reject(fault)));
@@ -14,8 +14,8 @@ function done(call: (callback: (fault: Error | null) => void) => void): Promise<
 }
 
 /**
- * A closed file keeps no number: the kernel gives it to the next file, which a late call on this
- * one would write to, or close.
+ * An open file on the real file system. Closing it clears the descriptor, because the kernel reuses
+ * descriptor numbers and a late call would otherwise write to or close another file.
  */
 class RealFile implements DiskFile {
   constructor(private held: number | null) {}
@@ -77,7 +77,7 @@ class RealFile implements DiskFile {
   }
 }
 
-/** The machine's own file system. */
+/** The `FileSystem` implementation that uses `node:fs`. */
 export const realFileSystem: FileSystem = {
   ensureDirectory(path) {
     fs.mkdirSync(path, { recursive: true });

@@ -4,7 +4,7 @@ import type { FileSnapshotStore } from './file-snapshot-store.js';
 import { SnapshotCorruption } from '../snapshot-port.js';
 import type { SnapshotWriter } from './snapshot-writer.js';
 
-/** A snapshot that arrives in pieces, in order; what arrived survives a restart of the receiver. */
+/** Receives a snapshot chunk by chunk, in order. Received chunks survive a restart of this node. */
 export class FileSnapshotReceipt implements SnapshotReceipt {
   constructor(
     private readonly store: FileSnapshotStore,
@@ -17,11 +17,13 @@ export class FileSnapshotReceipt implements SnapshotReceipt {
     return this.writer.chunks;
   }
 
-  /** A chunk that is held already is ignored; one that leaves a hole is refused. */
+  /**
+   * Stores the next snapshot chunk. Ignores a duplicate and rejects a chunk that is out of order.
+   */
   async put(chunk: number, bytes: Uint8Array): Promise<void> {
     if (chunk < this.held) return;
     if (chunk > this.held || chunk >= this.expected.chunks) {
-      throw new RangeError(`chunk ${chunk} came where ${this.held} was expected`);
+      throw new RangeError(`received snapshot chunk ${chunk}, but expected chunk ${this.held}`);
     }
     await this.writer.add(bytes);
   }
@@ -36,8 +38,8 @@ export class FileSnapshotReceipt implements SnapshotReceipt {
     if (!same) {
       this.writer.abandon(false);
       throw new SnapshotCorruption(
-        `the snapshot of partition ${this.partition} at ${expected.meta.index} did not arrive ` +
-          `whole: ${arrived.chunks} of ${expected.chunks} chunks, ${arrived.bytes} of ` +
+        `the snapshot of partition ${this.partition} at index ${expected.meta.index} did not arrive ` +
+          `intact: received ${arrived.chunks} of ${expected.chunks} chunks and ${arrived.bytes} of ` +
           `${expected.bytes} bytes`,
       );
     }

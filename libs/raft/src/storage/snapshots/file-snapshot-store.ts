@@ -26,9 +26,9 @@ interface SnapshotStoreOptions {
 }
 
 /**
- * Opens the snapshots of a data directory, which the node's log has made and locked. Only headers
- * and footers are read: a damaged body is found when it is read. A file whose footer is damaged is
- * set aside as `….damaged`, and the one before it is the latest.
+ * Opens the snapshot store of a data directory that the log has already created and locked. Only
+ * headers and footers are read here, so a damaged body is detected later, on reading. A file with a
+ * damaged footer is renamed to `<name>.damaged`, and the previous snapshot becomes the latest.
  */
 export function openSnapshotStore(options: SnapshotStoreOptions): FileSnapshotStore {
   return new FileSnapshotStore(options.fileSystem ?? realFileSystem, options.directory);
@@ -36,12 +36,12 @@ export function openSnapshotStore(options: SnapshotStoreOptions): FileSnapshotSt
 
 export class FileSnapshotStore implements SnapshotStore {
   private readonly directory: string;
-  /** Indexes of the snapshots of each partition, rising. */
+  /** The log indexes of each partition's snapshots, in ascending order. */
   private readonly indexes = new Map<PartitionId, number[]>();
   private readonly newest = new Map<PartitionId, StoredSnapshot>();
   private temporaries = 0;
   private footer: { path: string; footer: SnapshotFooter } | null = null;
-  /** Files that could not be used, for the operator. */
+  /** Messages for the operator about snapshot files that could not be used. */
   readonly findings: string[] = [];
 
   constructor(
@@ -71,10 +71,10 @@ export class FileSnapshotStore implements SnapshotStore {
     else this.newest.set(partition, found);
   }
 
-  /** Such a file is never used again, and stays for whoever wants to know what happened to it. */
+  /** Renames a damaged snapshot file so that it is never used again but can still be examined. */
   private setAside(partition: PartitionId, index: number, fault: SnapshotCorruption): void {
     const path = this.pathOf(partition, index);
-    this.findings.push(`${fault.message}: set aside`);
+    this.findings.push(`${fault.message}; the file was renamed with the suffix .damaged`);
     this.fileSystem.rename(path, `${path}.damaged`);
     const indexes = this.indexes.get(partition) ?? [];
     indexes.splice(indexes.indexOf(index), 1);
@@ -133,7 +133,7 @@ export class FileSnapshotStore implements SnapshotStore {
     return this.publish(writer, partition, meta);
   }
 
-  /** Completes a snapshot that was written or received. */
+  /** Completes a written or received snapshot and makes it visible. */
   async publish(
     writer: SnapshotWriter,
     partition: PartitionId,

@@ -5,13 +5,13 @@ import { checksum } from '../wal/format/checksum.js';
 import { SnapshotCorruption, type StoredSnapshot } from '../snapshot-port.js';
 
 /**
- * A snapshot on disk, version 1: magic and version, then the chunks, then a footer that says what
- * they are, then the footer's length and CRC32C. All integers little-endian.
+ * Snapshot file format, version 1: a header, the chunks, a footer that describes them, and a
+ * trailer. All integers are little-endian.
  *
- *   "METADSNP" u16 version u32 partition
- *   chunk: u32 length, u32 CRC32C, bytes            (repeated)
- *   footer: meta, varint bytes, varint chunks, u32 CRC32C of the whole body, varint chunk lengths
- *   u32 footer length, u32 CRC32C of the footer
+ *     "METADSNP" u16 version u32 partition
+ *     chunk: u32 length, u32 CRC32C, bytes            (repeated)
+ *     footer: meta, varint bytes, varint chunks, u32 CRC32C of the body, varint chunk lengths
+ *     trailer: u32 footer length, u32 CRC32C of the footer
  *
  * The footer is written last, so a file that has one is complete.
  */
@@ -19,24 +19,24 @@ const SNAPSHOT_VERSION = 1;
 export const SNAPSHOT_HEADER_BYTES = 14;
 export const CHUNK_HEADER_BYTES = 8;
 const TRAILER_BYTES = 8;
-/** Start of a chunk's checksum, not 0: a hole of zeros must not read as empty chunks. */
+/** Seed of chunk checksums. It is not 0, so that a run of zeros does not parse as empty chunks. */
 const CHUNK_SEED = 0x6d65_7461;
 const MAGIC = Uint8Array.from('METADSNP', (letter) => letter.charCodeAt(0));
 
-/** An index in the name of a file: names sort as indexes do. */
+/** Pads a log index with zeros, so that file names sort in index order. */
 export const digits = (value: number): string => String(value).padStart(15, '0');
 
 export const snapshotName = (partition: PartitionId, index: number): string =>
   `p${partition}.${digits(index)}.snap`;
 
-/** What a snapshot is of, by the name of its file; null for any other file. */
+/** Parses a snapshot file name into partition and index. Returns null for any other name. */
 export function snapshotOf(name: string): { partition: PartitionId; index: LogIndex } | null {
   const match = /^p(\d+)\.(\d+)\.snap$/.exec(name);
   if (match === null) return null;
   return { partition: partitionId(Number(match[1])), index: logIndex(Number(match[2])) };
 }
 
-/** A chunk travels in one frame, so it has a limit. */
+/** Maximum size of a snapshot chunk, which must fit in one transport frame. */
 export const SNAPSHOT_CHUNK_BYTES_MAX = 512 * 1024;
 
 export interface SnapshotFooter {
@@ -59,7 +59,7 @@ export function chunkHeader(bytes: Uint8Array): Uint8Array {
   return writer.copy();
 }
 
-/** Footer and trailer. */
+/** Encodes the footer of a snapshot file, followed by the footer's length and checksum. */
 export function snapshotFooter(
   stored: StoredSnapshot,
   chunkLengths: readonly number[],
@@ -77,7 +77,7 @@ export function snapshotFooter(
   return writer.copy();
 }
 
-/** What the name of a file promises of its content. */
+/** The path of a snapshot file, with the partition and index that its name declares. */
 export interface SnapshotName {
   readonly path: string;
   readonly partition: PartitionId;
@@ -85,39 +85,39 @@ export interface SnapshotName {
 }
 
 /**
- * Reads header and footer. Throws `SnapshotCorruption` when they are not whole, or not those of the
- * snapshot that the file is named after.
+ * Reads the header and footer of a snapshot file. Throws `SnapshotCorruption` if they are damaged
+ * or do not match the partition and index in the file name.
  */
 export function readFooter(
   file: DiskFile,
   { path, partition, index }: SnapshotName,
 ): SnapshotFooter {
   const fail = (what: string): never => {
-    throw new SnapshotCorruption(`${what} in ${path}`);
+    throw new SnapshotCorruption(`cannot use the snapshot file ${path}: ${what}`);
   };
   const size = file.size();
-  const header = readAt(file, 0, SNAPSHOT_HEADER_BYTES) ?? fail('no header');
-  if (!MAGIC.every((byte, at) => header[at] === byte)) fail('no magic');
+  const header = readAt(file, 0, SNAPSHOT_HEADER_BYTES) ?? fail('its header is missing');
+  if (!MAGIC.every((byte, at) => header[at] === byte)) fail('it does not begin with the snapshot signature');
   const headerReader = new ByteReader(header, MAGIC.length);
   const version = headerReader.u16();
-  if (version !== SNAPSHOT_VERSION) fail(`unknown version ${version}`);
+  if (version !== SNAPSHOT_VERSION) fail(`its format version ${version} is not supported`);
   const of = headerReader.u32();
-  if (of !== partition) fail(`the snapshot of partition ${of}`);
-  const trailer = readAt(file, size - TRAILER_BYTES, TRAILER_BYTES) ?? fail('no trailer');
+  if (of !== partition) fail(`it belongs to partition ${of}, which does not match its name`);
+  const trailer = readAt(file, size - TRAILER_BYTES, TRAILER_BYTES) ?? fail('its trailer is missing');
   const trailerReader = new ByteReader(trailer);
   const length = trailerReader.u32();
-  const body = readAt(file, size - TRAILER_BYTES - length, length) ?? fail('no footer');
-  if (checksum(body, 0, length) !== trailerReader.u32()) fail('a damaged footer');
+  const body = readAt(file, size - TRAILER_BYTES - length, length) ?? fail('its footer is missing');
+  if (checksum(body, 0, length) !== trailerReader.u32()) fail('its footer is damaged');
   const reader = new ByteReader(body);
   const meta = readSnapshotMeta(reader);
-  if (meta.index !== index) fail(`the snapshot at ${meta.index}`);
+  if (meta.index !== index) fail(`it was taken at index ${meta.index}, which does not match its name`);
   const [bytes, chunks] = [reader.varint(), reader.varint()];
   const stored = { meta, bytes, chunks, checksum: reader.u32() };
   const chunkLengths = Array.from({ length: chunks }, () => reader.varint());
   return { stored, chunkLengths };
 }
 
-/** The body of the snapshot in this file, as `chunksOf` reads it. */
+/** Opens a snapshot file and yields its verified chunks. Throws `SnapshotCorruption`. */
 export function* readSnapshot(fileSystem: FileSystem, name: SnapshotName): Generator<Uint8Array> {
   const file = fileSystem.open(name.path, 'read');
   try {
@@ -127,7 +127,10 @@ export function* readSnapshot(fileSystem: FileSystem, name: SnapshotName): Gener
   }
 }
 
-/** The body, chunk by chunk. Throws `SnapshotCorruption`, the last time behind the last chunk. */
+/**
+ * Yields the chunks of an open snapshot file. Throws `SnapshotCorruption` at a damaged chunk, or
+ * after the last chunk if the checksum of the whole body does not match.
+ */
 export function* chunksOf(
   file: DiskFile,
   path: string,
@@ -144,13 +147,13 @@ export function* chunksOf(
     offset += CHUNK_HEADER_BYTES + chunk.length;
     sum = checksum(chunk, 0, chunk.length, sum);
   }
-  // Each chunk may be sound and still stand in the place of another.
+  // The checksum of the whole body detects chunks that are intact but in the wrong position.
   if (sum !== stored.checksum) {
-    throw new SnapshotCorruption(`the chunks are not those that were written in ${path}`);
+    throw new SnapshotCorruption(`the snapshot file ${path} is damaged: the checksum of its body does not match`);
   }
 }
 
-/** The chunk whose header stands at `offset`; null when it is not whole or not sound. */
+/** Reads the snapshot chunk at `offset`. Returns null if the chunk is incomplete or damaged. */
 export function readChunkAt(file: DiskFile, offset: number): Uint8Array | null {
   const header = readAt(file, offset, CHUNK_HEADER_BYTES);
   if (header === null) return null;

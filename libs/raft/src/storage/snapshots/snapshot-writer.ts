@@ -13,10 +13,10 @@ import {
   snapshotHeader,
 } from './snapshot-file.js';
 
-/** So much is written between syncs: the last one has little left to do. */
+/** A snapshot file is synced after this many bytes, so that the final sync is short. */
 const SYNC_EVERY_BYTES = 8 * 1024 * 1024;
 
-/** One snapshot on its way into a temporary file, chunk after chunk. */
+/** Writes one snapshot to a temporary file, chunk by chunk. */
 export class SnapshotWriter {
   private readonly lengths: number[] = [];
   private offset = SNAPSHOT_HEADER_BYTES;
@@ -42,7 +42,7 @@ export class SnapshotWriter {
     return new SnapshotWriter(fileSystem, directory, temporary, file);
   }
 
-  /** Goes on with a file left behind: keeps its chunks up to the first that is not whole. */
+  /** Reopens a partly written snapshot file and keeps its chunks up to the first damaged one. */
   static resume(
     fileSystem: FileSystem,
     directory: string,
@@ -50,7 +50,8 @@ export class SnapshotWriter {
     partition: PartitionId,
   ): SnapshotWriter {
     const file = fileSystem.open(`${directory}/${temporary}`, 'write');
-    file.write(snapshotHeader(partition), 0); // A crash may have kept the chunks and lost this.
+    // A crash may have kept the chunks but lost the header.
+    file.write(snapshotHeader(partition), 0);
     const writer = new SnapshotWriter(fileSystem, directory, temporary, file);
     for (;;) {
       const chunk = readChunkAt(file, writer.offset);
@@ -68,7 +69,7 @@ export class SnapshotWriter {
   async add(chunk: Uint8Array): Promise<void> {
     if (chunk.length > SNAPSHOT_CHUNK_BYTES_MAX) {
       throw new RangeError(
-        `a snapshot chunk of ${chunk.length} bytes is over ${SNAPSHOT_CHUNK_BYTES_MAX}`,
+        `a snapshot chunk of ${chunk.length} bytes exceeds the limit of ${SNAPSHOT_CHUNK_BYTES_MAX} bytes`,
       );
     }
     this.file.write(chunkHeader(chunk), this.offset);
@@ -87,12 +88,12 @@ export class SnapshotWriter {
     this.sum = checksum(chunk, 0, chunk.length, this.sum);
   }
 
-  /** What the chunks so far amount to. */
+  /** Returns the size, count and checksum of the chunks written so far. */
   summary(meta: SnapshotMeta): StoredSnapshot {
     return { meta, bytes: this.bytes, chunks: this.chunks, checksum: this.sum };
   }
 
-  /** Completes the file and makes it visible under its name, durably. */
+  /** Writes the footer, syncs the snapshot file, and durably renames it to `name`. */
   async publish(meta: SnapshotMeta, name: string): Promise<StoredSnapshot> {
     const stored = this.summary(meta);
     this.file.write(snapshotFooter(stored, this.lengths), this.offset);
@@ -103,7 +104,7 @@ export class SnapshotWriter {
     return stored;
   }
 
-  /** Closes the file; `keep` leaves it for a later resumption. */
+  /** Closes the unfinished snapshot file, and deletes it unless `keep` is set. */
   abandon(keep: boolean): void {
     this.file.close();
     if (!keep) this.fileSystem.remove(`${this.directory}/${this.temporary}`);

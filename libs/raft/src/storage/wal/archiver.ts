@@ -7,20 +7,21 @@ import type { PartitionLog } from './partition/partition-log.js';
 const RUN_BYTES = 256 * 1024;
 const RETRY_MS = 5000;
 
-/** Called when entries up to `upTo` are in the archive and may leave the log. */
+/** Called when the entries up to `upTo` are archived and can be removed from the log. */
 type Release = (log: PartitionLog, upTo: LogIndex) => void;
 
 /**
- * Passes committed entries to the archive before they leave the log, one partition at a time, in
- * the background. While that is under way, or fails, they stay in the log: a full archive disk
- * costs log space, never entries. A partition that asks again while it waits waits once.
+ * Copies committed entries to the archive before they are removed from the log. It works in the
+ * background, one partition at a time, and merges repeated requests for a waiting partition.
+ * Entries stay in the log until they are archived, so a full archive disk costs log space but never
+ * loses entries.
  */
 export class Archiver {
   private readonly wanted = new Map<PartitionLog, LogIndex>();
   private running: Promise<void> | null = null;
   private cancelRetry: (() => void) | null = null;
   private closed = false;
-  /** Why the archive takes nothing at present; null when it does. */
+  /** The error that made the last archiving attempt fail, or null if the attempt succeeded. */
   fault: string | null = null;
 
   constructor(

@@ -2,19 +2,22 @@ import type { Clock } from '@metad/foundation';
 import type { FileSystem } from '../file-system-port.js';
 
 export interface DiskLimits {
-  /** The log may take so many bytes before commands that grow state are refused; 0: no limit. */
+  /** Log size in bytes above which commands that grow the state are rejected. 0 means no limit. */
   readonly logBytesMax: number;
-  /** So many bytes must stay free on the file system. */
+  /** Minimum number of bytes that must stay free on the file system. */
   readonly freeBytesMin: number;
 }
 
 const MEASURE_EVERY_MS = 1000;
-/** Full ends when use is back at this part of the limit, so that it does not flicker. */
+/**
+ * A full disk counts as full until usage falls to this fraction of the limit, to avoid flapping.
+ */
 const RELIEF = 0.9;
 
 /**
- * Says when the disk is full enough to refuse growth, well before writes fail: what is left is for
- * deletes, administration, snapshots and compaction, which bring space back.
+ * Reports the disk as full well before writes fail, so that commands that grow the state can be
+ * rejected. The remaining space is for deletes, administration, snapshots and compaction, which
+ * free space.
  */
 export class DiskWatch {
   private full = false;
@@ -28,7 +31,7 @@ export class DiskWatch {
     private readonly logBytes: () => number,
   ) {}
 
-  /** Measures at most once a second; between that it answers from memory. */
+  /** Returns true if a disk limit is exceeded. The result is cached for one second. */
   isFull(): boolean {
     const now = this.clock.monotonic();
     if (now - this.measuredAt < MEASURE_EVERY_MS) return this.full;

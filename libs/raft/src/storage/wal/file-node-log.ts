@@ -25,7 +25,7 @@ import type { Segments } from './segments.js';
 import type { SyncPace } from './write/sync-pace.js';
 import type { TailBudget } from './partition/tail-budget.js';
 
-/** The parts a log is made of; `open-node-log.ts` puts them together. */
+/** The components of a `FileNodeLog`, which `openNodeLog` creates. */
 interface LogParts {
   readonly segments: Segments;
   readonly use: SegmentUse;
@@ -41,19 +41,19 @@ interface LogParts {
   readonly kept: KeptMarks;
   readonly disk: DiskWatch;
   readonly clock: Clock;
-  /** Null when nothing is archived: what is compacted is gone. */
+  /** The archive for compacted entries, or null if compacted entries are discarded. */
   readonly archive: Archive | null;
   readonly release: () => void;
 }
 
 /**
- * The log on disk. `append` encodes into the batch that gathers and moves the picture in memory
- * along, in one synchronous step; the batch writer makes it durable.
+ * The write-ahead log on disk. In one synchronous step, `append` encodes records into the open
+ * batch and updates each partition's in-memory state. `BatchWriter` then makes the batch durable.
  */
 export class FileNodeLog implements NodeLog {
   private entriesWritten = 0;
   private closed = false;
-  /** A partition that is created now may have existed: it starts corrupt. */
+  /** True if records of unknown partitions were lost, so that new partitions start as corrupt. */
   private mayHaveLost: boolean;
   private readonly archiver: Archiver | null;
   private readonly found: readonly RecoveredPartition[];
@@ -132,7 +132,8 @@ export class FileNodeLog implements NodeLog {
     if (lost === null) return;
     this.mayHaveLost = true;
     await Promise.all([...logs.keys()].map((partition) => this.condemn(partition, null, reason)));
-    // Behind that: if power fails before, the others say so again.
+    // Record the loss as handled only after the partitions are marked corrupt. If power fails
+    // before this write, the peers report the loss again.
     await writer.forgive(lost);
     marks.forgive(lost);
   }

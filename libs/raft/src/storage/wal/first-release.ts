@@ -4,9 +4,12 @@ import type { FileSystem } from '../file-system-port.js';
 import { readHeader, RecordHeader, RecordType, seedOf } from './format/record.js';
 import { listSegments, readSegmentHeader, SEGMENT_HEADER_BYTES, segmentName } from './segments.js';
 
-/** The body of a `batch` record had this length in release 12c62f1d, and is longer since. */
+/** Body length of a `batch` record in release 12c62f1d. Later releases write a longer body. */
 const OLD_BATCH_BODY_BYTES = 12;
-/** This much of each segment is searched, so that a damaged first batch does not hide the format. */
+/**
+ * Number of bytes searched in each segment, so that a damaged first batch does not hide the old
+ * format.
+ */
 const SEARCHED_BYTES = 64 * 1024;
 
 /**
@@ -48,7 +51,7 @@ function hasOldBatch(bytes: Uint8Array, seed: number): boolean {
   return false;
 }
 
-/** Returns no bytes for a segment that a running node has removed since it was listed. */
+/** Reads the start of a segment. Returns no bytes if a running node has just removed the file. */
 function readStart(fileSystem: FileSystem, path: string): Uint8Array {
   try {
     const file = fileSystem.open(path, 'read');

@@ -6,8 +6,9 @@ const NAME = 'marks';
 const LINE = new RegExp(`^([A-Za-z0-9_-]{1,64}) ([0-9a-f]{${2 * MARK_BYTES}})$`);
 
 /**
- * How far other nodes had come, in a file beside the log: a line each, name and mark. What of it is
- * damaged or lost is one witness less, and no fault.
+ * Stores the durability marks of other nodes in the file `marks`, one line of node name and mark
+ * each. A damaged or lost line is not an error: it only means that this node cannot help to detect
+ * a rollback of that peer's disk.
  */
 export class KeptMarks {
   marks: ReadonlyMap<string, Uint8Array>;

@@ -1,4 +1,4 @@
-/** Bytes that were acknowledged once read back differently. What depends on them must stop. */
+/** Thrown when an acknowledged log record is damaged. The partition that needs it must stop. */
 export class LogCorruption extends Error {
   override readonly name = 'LogCorruption';
 

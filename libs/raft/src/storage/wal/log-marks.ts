@@ -1,49 +1,55 @@
 import { createHmac, randomInt } from 'node:crypto';
 import { ByteWriter, MARK_AT, MARK_BYTES, u32At, u48At } from '../../codec/index.js';
 
-/** A life of the log lasts from one opening to the next; `from` is a batch of it. */
+/**
+ * Identifies a log session, which lasts from one opening of the log to the next, and one of its
+ * batches. `life` is the session's random id and `from` is the batch number.
+ */
 export interface LogLife {
   readonly from: number;
   readonly life: number;
 }
 
-/** What a log said of its lives when it was opened. */
+/** The earlier log sessions that recovery found when the log was opened. */
 export interface LogPast {
   readonly lastBatch: number;
-  /** Those that it holds batches of, with the first of them, oldest first. */
+  /** The sessions that have batches in the log, each with its first such batch, oldest first. */
   readonly lives: LogLife[];
-  /** Those that were lost and made good, with the last batch that was known of them. */
+  /** The lost sessions whose loss has been handled, each with its last known batch. */
   readonly forgiven: LogLife[];
 }
 
-/** A name for the life that begins now. */
+/** Returns a random id for a new log session. */
 export const newLife = (): number => randomInt(1, 0x1_0000_0000);
 
 /**
- * Makes the marks of one log, and knows them again. A mark names a batch and the life that wrote
- * it. A disk that was put back as it was earlier, or has lost what it had synced, hears of a batch
- * that its log does not have, or has from another life.
+ * Creates and checks the durability marks of one log. A mark names a batch and the log session that
+ * wrote it, and peers send it back later. If the disk was rolled back or lost synced data, a
+ * returned mark names a batch that the log lacks, or that a different session wrote.
  *
- * The seal is made with the log's salt, which never leaves its directory: nobody can talk a node
- * out of its log with a mark that it did not make.
+ * Marks are signed with the log's salt, which never leaves the data directory, so a forged mark
+ * cannot make a node treat its log as corrupt.
  */
 export class LogMarks {
   private newest: { batch: number; mark: Uint8Array } = { batch: -1, mark: new Uint8Array(0) };
 
-  /** `life` is the present one, which no batch names yet. */
+  /** `life` is the id of the current log session, which has not written a batch yet. */
   constructor(
     private readonly salt: number,
     private readonly life: number,
     private readonly past: LogPast,
   ) {}
 
-  /** The mark of a log that is durable up to this batch. */
+  /** Returns the mark which states that the log is durable up to `batch`. */
   of(batch: number): Uint8Array {
     if (this.newest.batch !== batch) this.newest = { batch, mark: this.make(batch) };
     return this.newest.mark;
   }
 
-  /** The batch that the mark names, if it is of this log and gone; else null. */
+  /**
+   * Returns the batch that a mark names if this log issued the mark and has lost the batch.
+   * Otherwise returns null.
+   */
   lostBatch(mark: Uint8Array): LogLife | null {
     const [life, from] = [u32At(mark, MARK_AT.life), u48At(mark, MARK_AT.batch)];
     if (life === this.life || this.isKnown(life, from)) return null;
@@ -51,7 +57,9 @@ export class LogMarks {
     return seal.equals(mark.subarray(MARK_AT.seal)) ? { from, life } : null;
   }
 
-  /** The loss is made good: nobody need hold it against this log again. */
+  /**
+   * Records that a loss has been handled, so that marks up to that batch are no longer reported.
+   */
   forgive(lost: LogLife): void {
     this.past.forgiven.push(lost);
   }
@@ -61,7 +69,7 @@ export class LogMarks {
     if (forgiven.some((one) => one.life === life && one.from >= batch)) return true;
     if (batch > lastBatch) return false;
     const writer = lives.findLast(({ from }) => from <= batch);
-    // What is older than all that is left of the log was lost to nobody.
+    // A batch older than the oldest remaining one was removed by compaction, not lost.
     return writer === undefined || writer.life === life;
   }
 

@@ -1,3 +1,13 @@
+/**
+ * Opens the write-ahead log of a node: locks the data directory, checks its owner, replays the
+ * segments and assembles a `FileNodeLog`. `format/record.ts` describes the file format.
+ *
+ * Invariants:
+ * - Directories are durable before any record is written in them.
+ * - The stamp file is written after the first segment, so a stamp without a log means that the log
+ *   was lost.
+ * - Every opening continues in a new segment, after syncing the recovered data.
+ */
 import { randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { Clock, PartitionId } from '@metad/foundation';
@@ -41,26 +51,26 @@ export interface NodeLogOptions extends Owner {
   readonly directory: string;
   readonly clock: Clock;
   readonly fileSystem?: FileSystem;
-  /** Default 64 MiB. */
+  /** Size of each segment file in bytes. The default is 64 MiB. */
   readonly segmentBytes?: number;
   /** Bytes of recent entries kept in memory, all partitions together. Default 2 MiB. */
   readonly tailBytesMax?: number;
   readonly syncMode?: SyncMode;
-  /** Takes committed entries before they leave the log; without one they are gone. */
+  /** Receives committed entries before compaction. Without an archive they are discarded. */
   readonly archive?: Archive;
-  /** When to report `storageFull`. Default: below 256 MiB free, whatever the log takes. */
+  /** Limits for reporting `storageFull`. The default is 256 MiB of free space and any log size. */
   readonly disk?: Partial<DiskLimits>;
 }
 
-/** Where log, snapshots and archive live in a data directory. */
+/** The subdirectories of a data directory. */
 const DATA_FOLDERS = ['log', 'snapshots', 'archive'];
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 const TAIL_BYTES_MAX = 2 * 1024 * 1024;
 const FREE_BYTES_MIN = 256 * 1024 * 1024;
 
 /**
- * Locks the directory, checks whose it is, recovers what it holds and opens it for writing.
- * Throws `LockedError`, `DirectoryError` or `UnknownLogFormat` before anything is changed.
+ * Locks the data directory, checks its owner, recovers the log and opens it for writing. Throws
+ * `LockedError`, `DirectoryError` or `UnknownLogFormat` before any record is modified.
  */
 export async function openNodeLog(options: NodeLogOptions): Promise<NodeLog> {
   try {
@@ -154,7 +164,10 @@ async function openLocked(
   });
 }
 
-/** The logs to go on with; what is new about their damage is stated in the first batch. */
+/**
+ * Finishes the recovery of each partition and returns the partition logs. Newly found damage is
+ * recorded in the first batch.
+ */
 function takeOver(
   found: Iterable<ReplayedPartition>,
   lost: boolean,
@@ -166,7 +179,8 @@ function takeOver(
     const { log } = replayed;
     const damaged = replayed.finish();
     if (replayed.isBeheaded) {
-      // As if it were not there: whoever creates it says whom to ask, and it starts damaged.
+      // Drop a partition whose state record is lost. It is created again later, with a membership
+      // supplied by the caller, and starts as corrupt.
       unattributed = true;
       continue;
     }
@@ -178,13 +192,13 @@ function takeOver(
 
 interface Claim {
   readonly stamp: DirectoryStamp;
-  /** Nobody has used the directory: the stamp is still to be written, behind the first segment. */
+  /** True if the directory is unused. Its stamp file must be written after the first segment. */
   readonly isNew: boolean;
-  /** A copy of the stamp is lost or damaged, and is to be written again. */
+  /** True if a copy of the stamp file is missing or damaged and must be rewritten. */
   readonly repaired: boolean;
 }
 
-/** Checks the stamp, or makes one for a directory that nobody has used. */
+/** Checks the directory's stamp file, or creates a new stamp if the directory is unused. */
 async function claimDirectory(
   options: NodeLogOptions,
   fileSystem: FileSystem,
@@ -207,13 +221,13 @@ async function claimDirectory(
   return { stamp, isNew: true, repaired: false };
 }
 
-/** Refusals to sync a directory which say that this process cannot have changed it either. */
+/** Error codes from syncing a directory which imply that this process cannot have modified it. */
 const FOREIGN = new Set(['EACCES', 'EPERM', 'EROFS', 'EINVAL']);
 
 /**
- * Makes the directories that records will lie in durable, up to the root: a synced file is lost
- * with a directory whose own name was not. What is made inside becomes durable with the stamp,
- * which is written behind it: so a directory with both copies of its stamp is whole.
+ * Creates the data directory's subdirectories and syncs its ancestors up to the root, because a
+ * synced file is lost if its directory's entry was not synced. The subdirectories become durable
+ * when the stamp file is written afterwards, so a directory with both stamp copies is complete.
  */
 async function anchor(fileSystem: FileSystem, directory: string): Promise<void> {
   for (const folder of DATA_FOLDERS) fileSystem.ensureDirectory(`${directory}/${folder}`);
@@ -226,8 +240,8 @@ async function anchor(fileSystem: FileSystem, directory: string): Promise<void> 
 }
 
 /**
- * Makes the files say what recovery decided: leftovers go, and what was read is durable, since the
- * next batch will claim so. Returns where the log ends.
+ * Applies the result of recovery to the segment files: deletes leftover files and syncs the
+ * recovered data, because the next batch will declare it durable. Returns the end of the log.
  */
 async function settleSegments(
   result: ReplayResult,
@@ -235,8 +249,9 @@ async function settleSegments(
   fileSystem: FileSystem,
   directory: string,
 ): Promise<Position> {
-  // Newest first, each removal durable before the next: a gap would look like a lost segment. One
-  // stays until the next to be written takes its place: a stamped directory is never without.
+  // Remove the newest first and sync each removal, because a gap would look like a lost segment. In
+  // an empty log, segment 1 stays until it is replaced, because a directory with a stamp file must
+  // always have a segment.
   const first = result.segments.length > 0 ? null : 1;
   for (const sequence of [...result.leftovers].reverse()) {
     if (sequence === first) continue;
@@ -255,7 +270,7 @@ async function settleSegments(
     : { segment: newest.sequence, offset: newest.end };
 }
 
-/** Frees what the newest segment of the last life has not used. */
+/** Truncates the last recovered segment to free its unused space. */
 function cutTail(result: ReplayResult, segments: Segments): void {
   const newest = result.segments.at(-1);
   if (newest === undefined) return;

@@ -15,21 +15,25 @@ import type { Slot } from './partition/record-slots.js';
 import type { Segments } from './segments.js';
 
 const WINDOW_BYTES = 256 * 1024;
-/** Reading so many bytes costs about as much as asking for them. */
+/**
+ * Largest gap between two records that still triggers read-ahead. Reading this many extra bytes
+ * costs about as much as one more system call.
+ */
 const GAP_BYTES_MAX = 8 * 1024;
 
 /**
- * Reads records back, each checked again. A reader that goes forward through a segment that its
- * partition has nearly for itself finds its next record in the window read last. Where records of
- * many partitions lie between, only the record is read: else each partition's reader would read all
- * of the log. What is read lies before the written end of its segment, where bytes never change.
+ * Reads log records from disk and verifies their checksums.
+ *
+ * When consecutive reads are close together, the reader reads ahead into a window. When records of
+ * many partitions are interleaved, it reads only the requested record, because otherwise each
+ * partition would read the whole log. The window covers only written bytes, which never change.
  */
 export class RecordReader implements RecordSource {
   private window = new Uint8Array(0);
   private windowSegment = -1;
   private windowFrom = 0;
   private windowTo = 0;
-  /** Where the record handed out last ends, in the window's segment. */
+  /** Offset in the window's segment at which the last returned record ends. */
   private recordTo = 0;
   private readonly header = new RecordHeader();
   private readonly reader = new ByteReader(new Uint8Array(0));
@@ -57,7 +61,7 @@ export class RecordReader implements RecordSource {
     return new LogCorruption(file, slot.offset, 'a record is damaged');
   }
 
-  /** Brings the record into the window; returns where it starts there. */
+  /** Loads a record into the read window if necessary, and returns its offset in the window. */
   private load(slot: Slot): number {
     const held =
       slot.segment === this.windowSegment &&

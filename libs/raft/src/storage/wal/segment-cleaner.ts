@@ -8,20 +8,20 @@ import { Slot } from './partition/record-slots.js';
 import type { SegmentUse } from './partition/segment-use.js';
 import type { Segments } from './segments.js';
 
-/** Segments that may hold nothing useful before live records are moved to set them free. */
+/** Number of segments of extra space tolerated before live records are copied to free old ones. */
 const SLACK_SEGMENTS = 4;
 const MOVE_BYTES = 1024 * 1024;
 
 /**
- * Removes old segments. One goes when nobody needs it; and when most of the log is dead weight
- * behind one that an idle partition holds, that partition's few live records are written again at
- * the head of the log. So the log takes at most about twice its live bytes and a few segments.
+ * Removes old log segments that have no live records. If an idle partition keeps an old segment
+ * alive while most of the log is dead data, its live records are copied to the end of the log
+ * first. The log therefore takes at most about twice its live bytes plus a few segments.
  */
 export class SegmentCleaner {
   private running: Promise<void> | null = null;
   private again = false;
   private readonly slot = new Slot();
-  /** Why cleaning stopped: the log goes on, but its old segments stay. */
+  /** The error that stopped segment cleaning, or null. The log keeps working but is not trimmed. */
   fault: string | null = null;
 
   constructor(
@@ -33,7 +33,7 @@ export class SegmentCleaner {
     private readonly partitions: ReadonlyMap<PartitionId, PartitionLog>,
   ) {}
 
-  /** Looks for work, in the background, once at a time. */
+  /** Starts a cleaning pass in the background, or schedules another one if a pass is running. */
   wake(): void {
     this.again = true;
     this.running ??= this.run().finally(() => {
@@ -66,7 +66,8 @@ export class SegmentCleaner {
   private async cleanOldest(): Promise<void> {
     const oldest = this.segments.oldestSequence();
     for (const log of [...this.partitions.values()]) await this.moveOut(log, oldest);
-    // What made the segment superfluous must be durable before its removal, and that it is.
+    // Before the segment is removed, the records that supersede it must be durable, and so must a
+    // batch which states that it is no longer needed.
     this.segments.neededFrom = oldest + 1;
     await this.writer.confirm();
     if (this.use.isNeeded(oldest)) return;

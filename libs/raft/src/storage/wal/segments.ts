@@ -11,27 +11,27 @@ const SUFFIX = '.log';
 export const segmentName = (sequence: number): string =>
   `${String(sequence).padStart(12, '0')}${SUFFIX}`;
 
-/** The number of the segment in a file of this name; null for any other file. */
+/** Parses the segment number from a file name. Returns null if the file is not a segment. */
 function segmentNumber(name: string): number | null {
   const match = /^(\d{12})\.log$/.exec(name);
   return match === null ? null : Number(match[1]);
 }
 
-/** Numbers of the segments in a directory, rising. */
+/** Returns the numbers of the segments in a directory, in ascending order. */
 export const listSegments = (fileSystem: FileSystem, directory: string): number[] =>
   fileSystem
     .list(directory)
     .map(segmentNumber)
     .filter((number) => number !== null);
 
-/** What stands in the first 64 bytes of a segment. */
+/** The fields of the 64-byte header of a segment file. */
 interface SegmentHeader {
   readonly version: number;
   readonly sequence: number;
   readonly salt: number;
 }
 
-/** Magic, version, number, salt, CRC32C of all that; the rest of 64 bytes is zero. */
+/** Encodes a segment header: magic, version, number, salt and CRC32C, zero-padded to 64 bytes. */
 export function writeSegmentHeader(header: SegmentHeader): Uint8Array {
   const writer = new ByteWriter(SEGMENT_HEADER_BYTES);
   writer.raw(MAGIC);
@@ -43,7 +43,7 @@ export function writeSegmentHeader(header: SegmentHeader): Uint8Array {
   return writer.copy();
 }
 
-/** The header, of whatever version; null when these bytes are none. */
+/** Decodes a segment header of any format version. Returns null if the header is invalid. */
 export function readSegmentHeader(bytes: Uint8Array): SegmentHeader | null {
   if (bytes.length < SEGMENT_HEADER_BYTES) return null;
   const reader = new ByteReader(bytes, MAGIC.length);
@@ -52,7 +52,7 @@ export function readSegmentHeader(bytes: Uint8Array): SegmentHeader | null {
   return MAGIC.every((byte, at) => bytes[at] === byte) ? header : null;
 }
 
-/** Prepared, and never written to. */
+/** Returns true if a segment file was preallocated but never written. */
 export function isBlankSegment(
   fileSystem: FileSystem,
   directory: string,
@@ -70,22 +70,23 @@ export function isBlankSegment(
 export interface Segment {
   readonly sequence: number;
   readonly file: DiskFile;
-  /** Bytes that hold records; what lies behind is zeros. */
+  /** Offset at which the segment's records end. The rest of the file is unused. */
   end: number;
 }
 
-/** Dropped segments kept to become the next ones. */
+/** Maximum number of removed segment files that are kept for reuse. */
 const SPARES_MAX = 2;
 
 /**
- * The segment files of one log: the ones with records, and one prepared ahead, so that rotation
- * waits for no allocation. A new file appears under its name only when its zeros are durable. A
- * dropped segment of full size becomes a spare and then, renamed, the next segment, which saves
- * writing every byte twice; its old records cannot be taken for new ones, because the checksums of
- * their headers start from the number of the segment they were written for.
+ * Manages the segment files of one log. The next segment is preallocated, so that rotation does not
+ * wait for allocation, and it gets its final name only when its zeros are durable.
+ *
+ * A removed segment of full size is kept as a spare and later renamed to become the next segment,
+ * which avoids writing every byte twice. Its old records cannot be mistaken for new ones, because
+ * header checksums are seeded with the segment number.
  */
 export class Segments {
-  /** The log begins in this segment: every batch says so. */
+  /** Number of the oldest segment that is still needed. Every batch records this number. */
   neededFrom = 0;
   private readonly bySequence = new Map<number, Segment>();
   private prepared: { sequence: number; done: Promise<DiskFile> } | null = null;
@@ -100,7 +101,7 @@ export class Segments {
     readonly salt: number,
   ) {}
 
-  /** Oldest first. */
+  /** Yields the segments, oldest first. */
   *all(): IterableIterator<Segment> {
     yield* this.bySequence.values();
   }
@@ -130,19 +131,19 @@ export class Segments {
     return this.oldest;
   }
 
-  /** Takes over a segment that recovery has read. Called in rising order. */
+  /** Adds an open segment to the log. Segments must be added in ascending order. */
   adopt(segment: Segment): void {
     if (this.bySequence.size === 0) this.oldest = segment.sequence;
     this.bySequence.set(segment.sequence, segment);
   }
 
-  /** Begins to make the next segment in the background. A fault appears when it is taken. */
+  /** Starts creating the next segment file in the background. An error surfaces in `take`. */
   prepare(sequence: number): Promise<DiskFile> {
     if (this.prepared?.sequence === sequence) return this.prepared.done;
     const done = this.makeFile(sequence);
     this.prepared = { sequence, done };
     done.catch(() => {
-      // Not the end: whoever takes the segment tries again, and gets the fault if it remains.
+      // A failed preallocation is not fatal: `take` tries again and throws if the error persists.
       if (this.prepared?.done === done) this.prepared = null;
     });
     return done;
@@ -168,7 +169,7 @@ export class Segments {
     }
   }
 
-  /** The next segment, its header written, ready for its first batch. */
+  /** Writes the header of the next segment and returns the segment, ready for its first batch. */
   async take(sequence: number): Promise<Segment> {
     const file = await this.prepare(sequence);
     this.prepared = null;
@@ -178,7 +179,7 @@ export class Segments {
     return segment;
   }
 
-  /** Removes the oldest segment. Its content must be needed by nobody, durably. */
+  /** Removes the oldest segment. The records that make it obsolete must already be durable. */
   dropOldest(): void {
     const segment = this.get(this.oldest);
     this.retire(segment);
@@ -201,7 +202,7 @@ export class Segments {
     file.close();
   }
 
-  /** Makes removals durable. */
+  /** Syncs the log directory, which makes segment removals durable. */
   async syncDirectory(): Promise<void> {
     await this.fileSystem.syncDirectory(this.directory);
   }

@@ -1,6 +1,6 @@
 import { crc32c } from '@node-rs/crc32';
 
-/** Below this many bytes the call into native code costs more than the loop. */
+/** Inputs shorter than this are checksummed in JavaScript, because a native call costs more. */
 const NATIVE_FROM_BYTES = 96;
 const POLYNOMIAL = 0x82f63b78;
 

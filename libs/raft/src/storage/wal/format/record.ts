@@ -3,35 +3,38 @@ import type { ByteWriter } from '../../../codec/index.js';
 import { checksum } from './checksum.js';
 
 /**
- * The format of the log on disk, version 1. All integers little-endian.
+ * On-disk format of the write-ahead log, version 1. All integers are little-endian.
  *
- * A segment is a header of 64 bytes and then batches; what follows the last batch is zeros. A batch
- * is what one write put down: a `batch` record, then the records of its partitions. A record is
+ * A segment is a 64-byte header followed by batches, and then zeros. A batch is the data of one
+ * write: a `batch` record followed by the records of the partitions. Each record has this header:
  *
- *   0 u32 body length     8 u32 partition    16 u48 index          28 u32 CRC32C of the body
- *   4 u8  type           12 u32 sequence     22 u48 term           32 u32 CRC32C of bytes 0 … 31
- *   5 u8  flags
- *   6 u16 count
+ *     0 u32 body length     8 u32 partition    16 u48 index    28 u32 CRC32C of the body
+ *     4 u8  type           12 u32 sequence     22 u48 term     32 u32 CRC32C of bytes 0 … 31
+ *     5 u8  flags
+ *     6 u16 count
  *
- * The header's checksum starts from a seed made of the log's salt (random, in the directory's
- * stamp and in every segment header) and the number of the segment: bytes of another file, or bytes
- * that a client chose to look like a record, never pass. Header and body have a checksum each:
- * damage in a body is charged to its partition. `sequence` counts the records of one partition:
- * whoever sees n and n + 2 knows that n + 1 is lost.
+ * The header checksum is seeded with the segment number and the log's random salt, which is stored
+ * in the stamp file and in every segment header. Bytes from another file, or client data crafted to
+ * look like a record, therefore never validate. The header and body have separate checksums, so
+ * damage in a body can be attributed to its partition. `sequence` numbers the records of each
+ * partition, so a gap reveals a lost record.
  *
- * | type      | index          | term      | body                                            |
- * | batch     | batch number   | –         | u32 bytes of its records, three u32 (below)     |
- * | entries   | first entry    | last term | a run of entries; the flag says one term for all |
- * | truncate  | new last entry | –         | –                                               |
- * | hardState | commit         | term      | vote                                            |
- * | standing  | last entry     | its term  | everything else about the partition             |
- * | moved     | as entries     | as there  | the same entries, rewritten                     |
+ *     type       index           term       body
+ *     batch      batch number    see below  u32 size of its records, three u32 (see below)
+ *     entries    first entry     last term  a run of entries
+ *     truncate   new last entry  –          –
+ *     hardState  commit index    term       vote
+ *     standing   last entry      its term   the rest of the partition's state
+ *     moved      first entry     last term  entries copied from an older segment
  *
- * A `batch` record says up to where (segment, offset) the log was durable when it was written. Bad
- * bytes before such a claim were acknowledged once: corruption. Bad bytes after the last claim are
- * a torn tail. It also says in which segment the log begins: if that one is missing, it is lost.
- * `partition` names the life of the log in which it was written; `sequence` and `term`, unless 0,
- * another life and its last batch that were lost and made good: see `log-marks.ts`.
+ * A `batch` record states the position (segment, offset) up to which the log was durable when the
+ * batch was written. Invalid bytes before such a position were once acknowledged, so they are
+ * corruption. Invalid bytes after the last such position are a torn tail. The record also names the
+ * oldest segment that is still needed, so that recovery detects its loss.
+ *
+ * In a `batch` record, `partition` holds the id of the log session that wrote it. `sequence` and
+ * `term`, unless 0, hold the id and last batch of a lost session whose loss has been handled. See
+ * `log-marks.ts`.
  */
 export const FORMAT_VERSION = 1;
 export const RECORD_HEADER_BYTES = 36;
@@ -47,16 +50,19 @@ export const RecordType = {
   moved: 6,
 } as const;
 
-/** On `entries` and `moved`: every entry has the header's term. */
+/** Flag on `entries` and `moved` records: every entry has the term given in the header. */
 export const FLAG_ONE_TERM = 1;
-/** On `standing`: written after damage, so the sequence starts anew. */
+/**
+ * Flag on a `standing` (partition state) record that was written after damage. Recovery accepts a
+ * gap in the sequence numbers before such a record.
+ */
 export const FLAG_RESTATED = 1;
 
-/** Where the checksums of a segment's record headers start. */
+/** Returns the checksum seed for the record headers of one segment. */
 export const seedOf = (salt: number, segment: number): number =>
   (salt + Math.imul(segment, 0x9e3779b1)) >>> 0;
 
-/** One record's header, reused: filled by whoever writes or reads next. */
+/** The header of a log record. Instances are mutable and reused for each read or write. */
 export class RecordHeader {
   bodyBytes = 0;
   type = 0;
@@ -69,7 +75,10 @@ export class RecordHeader {
   bodyChecksum = 0;
 }
 
-/** Completes the record whose header space starts at `at` and whose body ends the writer. */
+/**
+ * Fills in the header, with length and checksums, of the record that starts at offset `at` and
+ * extends to the end of `writer`.
+ */
 export function sealRecord(
   writer: ByteWriter,
   at: number,
@@ -100,7 +109,9 @@ function sealHeader(
   writer.putU32(at + 32, checksum(writer.memory, at, at + 32, seed));
 }
 
-/** Reads the header at `at`; false when its checksum fails or the bytes end before it does. */
+/**
+ * Reads the record header at offset `at`. Returns false if it is truncated or fails its checksum.
+ */
 export function readHeader(
   bytes: Uint8Array,
   at: number,
@@ -122,7 +133,7 @@ export function readHeader(
   return true;
 }
 
-/** True when the body of the record at `at` lies before `end` and has the header's checksum. */
+/** Returns true if the body of the record at `at` ends by `end` and matches its checksum. */
 export function bodyIsSound(
   bytes: Uint8Array,
   at: number,
@@ -134,19 +145,22 @@ export function bodyIsSound(
   return to <= end && checksum(bytes, from, to) === header.bodyChecksum;
 }
 
-/** What a `batch` record says. */
+/** The fields of the `batch` record that begins every batch in the log. */
 export class BatchClaim {
   number = 0;
-  /** Bytes of the records that follow. */
+  /** Total size in bytes of the records that follow the `batch` record. */
   bytes = 0;
-  /** Everything before this position was durable when the batch was written. */
+  /** The log was durable up to this segment and offset when the batch was written. */
   durableSegment = 0;
   durableOffset = 0;
-  /** The oldest segment that was needed then. */
+  /** The oldest segment that was still needed when the batch was written. */
   oldestSegment = 0;
-  /** Between two openings of the log: who wrote this batch. */
+  /**
+   * Id of the log session (the period from one opening of the log to the next) that wrote the
+   * batch.
+   */
   life = 0;
-  /** A life that was lost and made good, up to this batch of it; 0 for none. */
+  /** Id of a lost log session whose loss, up to `forgivenBatch`, has been handled; 0 for none. */
   forgivenLife = 0;
   forgivenBatch = 0;
 }
@@ -154,7 +168,7 @@ export class BatchClaim {
 const batchHeader = new RecordHeader();
 batchHeader.type = RecordType.batch;
 
-/** Writes the `batch` record into the space kept for it at the start of the writer. */
+/** Writes the `batch` record into the space reserved for it at the start of `writer`. */
 export function sealBatch(writer: ByteWriter, claim: BatchClaim, seed: number): void {
   batchHeader.index = claim.number;
   batchHeader.partition = claim.life;
@@ -171,7 +185,7 @@ export function sealBatch(writer: ByteWriter, claim: BatchClaim, seed: number): 
 
 const probe = new RecordHeader();
 
-/** Reads a `batch` record at `at`; false when there is none that is whole. */
+/** Reads the `batch` record at offset `at`. Returns false if no intact one starts there. */
 export function readBatch(
   bytes: Uint8Array,
   at: number,

@@ -5,8 +5,10 @@ import { readSnapshotMeta, writeSnapshotMeta } from '../../../codec/index.js';
 import type { ByteReader, ByteWriter } from '../../../codec/index.js';
 
 /**
- * Where a partition stands, in full: written when it is created, takes a snapshot, is compacted,
- * is found damaged or healed, and again before the segment holding the last one is removed.
+ * The complete state of a partition's log apart from its entries, as stored in a `standing` record.
+ * The record is written when the partition is created, takes a snapshot, is compacted, or is marked
+ * corrupt or repaired. It is also rewritten before the segment that holds the latest one is
+ * removed.
  */
 export interface Standing {
   readonly first: LogIndex;
@@ -16,7 +18,7 @@ export interface Standing {
   readonly lastTerm: Term;
   readonly snapshot: SnapshotMeta;
   readonly hardState: HardState;
-  /** Why the partition must not take part; null when it is sound. */
+  /** Why the partition is corrupt and must not vote or lead, or null if it is intact. */
   readonly damage: string | null;
 }
 
@@ -33,7 +35,7 @@ export function readVote(reader: ByteReader, termOf: number, commit: number): Ha
   };
 }
 
-/** The body of a `standing` record; last index and term are in its header. */
+/** Encodes the body of a partition state record. The last index and term go in the header. */
 export function writeStanding(writer: ByteWriter, standing: Standing): void {
   writer.varint(standing.first);
   writer.varint(standing.termBefore);

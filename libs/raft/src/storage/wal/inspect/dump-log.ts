@@ -13,11 +13,11 @@ import { inspectDirectory } from './inspected-directory.js';
 import type { InspectOptions } from './inspected-directory.js';
 
 interface DumpOptions extends InspectOptions {
-  /** Only this partition's records. */
+  /** If set, only the records of this partition are dumped. */
   readonly partition?: PartitionId;
 }
 
-/** One record as it stands on disk, in the order of writing. */
+/** One decoded log record and its location on disk. */
 export interface DumpedRecord {
   readonly file: string;
   readonly offset: number;
@@ -27,7 +27,7 @@ export interface DumpedRecord {
   readonly sequence: number;
   readonly index: number;
   readonly term: number;
-  /** False when the body's checksum fails: then there is nothing of it below. */
+  /** False if the record's body fails its checksum, in which case the decoded fields are null. */
   readonly sound: boolean;
   readonly entries: readonly Entry[] | null;
   readonly hardState: HardState | null;
@@ -38,7 +38,7 @@ const NAMES = new Map<number, keyof typeof RecordType>(
   Object.entries(RecordType).map(([name, code]) => [code, name as keyof typeof RecordType]),
 );
 
-/** Goes through all records of a directory, offline, one segment in memory at a time. */
+/** Yields all log records of a data directory in write order, loading one segment at a time. */
 export function* dumpLog(options: DumpOptions): Generator<DumpedRecord> {
   const { fileSystem, logDirectory, stamp, segments } = inspectDirectory(options);
   for (const sequence of segments) {

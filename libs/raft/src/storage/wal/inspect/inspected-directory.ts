@@ -12,8 +12,8 @@ import { rejectFirstRelease } from '../first-release.js';
 import { listSegments } from '../segments.js';
 
 /**
- * Where to look: a data directory that no node needs to be running on. Nothing is changed. With
- * `cluster` or `node`, another's directory is refused, as at the start of that node.
+ * Selects a data directory for read-only, offline inspection. If `cluster` or `node` is given, a
+ * directory with a different owner is rejected, as it would be at node startup.
  */
 export interface InspectOptions extends Partial<Owner> {
   readonly directory: string;
@@ -24,12 +24,15 @@ interface InspectedDirectory {
   readonly fileSystem: FileSystem;
   readonly logDirectory: string;
   readonly stamp: DirectoryStamp;
-  /** One of the two copies of the stamp is missing or damaged: a start writes it again. */
+  /** True if a copy of the stamp file is missing or damaged. Starting the node rewrites it. */
   readonly stampNeedsRepair: boolean;
   readonly segments: readonly number[];
 }
 
-/** Throws `DirectoryError` where a node would refuse to start, and where it would begin anew. */
+/**
+ * Checks a data directory's stamp file and lists its segments. Throws `DirectoryError` if a node
+ * would refuse to start on the directory or would treat it as empty.
+ */
 export function inspectDirectory(options: InspectOptions): InspectedDirectory {
   const { directory } = options;
   const fileSystem = options.fileSystem ?? realFileSystem;
@@ -48,9 +51,9 @@ export function inspectDirectory(options: InspectOptions): InspectedDirectory {
 const nothing = (directory: string): DirectoryError =>
   new DirectoryError(
     'NO_STAMP',
-    `${directory} has no readable stamp and no log: it is no data directory of metad, ` +
-      'or an empty one. A start would begin anew in it, with an empty log; a cluster that ' +
-      'knows the node by name does not let it in. To do: check METAD_DATA_DIR and that its ' +
+    `${directory} has no readable stamp file and no log, so it is empty or is not a metad data ` +
+      'directory. A node started here would begin with an empty log, and a cluster that ' +
+      'already knows its name would reject it. Check METAD_DATA_DIR and that the ' +
       'disk is mounted. If the old disk is lost, start the node and run ' +
       'metactl member replace <node>',
   );

@@ -14,11 +14,11 @@ interface ReadPartitionOptions extends InspectOptions {
   readonly partition: PartitionId;
 }
 
-/** What a directory holds of one partition and is known to be committed. */
+/** The snapshot and committed entries of one partition, read from a data directory. */
 export interface StoredPartition {
-  /** The newest that is whole; null when the log begins with the first entry. */
+  /** The newest intact snapshot, or null if there is none and the log begins at index 1. */
   readonly snapshot: StoredImage | null;
-  /** Those behind the snapshot. */
+  /** The committed entries that follow the snapshot. */
   readonly entries: readonly Entry[];
 }
 
@@ -28,8 +28,8 @@ interface StoredImage {
 }
 
 /**
- * Reads one partition, offline, and changes nothing. Null when there is nothing of it, or when it
- * is not sound. Throws as `verifyDirectory` does.
+ * Reads one partition from a data directory without modifying any file. Returns null if the
+ * partition is absent or corrupt. Throws the same errors as `verifyDirectory`.
  */
 export function readPartition(options: ReadPartitionOptions): StoredPartition | null {
   const { directory, partition } = options;

@@ -9,20 +9,26 @@ import type { VerifiedArchiveFile, VerifiedSnapshot } from './verify-files.js';
 import { verifyLog } from './verify-log.js';
 import type { LogVerdict, VerifiedPartition } from './verify-log.js';
 
-/** What a data directory holds, what a start of its node would do, and what to do next. */
+/**
+ * The result of verifying a data directory: its contents, the actions that a node would take at
+ * startup, and advice for the operator.
+ */
 export interface DirectoryVerdict extends LogVerdict {
   readonly snapshots: readonly VerifiedSnapshot[];
   readonly archive: readonly VerifiedArchiveFile[];
-  /** The living process that has the directory locked, in words: what was read may have moved. */
+  /**
+   * Describes the live process that has locked the directory, or null if there is none. If it is
+   * set, files may have changed during verification.
+   */
   readonly heldBy: string | null;
-  /** For the operator, in order. */
+  /** Recommended steps for the operator, in order. */
   readonly advice: readonly string[];
 }
 
 /**
- * Reads every byte of a data directory and changes nothing. Throws `DirectoryError` and
- * `UnknownLogFormat` as the node's start would: their messages say what to do. A node that runs
- * there goes on writing: then the verdict says who it is, and is none to rely on.
+ * Verifies every byte of a data directory without modifying it. Throws `DirectoryError` or
+ * `UnknownLogFormat` where node startup would. If a node is running on the directory, the result
+ * names that process and is unreliable, because the node keeps writing.
  */
 export async function verifyDirectory(options: InspectOptions): Promise<DirectoryVerdict> {
   const fileSystem = options.fileSystem ?? realFileSystem;
@@ -35,7 +41,7 @@ export async function verifyDirectory(options: InspectOptions): Promise<Director
   } catch (fault) {
     const heldBy = before ?? holder();
     if (heldBy === null || !isAbsent(fault)) throw fault;
-    const what = `${options.directory} changed while it was read: ${heldBy} runs on it`;
+    const what = `${options.directory} changed while it was read: it is in use by ${heldBy}`;
     throw new LockedError(`${what}. ${STOP_FIRST}`, { cause: fault });
   }
 }
@@ -45,7 +51,10 @@ const STOP_FIRST = 'Stop the node, then verify again';
 const isAbsent = (fault: unknown): boolean =>
   (fault as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
 
-/** What is found under a running node may be half a write of it: nothing is to be done about it. */
+/**
+ * Marks a verification result as unreliable because a node is running on the directory. Apparent
+ * damage may be a write in progress, so the only advice is to stop the node.
+ */
 const whileHeld = (
   verdict: DirectoryVerdict,
   heldBy: string,
@@ -90,7 +99,7 @@ async function verdictOn(options: InspectOptions): Promise<DirectoryVerdict> {
   return { ...verdict, advice: adviceFor(verdict) };
 }
 
-/** Partitions that have snapshots here, but not a single record in the log. */
+/** Returns, as corrupt, the partitions that have snapshot files but no record in the log. */
 function withoutLog(
   { partitions }: LogVerdict,
   snapshots: readonly VerifiedSnapshot[],
@@ -115,8 +124,8 @@ function withoutLog(
 }
 
 /**
- * A log that was compacted needs a snapshot to begin with. The start takes the newest that can be
- * read; where that does not reach the log's first entry, it gives the log up.
+ * Checks that a partition's newest readable snapshot reaches the first entry of its log, as node
+ * startup does. Returns the partition marked as corrupt if there is a gap.
  */
 function beginningOf(
   found: VerifiedPartition,

@@ -5,17 +5,17 @@ import type { DiskFile, FileSystem } from '../../file-system-port.js';
 import { SnapshotCorruption } from '../../snapshot-port.js';
 import { chunksOf, readFooter, snapshotOf } from '../../snapshots/snapshot-file.js';
 
-/** A snapshot on disk, every byte of it read. */
+/** The result of reading and verifying one whole snapshot file. */
 export interface VerifiedSnapshot {
   readonly file: string;
   readonly partition: PartitionId;
   readonly index: LogIndex;
   readonly bytes: number;
-  /** What is wrong with it; null when it is as it was written. */
+  /** Describes the damage in the file, or null if the file is intact. */
   readonly fault: string | null;
 }
 
-/** A file of the archive, every byte of it read. */
+/** The result of reading and verifying one whole archive file. */
 export interface VerifiedArchiveFile {
   readonly file: string;
   readonly partition: PartitionId;
@@ -25,7 +25,7 @@ export interface VerifiedArchiveFile {
   readonly fault: string | null;
 }
 
-/** Reads all snapshots of a data directory; changes nothing. */
+/** Verifies all snapshot files of a data directory without modifying them. */
 export function verifySnapshots(fileSystem: FileSystem, directory: string): VerifiedSnapshot[] {
   const folder = `${directory}/snapshots`;
   const verified: VerifiedSnapshot[] = [];
@@ -51,7 +51,7 @@ function faultIn(file: DiskFile, name: Parameters<typeof readFooter>[1]): string
   }
 }
 
-/** Reads the whole archive of a data directory; changes nothing. */
+/** Verifies all archive files of a data directory without modifying them. */
 export async function verifyArchive(
   fileSystem: FileSystem,
   directory: string,

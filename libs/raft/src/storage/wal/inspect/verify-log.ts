@@ -13,7 +13,7 @@ import type { InspectOptions } from './inspected-directory.js';
 export interface VerifiedPartition {
   readonly partition: PartitionId;
   readonly state: 'sound' | 'corrupt';
-  /** File and offset of the damage; null when sound. */
+  /** Describes the damage, with file and offset. Null if the partition is intact. */
   readonly reason: string | null;
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
@@ -21,22 +21,22 @@ export interface VerifiedPartition {
   readonly hardState: HardState;
 }
 
-/** What a directory holds, and what starting the node on it would do. */
+/** The result of verifying a log: its contents, and the actions a node would take at startup. */
 export interface LogVerdict {
   readonly cluster: string;
   readonly node: string;
   readonly sound: boolean;
   readonly segments: readonly { readonly file: string; readonly bytes: number }[];
   readonly records: number;
-  /** Records of partitions that cannot be named were lost. */
+  /** True if records were lost whose partition is unknown. */
   readonly unattributed: boolean;
   readonly partitions: readonly VerifiedPartition[];
   readonly findings: readonly string[];
-  /** In words: cut the tail, remove a half-made segment, refuse a partition … */
+  /** Descriptions of the actions that startup would take, such as truncating a torn tail. */
   readonly actions: readonly string[];
 }
 
-/** Every record of a directory's log, put together as a start does. Changes nothing. */
+/** Replays a data directory's log in memory, as startup does, without modifying any file. */
 export function replayed(options: InspectOptions) {
   const { fileSystem, logDirectory, stamp } = inspectDirectory(options);
   const segments = new Segments(fileSystem, logDirectory, 0, stamp.salt);
@@ -49,12 +49,13 @@ export function replayed(options: InspectOptions) {
   return { fileSystem, logDirectory, stamp, segments, found, result };
 }
 
-/** Reads every record of a log, offline, and changes nothing. Throws as `openNodeLog` would. */
+/** Verifies every log record without modifying any file. Throws where `openNodeLog` would. */
 export function verifyLog(options: InspectOptions): LogVerdict {
   const { stamp, found, result } = replayed(options);
   const partitions = [...found.values()].map(verdictOf);
   partitions.sort((a, b) => a.partition - b.partition);
-  // A start forgets a partition without a beginning, and takes whatever is created for damaged.
+  // Startup drops a partition that has no state record, and then treats every new partition as
+  // corrupt.
   const unattributed = result.unattributed || [...found.values()].some((one) => one.isBeheaded);
   const actions: string[] = [];
   if (result.cutBytes > 0) actions.push(`cut ${result.cutBytes} bytes of a torn tail`);

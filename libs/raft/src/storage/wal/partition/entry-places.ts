@@ -7,8 +7,9 @@ import { RecordSlots, Slot } from './record-slots.js';
 import { SegmentUse } from './segment-use.js';
 
 /**
- * Reads the entries at these places, one record at a time. Works in any thread while another one
- * writes the log. Throws `LogCorruption` when a record is damaged or its segment was reused.
+ * Reads the entries at the given disk locations, one record at a time. It is safe in any thread
+ * while another thread writes the log. Throws `LogCorruption` if a record is damaged or its segment
+ * was reused.
  */
 export function* entriesIn(
   { directory, salt, partition, records }: EntryPlaces,
@@ -29,7 +30,7 @@ export function* entriesIn(
         segments.adopt({ sequence, file, end: file.size() });
         known.add(sequence);
       }
-      // The log was truncated behind `count`.
+      // Entries beyond `count` in this record were truncated from the log.
       yield reader.entriesAt(slot, partition).slice(0, slot.count);
     }
   } finally {

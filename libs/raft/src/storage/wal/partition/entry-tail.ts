@@ -1,30 +1,32 @@
 import { entryBytes } from '../../../core/index.js';
 import type { Entry } from '../../../core/index.js';
 
-/** What an entry costs in memory beside its data: two objects and a slot, roughly. */
+/** Approximate memory used by an entry in addition to its data: two objects and an array slot. */
 const ENTRY_OVERHEAD_BYTES = 200;
 const NONE: Entry[] = [];
 
 export const tailBytesOf = (entry: Entry): number => entry.data.length + ENTRY_OVERHEAD_BYTES;
 
-/** The newest entries of one partition, in memory: contiguous, and ending with the last. */
+/**
+ * An in-memory cache of a partition's newest entries: consecutive, and ending at the last index.
+ */
 export class EntryTail {
-  /** From `head` on; what lies before has been dropped. */
+  /** The cached entries start at position `head`; earlier elements have been evicted. */
   private entries = NONE;
   private head = 0;
   count = 0;
   /**
-   * Index of the oldest entry held, if there is one. Kept, since that entry was last touched long
-   * ago: to ask it would be to fetch it from memory.
+   * Log index of the oldest cached entry. It is stored separately because reading it from that
+   * entry, which was last used long ago, would cause a CPU cache miss.
    */
   private oldest = 0;
 
-  /** Index of the oldest entry held; 0 when there is none. */
+  /** Log index of the oldest cached entry, or 0 if the cache is empty. */
   get first(): number {
     return this.count > 0 ? this.oldest : 0;
   }
 
-  /** Of all entries held. */
+  /** Returns the memory used by all cached entries, in bytes. */
   bytes(): number {
     let bytes = 0;
     for (let at = this.head; at < this.entries.length; at += 1) {
@@ -44,8 +46,8 @@ export class EntryTail {
   }
 
   /**
-   * Entries [from, to), which must be held, up to `bytesMax`; the first one also beyond it if
-   * `atLeastOne`.
+   * Returns the cached entries [from, to), limited to `bytesMax` bytes. With `atLeastOne`, the
+   * first entry is returned even if it exceeds the limit. The whole range must be cached.
    */
   slice(from: number, to: number, bytesMax: number, atLeastOne: boolean): readonly Entry[] {
     const start = this.head + from - this.oldest;
@@ -58,7 +60,7 @@ export class EntryTail {
     return this.entries.slice(start, at);
   }
 
-  /** Drops entries after `last`; returns the bytes they took. */
+  /** Drops the cached entries after index `last` and returns the bytes freed. */
   cutAfter(last: number): number {
     let bytes = 0;
     while (this.count > 0) {
@@ -72,7 +74,7 @@ export class EntryTail {
     return bytes;
   }
 
-  /** Drops entries up to and including `index`; returns the bytes they took. */
+  /** Drops the cached entries up to and including `index` and returns the bytes freed. */
   dropThrough(index: number): number {
     const count = Math.min(this.count, Math.max(0, index - this.oldest + 1));
     let bytes = 0;
@@ -83,7 +85,7 @@ export class EntryTail {
     return bytes;
   }
 
-  /** Drops so many, without a look at them. */
+  /** Drops the oldest `count` cached entries without reading them. */
   dropOldest(count: number): void {
     this.oldest += count;
     this.head += count;

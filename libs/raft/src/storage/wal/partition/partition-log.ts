@@ -23,9 +23,9 @@ export interface RecordSource {
 const slot = new Slot();
 
 /**
- * What this node knows of one partition's log: bounds, terms, where each entry lies on disk, the
- * newest entries themselves, and the hard state. Holds no promise of durability: the batch writer
- * does. Memory while idle: this object and a few empty ones, about 1 KiB.
+ * The in-memory state of one partition's log: index bounds, terms, the disk location of each entry,
+ * the newest entries, and the hard state. `BatchWriter`, not this class, provides durability. An
+ * idle partition uses about 1 KiB.
  */
 export class PartitionLog implements StoredLog {
   private first = logIndex(1);
@@ -37,15 +37,17 @@ export class PartitionLog implements StoredLog {
   readonly slots: RecordSlots;
   snapshotMeta: SnapshotMeta = NOWHERE;
   hardState: HardState = { term: term(0), vote: null, commit: logIndex(0) };
-  /** Why this partition must neither vote nor lead; null when it is sound. */
+  /** Why this partition is corrupt and must not vote or lead, or null if it is intact. */
   damage: string | null = null;
-  /** Number of the newest record of this partition, modulo 2³². */
+  /** Sequence number of this partition's newest log record, modulo 2³². */
   sequence = 0;
-  /** Segment that holds the newest standing; −1 for none. */
+  /**
+   * Number of the segment that holds this partition's newest state record, or −1 if there is none.
+   */
   standingSegment = -1;
-  /** Counts cuts of the tail, so that an eviction meant for older entries is recognized. */
+  /** Number of truncations so far, used to detect cache evictions queued before a truncation. */
   truncations = 0;
-  /** Counts snapshots that replaced the whole log. */
+  /** Number of times that a snapshot has replaced this partition's whole log. */
   restarts = 0;
 
   constructor(
@@ -99,7 +101,9 @@ export class PartitionLog implements StoredLog {
     return found.concat(this.tail.slice(next, to, bytesMax - bytes, false));
   }
 
-  /** Entries [from, to) as far as the record that holds `from` reaches. */
+  /**
+   * Reads the entries [from, to) from disk, stopping at the end of the record that holds `from`.
+   */
   private fromDisk(from: number, to: number): readonly Entry[] {
     invariant(this.slots.find(from, slot), 'every entry of the log has a place on disk');
     const { first } = slot;
@@ -107,7 +111,7 @@ export class PartitionLog implements StoredLog {
     return this.source.entriesAt(slot, this.partition).slice(from - first, end - first);
   }
 
-  /** New entries, already cut to follow the last; they stay in memory for now. */
+  /** Adds entries to the in-memory tail. They must directly follow the last entry. */
   append(entries: readonly Entry[], batch: number): void {
     const { budget, tail } = this;
     let bytes = 0;
@@ -138,7 +142,7 @@ export class PartitionLog implements StoredLog {
     budget.readmit(this, tail.count, tail.bytes(), this.newestBatch);
   }
 
-  /** Forgets entries up to `upTo`, which the snapshot covers. */
+  /** Discards the entries up to `upTo`, which the snapshot covers. */
   compact(snapshot: SnapshotMeta, upTo: LogIndex): void {
     const termBefore = this.termAt(upTo);
     invariant(termBefore !== null, 'compaction ends inside the log');
@@ -150,13 +154,13 @@ export class PartitionLog implements StoredLog {
     this.forgetTail(upTo);
   }
 
-  /** The same entries lie in another record now, on which old segments do not depend. */
+  /** Records that entries were copied to a new record, so that their old segment can be removed. */
   moved(to: Slot): void {
     this.slots.replace(to);
     this.slots.dropBefore(this.first);
   }
 
-  /** Starts over behind a snapshot: nothing of the old log is kept. */
+  /** Discards all entries and restarts the log after the snapshot. */
   restart(snapshot: SnapshotMeta): void {
     this.forgetTail(this.last);
     this.truncations += 1;
@@ -169,15 +173,18 @@ export class PartitionLog implements StoredLog {
     this.termBefore = snapshot.term;
   }
 
-  /** Lets entries up to `index` leave memory; they stay readable from disk. */
+  /** Evicts the entries up to `index` from memory. They remain readable from disk. */
   forgetTail(index: number): void {
     this.budget.bytes -= this.tail.dropThrough(index);
   }
 
-  /** The same for an append of `count` entries up to `last`, which takes `bytes` if all is held. */
+  /**
+   * Evicts the entries of one append from memory: `count` entries that end at index `last` and use
+   * `bytes` if all are still cached.
+   */
   evict(last: number, count: number, bytes: number): void {
     if (this.tail.first !== last - count + 1) {
-      this.forgetTail(last); // Compacted in part, or all of it.
+      this.forgetTail(last); // Compaction has already dropped some or all of these entries.
       return;
     }
     this.tail.dropOldest(count);
@@ -201,7 +208,7 @@ export class PartitionLog implements StoredLog {
     };
   }
 
-  /** While replaying: entries [first, first + count) of one term are in the record at `at`. */
+  /** During recovery, appends the entries of the record at location `at`, all with `lastTerm`. */
   replayEntries(at: Slot, lastTerm: number): void {
     this.slots.cutAfter(at.first - 1);
     this.terms.cutAfter(at.first - 1);
@@ -210,26 +217,28 @@ export class PartitionLog implements StoredLog {
     this.last = logIndex(at.first + at.count - 1);
   }
 
-  /** While replaying: corrects the term of some entries of a record with several terms. */
+  /** During recovery, corrects the term of one entry in a record that spans several terms. */
   replayTerm(index: number, termOf: number): void {
     this.terms.assign(index, index, termOf);
   }
 
-  /** While replaying: the same entries lie in another record now. */
+  /** During recovery, notes that existing entries were copied to the record at location `at`. */
   replayMoved(at: Slot, lastTerm: number): void {
     this.slots.replace(at);
     this.terms.assign(at.first, at.first + at.count - 1, lastTerm);
     this.last = logIndex(Math.max(this.last, at.first + at.count - 1));
   }
 
-  /** While replaying: cut without the checks of a running log, whose beginning may be unknown. */
+  /**
+   * During recovery, truncates the log without bounds checks, as its first index may be unknown.
+   */
   replayTruncate(last: number): void {
     this.slots.cutAfter(last);
     this.terms.cutAfter(last);
     this.last = logIndex(last);
   }
 
-  /** While replaying: bounds, snapshot and hard state as a record states them. */
+  /** During recovery, sets the bounds, snapshot and hard state from a partition state record. */
   replayStanding(standing: Standing): void {
     this.first = standing.first;
     this.termBefore = standing.termBefore;

@@ -9,7 +9,7 @@ const OFFSET = 3;
 const LENGTH = 4;
 const NONE = new Uint32Array(0);
 
-/** Where one record of entries lies on disk. */
+/** The disk location and index range of one log record that contains entries. */
 export class Slot {
   first = 0;
   count = 0;
@@ -19,7 +19,7 @@ export class Slot {
   length = 0;
 }
 
-/** Bytes of all records in these rows. */
+/** Returns the total size in bytes of the log records listed in rows of `RecordSlots`. */
 export function bytesOf(records: Uint32Array): number {
   let bytes = 0;
   for (let at = LENGTH; at < records.length; at += WORDS) bytes += records[at] as number;
@@ -27,8 +27,9 @@ export function bytesOf(records: Uint32Array): number {
 }
 
 /**
- * Which record on disk holds which entries of one partition, ordered by index: 20 bytes a record,
- * whatever number of entries it holds, in one typed array (nothing while there are none).
+ * Maps one partition's entry indexes to the log records that hold them. Each record takes one
+ * 20-byte row in a typed array, in index order, regardless of its number of entries. An empty map
+ * allocates no array.
  */
 export class RecordSlots {
   private words: Uint32Array = NONE;
@@ -41,7 +42,7 @@ export class RecordSlots {
     return this.end - this.start;
   }
 
-  /** Adds a record after all others. */
+  /** Appends the location of a new log record. */
   push(slot: Slot): void {
     this.makeRoom();
     this.put(this.end, slot);
@@ -49,7 +50,7 @@ export class RecordSlots {
     this.use.addRecord(slot.segment, slot.length);
   }
 
-  /** Puts a rewritten record in the place of the one that held its entries, if that is known. */
+  /** Inserts the location of a rewritten record, replacing any locations known for its entries. */
   replace(slot: Slot): void {
     const last = slot.first + slot.count - 1;
     let at = this.upper(last);
@@ -69,20 +70,20 @@ export class RecordSlots {
     this.use.addRecord(slot.segment, slot.length);
   }
 
-  /** Rows of the records that hold entries [first, last], for `adopt`. */
+  /** Returns a copy of the rows for the records that hold entries [first, last]. See `adopt`. */
   copyOf(first: number, last: number): Uint32Array {
     const from = Math.max(this.start, this.upper(first) - 1);
     return this.words.slice(from * WORDS, this.upper(last) * WORDS);
   }
 
-  /** Replaces all rows by those of another instance. */
+  /** Replaces all rows with rows that `copyOf` returned from another instance. */
   adopt(records: Uint32Array): void {
     this.words = records;
     this.start = 0;
     this.end = records.length / WORDS;
   }
 
-  /** Forgets entries after `last`. */
+  /** Removes the locations of the entries after index `last`. */
   cutAfter(last: number): void {
     while (this.end > this.start && this.firstAt(this.end - 1) > last) {
       this.end -= 1;
@@ -93,7 +94,7 @@ export class RecordSlots {
     if (this.lastAt(newest) > last) this.setCount(newest, last - this.firstAt(newest) + 1);
   }
 
-  /** Forgets records that hold nothing at or after `first`. */
+  /** Removes the locations of records whose entries all precede index `first`. */
   dropBefore(first: number): void {
     while (this.end > this.start && this.lastAt(this.start) < first) {
       this.release(this.start);
@@ -107,7 +108,9 @@ export class RecordSlots {
     this.clearWords();
   }
 
-  /** Reads the record that holds `index` into `into`; false when there is none. */
+  /**
+   * Copies the location of the record that holds `index` into `into`. Returns false if none does.
+   */
   find(index: number, into: Slot): boolean {
     const at = this.upper(index) - 1;
     if (at < this.start || this.lastAt(at) < index) return false;
@@ -115,13 +118,16 @@ export class RecordSlots {
     return true;
   }
 
-  /** The record at a position from 0 to count − 1. */
+  /** Copies the record location at `position` (0 to count − 1) into `into`. */
   get(position: number, into: Slot): void {
     invariant(position >= 0 && position < this.count, 'a record that exists is asked for');
     this.read(this.start + position, into);
   }
 
-  /** The last index up to which everything from `first` on is covered; first − 1 for nothing. */
+  /**
+   * Returns the highest index up to which all entries from `first` on have a known location, or
+   * first − 1 if the entry `first` has none.
+   */
   coveredFrom(first: number): number {
     let covered = first - 1;
     for (let at = Math.max(this.start, this.upper(first) - 1); at < this.end; at += 1) {
@@ -131,7 +137,7 @@ export class RecordSlots {
     return covered;
   }
 
-  /** Positions at which a record lies in `segment`, lowest first. */
+  /** Returns the position of the first record stored in `segment`, or −1 if there is none. */
   firstInSegment(segment: number): number {
     for (let at = this.start; at < this.end; at += 1) {
       if (this.words[at * WORDS + SEGMENT] === segment) return at - this.start;
@@ -175,7 +181,7 @@ export class RecordSlots {
     into.length = words[word + LENGTH] as number;
   }
 
-  /** The first position whose record starts after `index`. */
+  /** Returns the position of the first record whose entries start after `index`. */
   private upper(index: number): number {
     let low = this.start;
     let high = this.end;
@@ -204,7 +210,7 @@ export class RecordSlots {
     this.end = 0;
   }
 
-  /** Room for one more: reuses what was dropped in front before it grows. */
+  /** Makes room for one more row, reusing the space of dropped rows before growing the array. */
   private makeRoom(): void {
     const capacity = this.words.length / WORDS;
     if (this.end < capacity) return;

@@ -5,12 +5,12 @@ interface Use {
 }
 
 /**
- * What of each segment is still needed: entry records that a partition may read, and newest
- * standings. A segment of which nothing is needed may go, oldest first.
+ * Counts the live records in each segment: entry records that a partition may still read, and each
+ * partition's newest state record. Segments without live records can be removed, oldest first.
  */
 export class SegmentUse {
   private readonly uses = new Map<number, Use>();
-  /** Where records were added last: nearly always where the next goes. */
+  /** Caches the segment that received the last record, which usually receives the next one too. */
   private newestSegment = -1;
   private newest: Use | null = null;
   /** Bytes of all live entry records. */
@@ -34,7 +34,9 @@ export class SegmentUse {
     this.liveBytes -= bytes;
   }
 
-  /** A partition's newest standing moved from one segment (−1: none) to another. */
+  /**
+   * Notes that a partition's newest state record moved to segment `to`. `from` is −1 for the first.
+   */
   moveStanding(from: number, to: number): void {
     if (from >= 0) this.of(from).standings -= 1;
     this.of(to).standings += 1;

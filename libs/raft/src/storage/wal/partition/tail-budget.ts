@@ -1,40 +1,42 @@
 import type { PartitionLog } from './partition-log.js';
 
 const ROWS_AT_FIRST = 64;
-/** What is noted of an append. */
+/** Column offsets in a row of the ring buffer. Each row describes one append. */
 const LAST = 0;
 const COUNT = 1;
 const BYTES = 2;
-/** The log's truncation count when these entries came. */
+/** Column for the partition's truncation count at the time of the append. */
 const EPOCH = 3;
-/** Entries may leave memory once their batch is on disk. */
+/** Column for the append's batch number. Entries can be evicted once their batch is written. */
 const BATCH = 4;
 const COLUMNS = 5;
 
 /**
- * Keeps the tails of all partitions below `bytesMax` together: the oldest appended leave first,
- * whichever partition they belong to. Entries not yet written stay, so the limit is exceeded by
- * what is under way, which the driver bounds. Appends stand in a ring of rows of numbers, since
- * with many partitions there are as many of them as entries, and each stays as long as they do; a
- * row says all that is to be known of its entries, for nobody touched them since.
+ * Limits the total size of all partitions' in-memory entries to `bytesMax`, by evicting the oldest
+ * appends first. Entries that are not yet written are never evicted, so the limit can be exceeded
+ * by the writes in flight, which the Raft driver bounds.
+ *
+ * Appends are tracked as rows of numbers in a ring buffer, because with many partitions there are
+ * about as many appends as entries. A row has everything that eviction needs, so eviction does not
+ * read the entries, which have left the CPU cache by then.
  */
 export class TailBudget {
   private logs = new Array<PartitionLog | undefined>(ROWS_AT_FIRST).fill(undefined);
   private rows = new Float64Array(ROWS_AT_FIRST * COLUMNS);
-  /** The oldest row, and how many there are from it on, around the end of the ring. */
+  /** Position of the oldest row in the ring buffer. `size` is the number of rows. */
   private head = 0;
   private size = 0;
   bytes = 0;
 
   constructor(private readonly bytesMax: number) {}
 
-  /** The newest `count` entries of the log, which take `bytes`, came with this batch. */
+  /** Accounts for an append of `count` entries, which use `bytes` and belong to `batch`. */
   admit(log: PartitionLog, count: number, bytes: number, batch: number): void {
     this.bytes += bytes;
     this.line(log, count, bytes, batch);
   }
 
-  /** What a truncation left in memory: it leaves at the turn of an append that came now. */
+  /** Queues the entries that survived a truncation for eviction, as if they were just appended. */
   readmit(log: PartitionLog, count: number, bytes: number, batch: number): void {
     if (count > 0) this.line(log, count, bytes, batch);
   }
@@ -53,15 +55,17 @@ export class TailBudget {
     this.size += 1;
   }
 
-  /** Lets the oldest go until the limit holds; `writtenBatch` and before are on disk. */
+  /**
+   * Evicts the oldest entries until the limit is met, but none from a batch after `writtenBatch`.
+   */
   evict(writtenBatch: number): void {
     const { logs, rows } = this;
     while (this.bytes > this.bytesMax && this.size > 0) {
       const row = this.head * COLUMNS;
       if ((rows[row + BATCH] as number) > writtenBatch) break;
       const log = logs[this.head] as PartitionLog;
-      // After a truncation the same indexes may hold newer entries: those have their own turn, and
-      // what was left has another one.
+      // Skip rows queued before a truncation. Their indexes may now hold newer entries, and both
+      // those and the surviving entries have rows of their own.
       if (rows[row + EPOCH] === log.truncations) {
         const count = rows[row + COUNT] as number;
         log.evict(rows[row + LAST] as number, count, rows[row + BYTES] as number);

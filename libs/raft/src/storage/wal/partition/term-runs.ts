@@ -1,11 +1,11 @@
 /**
- * The term of every index as a piecewise constant function: a term change costs two numbers, an
- * entry nothing. Outside what was assigned it answers with the nearest run: callers check bounds.
+ * Maps log indexes to terms as runs of equal terms, using two numbers per term change and none per
+ * entry. Results outside the assigned range are not meaningful, so callers check the bounds.
  */
 export class TermRuns {
-  /** start₀, term₀, start₁, term₁ … with rising starts. */
+  /** Pairs of start index and term, flattened into one array in ascending index order. */
   private runs: number[] = [];
-  /** The last of them, which is nearly always the one that is meant. */
+  /** Caches the start and term of the last run, which answers nearly all lookups. */
   private newestStart = Infinity;
   private newestTerm = 0;
 
@@ -15,21 +15,21 @@ export class TermRuns {
     return run < 0 ? 0 : (this.runs[run * 2 + 1] as number);
   }
 
-  /** Indexes [first, last] have this term, whatever they had. */
+  /** Sets the term of the indexes [first, last], overwriting any earlier terms. */
   assign(first: number, last: number, term: number): void {
     if (first > this.newestStart && term === this.newestTerm) return;
     this.put(first, last, term);
     this.noteNewest();
   }
 
-  /** Forgets what comes after `last`. */
+  /** Removes the term runs that start after index `last`. */
   cutAfter(last: number): void {
     const { runs } = this;
     while (runs.length > 0 && (runs[runs.length - 2] as number) > last) runs.length -= 2;
     this.noteNewest();
   }
 
-  /** Forgets what is not needed to answer for `first` and later. */
+  /** Removes the term runs that end before index `first`. */
   dropBefore(first: number): void {
     const run = this.runAt(first);
     if (run > 0) this.runs.splice(0, run * 2);
@@ -61,7 +61,7 @@ export class TermRuns {
     this.newestTerm = runs[runs.length - 1] ?? 0;
   }
 
-  /** The run that holds `index`, −1 when it lies before all. */
+  /** Returns the number of the term run that contains `index`, or −1 if it precedes all runs. */
   private runAt(index: number): number {
     const { runs } = this;
     let low = 0;

@@ -11,40 +11,40 @@ import { listSegments, SEGMENT_HEADER_BYTES, segmentName } from '../segments.js'
 
 interface ReplayedSegment {
   readonly sequence: number;
-  /** Where its records end. */
+  /** Offset at which the segment's records end. */
   readonly end: number;
 }
 
-/** What the segments of a directory hold, and what recovery makes of it. */
+/** The result of replaying all segments of a log. */
 export interface ReplayResult {
   /** Segments with records, oldest first. */
   readonly segments: readonly ReplayedSegment[];
-  /** Files that hold nothing acknowledged: half-made segments, or all of a torn tail. */
+  /** Segments without acknowledged data, to be deleted: unused ones, or those of a torn tail. */
   readonly leftovers: readonly number[];
   readonly lastBatch: number;
-  /** Records are lost that no header charges to a partition. */
+  /** True if records were lost whose partition is unknown. */
   readonly unattributed: boolean;
   readonly past: LogPast;
-  /** The segment in which the log begins, by the last batch that says so. */
+  /** The oldest segment that is still needed, according to the last intact batch. */
   readonly neededFrom: number;
   readonly cutBytes: number;
   readonly records: number;
-  /** Findings in words, for the operator. */
+  /** Descriptions of the damage found, for the operator. */
   readonly findings: readonly string[];
 }
 
 type Located = (partition: number) => ReplayedPartition;
 
 /**
- * Reads all segments in order and applies what can be trusted.
+ * Reads all log segments in order and applies the records that can be trusted.
  *
- * Where a batch cannot be read, the question is whether it was ever confirmed. If a later one says
- * that the log was durable beyond this place, it was: corruption, charged to the partitions whose
- * record headers are still sound, and to all that cannot prove by their sequence that they lost
- * nothing. Else it is the tail that a crash tore before it was acknowledged, and is cut.
+ * An unreadable batch is corruption if a later batch states that the log was durable beyond it. The
+ * damage is attributed to the partitions named in intact record headers, and to every partition
+ * whose sequence numbers do not prove that it lost nothing. Without such a later batch, the
+ * unreadable batch is a torn tail that was never acknowledged, and it is discarded.
  *
- * A segment is made only when the one before it holds a durable batch: so an empty one with another
- * behind it has lost what it held.
+ * A segment is created only after the previous one holds a durable batch. An empty segment that is
+ * followed by another has therefore lost its contents.
  */
 export class Replay {
   private readonly segments: ReplayedSegment[] = [];
@@ -57,7 +57,7 @@ export class Replay {
   private cutBytes = 0;
   private gapBefore = -1;
   private records = 0;
-  /** The segment being replayed, and the one behind it that is looked into by the way. */
+  /** Buffers for the segment being replayed and for looking ahead into a later segment. */
   private readonly memory = new SegmentMemory();
   private readonly memoryAhead = new SegmentMemory();
 
@@ -82,7 +82,7 @@ export class Replay {
     }
     const first = sequences[0] ?? 0;
     if (first > this.neededFrom && this.neededFrom > 0) {
-      this.unattributed = true; // Whoever had something there finds out by itself.
+      this.unattributed = true; // Each affected partition detects its own missing entries later.
       const missing = [this.neededFrom, first - 1].map(segmentName).join(' … ');
       this.findings.push(`the oldest segments are missing: ${missing}`);
     }
@@ -104,12 +104,14 @@ export class Replay {
     return loadSegment(this.fileSystem, this.directory, sequence, this.salt, memory, bytesMax);
   }
 
-  /** Valid until the next look ahead. */
+  /**
+   * Loads a later segment. The result is valid only until the next call, which reuses the buffer.
+   */
   private lookAhead(sequence: number, bytesMax?: number): SegmentScan {
     return this.load(sequence, this.memoryAhead, bytesMax);
   }
 
-  /** False when the log ends in this segment. */
+  /** Replays one segment. Returns false if the log ends in this segment. */
   private readSegment(scan: SegmentScan, later: readonly number[]): boolean {
     let offset = SEGMENT_HEADER_BYTES;
     for (;;) {
@@ -119,7 +121,7 @@ export class Replay {
         continue;
       }
       if (later.length > 0 && this.nextFollows(verdict, scan.sequence, later)) {
-        // An earlier recovery ended the log here and went on in the next segment.
+        // An earlier recovery ended this segment here and continued in the next one.
         this.keep(scan, offset);
         return true;
       }
@@ -159,8 +161,8 @@ export class Replay {
   }
 
   /**
-   * True when the next segment goes on where this one ends, or is missing altogether, or has lost
-   * its beginning.
+   * Returns true if this segment ends normally at the current offset: the next segment continues
+   * the batch numbering, is missing, or has lost its first batch.
    */
   private nextFollows(verdict: BatchVerdict, sequence: number, later: readonly number[]): boolean {
     if (later[0] !== sequence + 1) return verdict === 'none';
@@ -169,7 +171,7 @@ export class Replay {
     return next.claim.number === Math.max(0, this.lastBatch) + 1;
   }
 
-  /** Whether something later shows that the log was durable beyond this place. */
+  /** Returns true if later data in the log proves that it was durable beyond `offset`. */
   private wasConfirmed(scan: SegmentScan, offset: number, later: readonly number[]): boolean {
     if (offset === SEGMENT_HEADER_BYTES && later.length > 0) return true;
     const beyond = ({ claim }: SegmentScan): boolean =>
@@ -186,8 +188,8 @@ export class Replay {
   }
 
   /**
-   * The log ends here: what lies behind was never acknowledged. It may be zeros, a torn batch, or
-   * records from an earlier life of a recycled file.
+   * Ends the log at `offset`. The bytes after it were never acknowledged: they are zeros, a torn
+   * batch, or old records in a recycled file.
    */
   private endAt(scan: SegmentScan, offset: number, verdict: BatchVerdict): void {
     if (verdict === 'damaged') {
@@ -195,12 +197,12 @@ export class Replay {
       this.cutBytes = Math.min(scan.bytes.length, scan.batchEnd(offset)) - offset;
       this.findings.push(`a torn tail at ${this.place(scan, offset)} is cut off`);
     }
-    // A blank segment behind a gap stays, as evidence that something is missing.
+    // Keep a blank segment that follows a gap, as evidence that a segment is missing.
     const isEvidence = this.gapBefore === scan.sequence;
     if (isEvidence || offset > SEGMENT_HEADER_BYTES) this.keep(scan, offset);
   }
 
-  /** Saves what can be saved of a damaged batch; returns where the next one begins, −1 for none. */
+  /** Applies the intact records of a damaged batch. Returns the next batch's offset, or −1. */
   private passDamage(scan: SegmentScan, offset: number, verdict: BatchVerdict): number {
     const where = this.place(scan, offset);
     if (verdict === 'none') {
@@ -240,7 +242,7 @@ export class Replay {
   }
 }
 
-/** Replays all segments of a directory into `found`; `make` gives the log of a partition. */
+/** Replays all segments of a directory into `found`. `make` creates the log of each partition. */
 export function replayInto(
   found: Map<PartitionId, ReplayedPartition>,
   fileSystem: FileSystem,

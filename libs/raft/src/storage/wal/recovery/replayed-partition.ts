@@ -9,7 +9,7 @@ import { readStanding, readVote } from '../format/standing.js';
 
 const slot = new Slot();
 
-/** A record as found on disk. */
+/** A log record read during recovery, with its location. */
 interface FoundRecord {
   readonly header: RecordHeader;
   readonly bytes: Uint8Array;
@@ -21,28 +21,31 @@ const placeOf = (record: FoundRecord): string =>
   `${segmentName(record.segment)} offset ${record.offset}`;
 
 /**
- * One partition while its records are replayed: applies them as long as none is missing, and
- * remembers why it stopped. Older segments may be gone, so the beginning is unknown until a
- * standing says where the partition stands.
+ * Rebuilds one partition's log during recovery. It applies records until one is missing, and
+ * remembers the reason for stopping. Older segments may have been removed, so the partition's first
+ * index is unknown until a partition state record is read.
  */
 export class ReplayedPartition {
   private anchored = false;
   private started = false;
   private doubted: string | null = null;
-  /** Set when records are missing: what follows is not applied until a restatement. */
+  /** Why records are missing. While set, records are skipped until one has `FLAG_RESTATED`. */
   private loss: string | null = null;
   private termSeen = 0;
-  /** Gone with this object: it holds on to the segment that it read last, which may be large. */
+  /**
+   * The reader is per instance so that the last segment it references, which may be large, is freed
+   * with this object.
+   */
   private readonly reader = new ByteReader(new Uint8Array(0));
 
   constructor(readonly log: PartitionLog) {}
 
-  /** Nothing says where it begins: its members and its first index are unknown. */
+  /** True if no state record was found, so the partition's members and first index are unknown. */
   get isBeheaded(): boolean {
     return !this.anchored;
   }
 
-  /** The record's header is sound, its body is not. */
+  /** Notes that a record of this partition has an intact header but a damaged body. */
   lose(header: RecordHeader, reason: string): void {
     this.log.sequence = header.sequence;
     this.started = true;
@@ -50,7 +53,10 @@ export class ReplayedPartition {
     this.loss ??= reason;
   }
 
-  /** Some records of unknown partitions are lost: this one's next record clears or proves it. */
+  /**
+   * Notes that records of unknown partitions were lost. The sequence number of this partition's
+   * next record shows whether it is affected.
+   */
   doubt(reason: string): void {
     this.doubted ??= reason;
   }
@@ -122,8 +128,8 @@ export class ReplayedPartition {
   }
 
   /**
-   * The verdict when everything is read. True when damage was found that the log does not state
-   * yet: what cannot be trusted is cut off, and the new standing must be written.
+   * Completes the partition's recovery and discards entries that cannot be trusted. Returns true if
+   * new damage was found, in which case the caller must write a new partition state record.
    */
   finish(): boolean {
     const { log } = this;

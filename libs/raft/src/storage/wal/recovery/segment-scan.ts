@@ -13,20 +13,20 @@ import {
 } from '../format/record.js';
 import { readSegmentHeader, segmentName } from '../segments.js';
 
-/** What stands at a place in a segment. */
+/** Whether an offset in a segment holds an intact batch, a damaged batch, or no batch. */
 export type BatchVerdict = 'sound' | 'damaged' | 'none';
 
 /** Called for each record of a batch; `sound` is false when its body is damaged. */
 type RecordVisitor = (header: RecordHeader, offset: number, sound: boolean) => void;
 
-/** The log was written by a newer program. Nothing was touched. */
+/** Thrown when a log segment has an unsupported format version. Nothing has been modified. */
 export class UnknownLogFormat extends Error {
   override readonly name = 'UnknownLogFormat';
 }
 
 /**
- * Memory that one segment after another is read into, each in place of the one before: a log's
- * length in fresh pages costs several times what reading them does.
+ * A buffer that is reused for reading one segment after another. Allocating fresh pages for the
+ * whole log would cost several times as much as reading it.
  */
 export class SegmentMemory {
   private bytes = new Uint8Array(0);
@@ -37,7 +37,7 @@ export class SegmentMemory {
   }
 }
 
-/** Reads a segment's bytes (the first `bytesMax`). Throws `UnknownLogFormat`. */
+/** Reads up to `bytesMax` bytes from the start of a segment. Throws `UnknownLogFormat`. */
 export function loadSegment(
   fileSystem: FileSystem,
   directory: string,
@@ -54,7 +54,7 @@ export function loadSegment(
     const header = readSegmentHeader(held);
     if (header !== null && header.version !== FORMAT_VERSION) {
       throw new UnknownLogFormat(
-        `${name} has format ${header.version}, this program knows ` +
+        `log segment ${name} has format ${header.version}, but this version supports format ` +
           `${FORMAT_VERSION}: start the version that wrote it`,
       );
     }
@@ -64,7 +64,7 @@ export function loadSegment(
   }
 }
 
-/** Reads the batches of one segment. Holds its bytes, judges nothing beyond them. */
+/** Parses the batches of one segment that has been loaded into memory. */
 export class SegmentScan {
   readonly claim = new BatchClaim();
   private readonly header = new RecordHeader();
@@ -75,7 +75,7 @@ export class SegmentScan {
     private readonly seed: number,
   ) {}
 
-  /** The batch at `offset`: `claim` is filled unless there is none. */
+  /** Checks the batch at `offset`. If a batch starts there, its header is stored in `claim`. */
   batchAt(offset: number): BatchVerdict {
     if (!readBatch(this.bytes, offset, this.bytes.length, this.seed, this.claim)) return 'none';
     let sound = true;
@@ -83,14 +83,15 @@ export class SegmentScan {
     return sound && whole ? 'sound' : 'damaged';
   }
 
-  /** Where the batch that `claim` describes ends, if it is whole. */
+  /** Returns the end offset of the batch that starts at `offset` and whose header is in `claim`. */
   batchEnd(offset: number): number {
     return offset + BATCH_RECORD_BYTES + this.claim.bytes;
   }
 
   /**
-   * Visits the records of the batch that `claim` describes, as far as their headers can be
-   * trusted; false when the rest of the batch cannot be told apart. `isSound`: it was found so.
+   * Calls `visitor` for each record of the batch whose header is in `claim`. Returns false if a
+   * damaged record header makes the rest of the batch unreadable. Pass `isSound` to skip the body
+   * checksums of a batch that is already verified.
    */
   visit(offset: number, visitor: RecordVisitor, isSound = false): boolean {
     const { bytes, header } = this;
@@ -104,7 +105,9 @@ export class SegmentScan {
     return at === end && end <= bytes.length;
   }
 
-  /** The next place at or after `from` where a batch begins; −1 for none. Fills `claim`. */
+  /**
+   * Returns the offset of the first batch at or after `from`, or −1. Stores its header in `claim`.
+   */
   nextBatch(from: number): number {
     const { bytes, seed, claim } = this;
     let at = bytes.indexOf(BATCH_BODY_BYTES, from);

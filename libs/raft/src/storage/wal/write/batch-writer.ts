@@ -8,9 +8,9 @@ import type { Segment, Segments } from '../segments.js';
 import { SEGMENT_HEADER_BYTES } from '../segments.js';
 import type { SyncPace } from './sync-pace.js';
 
-/** A batch beyond this is closed and another begun, so that no buffer grows without end. */
+/** Size at which a batch is closed and a new one is started, which bounds the write buffers. */
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
-/** So long after a write, a log that is idle confirms it. */
+/** Idle time after a write before the log writes an empty batch to confirm that write. */
 const SEAL_AFTER_MS = 100;
 
 export interface Position {
@@ -19,13 +19,15 @@ export interface Position {
 }
 
 /**
- * Gathers records while the last write is under way, then puts them down with one write and one
- * sync. The place of a record is known when it is encoded: batches are laid out one after another,
- * and a batch that would not fit in its segment begins the next one.
+ * Implements group commit: collects records while the previous write is in progress, then writes
+ * them with one write and one sync. A record's location is known when it is encoded, because
+ * batches are laid out consecutively and a batch that does not fit in its segment starts the next
+ * segment.
  *
- * Every batch confirms that the ones before it are durable. A log that falls idle or is closed
- * adds an empty one, the seal, that confirms the last. So a bad batch that is confirmed was damaged
- * after it was acknowledged; one that is not was torn by a crash, and recovery cuts it off.
+ * Every batch confirms how far the log before it is durable. When the log becomes idle or is
+ * closed, it adds an empty batch, the seal, to confirm the last one. An invalid batch that is
+ * confirmed was therefore damaged after it was acknowledged. An invalid batch that is not confirmed
+ * was torn by a crash, and recovery discards it.
  */
 export class BatchWriter {
   private open: Batch | null = null;
@@ -48,10 +50,10 @@ export class BatchWriter {
   durableBatch: number;
   bytesWritten = 0;
   syncs = 0;
-  /** Called after a new segment was begun. */
+  /** Called after the writer has switched to a new segment. */
   onRotate: () => void = () => undefined;
 
-  /** `durable` is where a recovered log ends; writing begins with a new segment behind it. */
+  /** `durable` is the end of the recovered log. Writing starts in a new segment after it. */
   constructor(
     private readonly segments: Segments,
     private readonly clock: Clock,
@@ -70,7 +72,7 @@ export class BatchWriter {
     this.nextOffset = SEGMENT_HEADER_BYTES;
   }
 
-  /** The batch to put the next records into, which take up to `bytes`. */
+  /** Returns a batch with room for `bytes` more bytes of records, starting a new one if needed. */
   room(bytes: number): Batch {
     const { open } = this;
     if (open !== null && open.isEmpty) {
@@ -94,7 +96,7 @@ export class BatchWriter {
     );
   }
 
-  /** Behind the last batch if `bytes` fit there, else first in the next segment. */
+  /** Positions a batch after the previous one, or in the next segment if `bytes` do not fit. */
   private place(batch: Batch, bytes: number): void {
     const end = this.nextOffset + BATCH_RECORD_BYTES + bytes;
     if (end > this.segments.bytesPerSegment && this.nextOffset > SEGMENT_HEADER_BYTES) {
@@ -124,28 +126,31 @@ export class BatchWriter {
     return flushed;
   }
 
-  /** Puts down a batch, with nothing in it if need be: it confirms all before it. */
+  /** Writes and syncs a batch, empty if necessary, to confirm that earlier batches are durable. */
   async confirm(): Promise<void> {
     const first = this.room(0);
     if (first.isEmpty) this.sealedBatch = first.number;
     await this.flushed(true);
   }
 
-  /** States that what another life wrote, up to this batch, was lost and is made good. */
+  /** Durably records that the loss of another log session's batches has been handled. */
   forgive(lost: LogLife): Promise<void> {
     if (this.open !== null) this.close(this.open);
     this.forgiven = { by: this.room(0).number, ...lost };
     return this.confirm();
   }
 
-  /** Sees to it that what was encoded gets written soon, without a sync of its own. */
+  /** Schedules the encoded records to be written soon, without requesting a sync. */
   start(): void {
     if (this.running || this.failure !== null) return;
     this.running = true;
     queueMicrotask(() => void this.run());
   }
 
-  /** Writes the seal, unless the last batch is one or something is about to follow it. */
+  /**
+   * Writes an empty batch (the seal) to confirm the last write, unless the log is already sealed or
+   * more writes are pending.
+   */
   seal(): Promise<void> {
     this.sealTimer?.();
     this.sealTimer = null;
@@ -168,7 +173,7 @@ export class BatchWriter {
     });
   }
 
-  /** Resolves when nothing is under way. */
+  /** Resolves when no write or sync is in progress. */
   async settle(): Promise<void> {
     if (this.running) await new Promise<void>((resolve) => this.idle.push(resolve));
   }
@@ -189,7 +194,7 @@ export class BatchWriter {
     }
   }
 
-  /** One round: all gathered batches, then one sync if one of them wants it. Never throws. */
+  /** Writes the collected batches, then syncs once if any of them requires it. Never throws. */
   private async put(batches: Batch[]): Promise<void> {
     try {
       let sync = false;
@@ -241,18 +246,23 @@ export class BatchWriter {
     this.syncs += 1;
     this.durable = { segment: active.sequence, offset: end };
     this.durableBatch = this.writtenBatch;
-    // The next file is there only from now on: an empty segment before it has lost what it held.
+    // Create the next segment only after this one holds a durable batch, so that recovery can treat
+    // an empty segment that has a successor as damaged.
     void this.segments.prepare(active.sequence + 1);
   }
 
-  /** A segment is durable before the next one begins, so that only the last can be torn. */
+  /**
+   * Switches to the next segment. The current one is synced first, so only the last can be torn.
+   */
   private async rotate(sequence: number): Promise<void> {
     await this.sync();
     this.active = await this.segments.take(sequence);
     this.onRotate();
   }
 
-  /** A batch holds half a record: nothing more is written. Returns the failure. */
+  /**
+   * Stops all further writes because encoding left a partial record in a batch. Returns the error.
+   */
   abort(fault: unknown): LogFailure {
     this.fail(fault, []);
     return this.failure ?? new LogFailure('the log cannot be written any more');

@@ -6,13 +6,13 @@ export interface Waiter {
   readonly reject: (fault: Error) => void;
 }
 
-/** Records that go to disk with one write, at a place known from the start. */
+/** A buffer of log records that are written together, at a position assigned in advance. */
 export class Batch {
   number = 0;
   segment = 0;
-  /** Where the checksums of its record headers start. */
+  /** Checksum seed for the record headers in this batch. */
   seed = 0;
-  /** Where the batch starts in its segment. */
+  /** Offset of the batch in its segment. */
   offset = 0;
   sync = false;
   readonly waiters: Waiter[] = [];
@@ -26,7 +26,7 @@ export class Batch {
     this.writer.skip(BATCH_RECORD_BYTES);
   }
 
-  /** Says where the batch goes. Only while it is empty. */
+  /** Assigns the batch's position in the log. The batch must still be empty. */
   place(segment: number, offset: number, seed: number): void {
     this.segment = segment;
     this.offset = offset;
@@ -37,7 +37,7 @@ export class Batch {
     return this.writer.length === BATCH_RECORD_BYTES;
   }
 
-  /** Where the next record will start in the segment. */
+  /** Offset in the segment at which the next record will start. */
   get end(): number {
     return this.offset + this.writer.length;
   }

@@ -17,18 +17,18 @@ import {
 import { Slot } from '../partition/record-slots.js';
 import { writeStanding, writeVote } from '../format/standing.js';
 
-/** A record of entries ends here, so that reading one entry back stays cheap. */
+/** Size at which a record of entries is closed, so that reading a single entry stays cheap. */
 const RECORD_BYTES_MAX = 128 * 1024;
 const RECORD_ENTRIES_MAX = 4096;
-/** Upper bounds on what the encodings add. */
+/** Upper bounds on the encoding overhead, used to reserve space in a batch. */
 const ENTRY_EXTRA_BYTES = 24;
 const STANDING_BYTES = 512;
 const NAME_BYTES = 256;
 
 /**
- * Turns what a partition adds into records of the current batch, and moves the partition's picture
- * in memory along. One partition's additions never straddle two batches: they survive together.
- * A fault while encoding leaves half a record in the batch, so it ends the log.
+ * Encodes a partition's writes as records in the open batch and updates the partition's in-memory
+ * state. One partition's write never spans two batches, so it survives a crash completely or not at
+ * all. An encoding error leaves a partial record in the batch and is fatal to the log.
  */
 export class RecordEncoder {
   private readonly header = new RecordHeader();
@@ -44,7 +44,7 @@ export class RecordEncoder {
     }
   }
 
-  /** States in full where the partition stands; `restated` after damage. */
+  /** Writes a record with the partition's full state. Set `restated` after damage or repair. */
   restate(log: PartitionLog, restated: boolean): void {
     try {
       this.standing(this.writer.room(confBytes(log) + STANDING_BYTES), log, restated);
@@ -53,7 +53,7 @@ export class RecordEncoder {
     }
   }
 
-  /** Writes a record's entries again, so that the segment they lie in can go. */
+  /** Copies a record's entries to the end of the log, so that their old segment can be removed. */
   move(log: PartitionLog, entries: readonly Entry[]): void {
     try {
       const batch = this.writer.room(entriesBytesBound(entries));
@@ -104,7 +104,7 @@ export class RecordEncoder {
     sealRecord(batch.writer, at, header, batch.seed);
   }
 
-  /** One record with entries [from, to); leaves its place in `slot`. */
+  /** Encodes the entries [from, to) as one record and stores its location in `this.slot`. */
   private run(
     batch: Batch,
     log: PartitionLog,
@@ -121,7 +121,7 @@ export class RecordEncoder {
     const firstEntry = entries[from] as Entry;
     const lastTerm = (entries[to - 1] as Entry).term;
     this.begin(log, type);
-    // Terms never fall along a log, so equal ends mean one term.
+    // Terms never decrease in a log, so if the first and last are equal, all are equal.
     header.flags = firstEntry.term === lastTerm ? FLAG_ONE_TERM : 0;
     header.count = to - from;
     header.index = firstEntry.index;

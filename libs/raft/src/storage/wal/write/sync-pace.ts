@@ -1,4 +1,7 @@
-/** Where to wait for the device: on this thread, in the thread pool, or as it has been of late. */
+/**
+ * Where fsync runs: on the calling thread (`blocking`), in the thread pool (`pool`), or chosen from
+ * recent latency (`adaptive`).
+ */
 export type SyncMode = 'adaptive' | 'blocking' | 'pool';
 
 const FAST_MS = 0.7;
@@ -6,10 +9,10 @@ const STALL_MS = 5;
 const PENALTY_SYNCS = 2000;
 
 /**
- * A sync on the calling thread costs a third less than one through the thread pool, as long as the
- * device answers at once; on a slow one it would hold up heartbeats. So `adaptive` blocks only
- * while syncs are fast, and after one stall goes through the pool for a good while. A stall that
- * nobody could foresee blocks the loop once, for as long as it lasts.
+ * Chooses whether the next fsync blocks the calling thread or uses the thread pool. Blocking costs
+ * a third less on a fast device, but delays heartbeats on a slow one. Mode `adaptive` therefore
+ * blocks only while syncs are fast, and uses the pool for 2,000 syncs after a stall. An unexpected
+ * stall still blocks the event loop once, for its full duration.
  */
 export class SyncPace {
   private averageMs = FAST_MS * 2;
