@@ -2,25 +2,29 @@ import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
 import type { RecordChange } from './record.js';
 
 /**
- * What one committed entry did, for dispatch. Every index appears exactly once, also when nothing
- * changed (no-op, membership, rejection, renewal): cursors move on all of them.
+ * The result of applying one committed log entry, as passed to event consumers. Every index appears
+ * exactly once, even if the entry changed nothing (a no-op, membership change, rejection or
+ * renewal), so that cursors advance over every entry.
  */
 export interface AppliedEntry {
   readonly partition: PartitionId;
   readonly index: LogIndex;
   readonly term: Term;
-  /** Log time of the entry; that of the entry before for no-ops. Orders nothing. */
+  /** The entry's timestamp; a no-op repeats the previous one. It must not be used for ordering. */
   readonly time: LogTime;
   readonly commandId: string | null;
   readonly command: string | null;
-  /** What the caller said of itself. */
+  /** The name that the caller gave for itself, which is not verified. */
   readonly actor: string | null;
-  /** Who the caller was proved to be: `token:billing`, `nats:ann`. Null where nothing is proved. */
+  /** The authenticated caller, such as `token:billing` or `nats:ann`; null if there was none. */
   readonly provedBy: string | null;
   readonly reason: string | null;
   readonly changes: readonly RecordChange[];
-  /** Records whose tables are to show a later end of a lease. No events: nobody else is told. */
+  /**
+   * Lease renewals that update the expiry time shown in projection tables. They are not published
+   * as events.
+   */
   readonly prolonged: readonly RecordChange[];
-  /** The code of the rejection, if the command was refused at apply; else null. */
+  /** The error code if the command was rejected when it was applied, otherwise null. */
   readonly rejected: string | null;
 }

@@ -27,7 +27,7 @@ export class CommittedEvent<Data = Value> {
   readonly step: number;
   /** The log time of the entry, in milliseconds since the Unix epoch. */
   readonly time: number;
-  /** Null if the cluster made the change by itself, for example when a lease expired. */
+  /** The name of the command, or null if the cluster made the change itself, as on lease expiry. */
   readonly command: string | null;
   readonly commandId: string | null;
   /** The name that the caller gave for itself. */

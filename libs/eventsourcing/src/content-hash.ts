@@ -1,28 +1,29 @@
 /**
- * A 64-bit hash of JSON values in two 32-bit lanes, for digests and for recognising a repeated
- * command. It does not depend on the order of an object's properties (their hashes are added), and
- * a property that is null or undefined counts as absent, so that a value read back from database
- * rows hashes as the one that was written. It is not meant to resist a forger.
+ * A 64-bit hash of a JSON value, as two 32-bit halves, used for digests and to recognise a repeated
+ * command. It is not a cryptographic hash.
  *
- * One walk yields the hash and the size; nothing is allocated and no text is built. The object that
- * was hashed last inside another is remembered: a command's data are hashed with the command, and
- * again as the value of the record that follows from it.
+ * The hash does not depend on property order, and a null or undefined property counts as absent, so
+ * a value read back from database rows has the same hash as the value that was written.
+ *
+ * One traversal computes both the hash and the size, without building strings. The hash of the last
+ * nested object is cached, because a command's data is hashed once with the command and again as
+ * the value of the resulting record.
  */
 export interface ContentHash {
-  /** Two's complement, 32 bits each: small integers to the engine. */
+  /** The two halves of the hash are signed 32-bit integers, which V8 stores without allocation. */
   readonly high: number;
   readonly low: number;
-  /** About as many bytes as the value's JSON has in UTF-8: escapes are not counted. */
+  /** Approximate size of the value as UTF-8 JSON, in bytes. Escape sequences are not counted. */
   readonly bytes: number;
 }
 
 const TAG = { string: 1, integer: 2, real: 3, true: 4, false: 5, null: 6, array: 7, object: 8 };
 const NUMBER_BYTES = 8;
 
-// Held here because a global is looked up anew on every call in the test runner's sandbox.
+// `Math.imul` is cached because Jest's sandbox makes every lookup of a global slow.
 const { imul } = Math;
 
-// Results of the last step of the walk: two lanes and the running size.
+// Traversal state: the hash of the value visited last, and the total size so far.
 let high = 0;
 let low = 0;
 let bytes = 0;
@@ -30,11 +31,11 @@ let bytes = 0;
 const real = new Float64Array(1);
 const realHalves = new Int32Array(real.buffer);
 
-// Objects and lists around the one that is being walked.
+// Number of objects and arrays that enclose the value being visited.
 let depth = 0;
 
-// An object directly inside the one that was hashed: values are never changed once made, so its
-// identity stands for its content.
+// Caches the hash of the last object found directly inside a hashed value. Values are immutable, so
+// the same object always has the same hash.
 let known: object | null = null;
 let knownHigh = 0;
 let knownLow = 0;
@@ -127,7 +128,7 @@ function recall(): void {
   bytes += knownBytes;
 }
 
-/** Ends one value: the tag keeps values of different types apart. */
+/** Completes the hash of one value. The type tag separates values of different types. */
 function finish(tag: number, first: number, second: number, size: number): void {
   high = mix(first + imul(tag, 0x1e35a7bd));
   low = mix(second + imul(tag, 0x27d4eb2f));

@@ -2,34 +2,37 @@ import type { LogIndex, LogTime, Term } from '@metad/foundation';
 import type { ErrorCode } from '@metad/contract';
 import type { Ownership, Value } from './record.js';
 
-/** All that a rule may know besides the record and the command. */
+/** The inputs that a decider may use in addition to the record and the command. */
 export interface DecideContext {
   readonly now: LogTime;
   readonly index: LogIndex;
   readonly term: Term;
-  /** Feature level in force: replaying an old entry gives its old result. */
+  /** The feature level at this log entry, so that replaying an old entry gives its old result. */
   readonly level: number;
 }
 
-/** The record a command is about, as a rule sees it. */
+/** The current state of the record that a command targets, as passed to a decider. */
 export interface RecordState<V extends Value = Value> {
-  /** Null when there is no such record. */
+  /** The record's value, or null if the record does not exist. */
   readonly value: V | null;
-  /** 0 when there is no such record. */
+  /** The record's version, or 0 if the record does not exist. */
   readonly version: number;
-  /** Null once its time to live is over, also before the entry that says so. */
+  /**
+   * The record's ownership, or null if it has no owner or the ownership lease has run out, even if
+   * the expiry is not in the log yet.
+   */
   readonly ownership: Ownership | null;
-  /** How many records of other kinds name this one as their parent. */
+  /** Number of records of other kinds that have this record as their parent. */
   readonly dependents: number;
-  /** False where the parent that it must have is not there. */
+  /** False if the record requires a parent record that does not exist. */
   readonly hasParent: boolean;
 }
 
-/** A command as a rule sees it; its form has been checked before it entered the log. */
+/** A command as passed to a decider. Its structure was validated before it entered the log. */
 export interface KindCommand<Name extends string = string, Data = unknown> {
   readonly name: Name;
   readonly data: Data;
-  /** Already found to hold; a rule may ask what the client knew. */
+  /** The client's preconditions, which have already been checked. A decider may inspect them. */
   readonly expect: Value | null;
 }
 
@@ -38,12 +41,15 @@ export interface DomainEvent<Type extends string = string, Data extends Value = 
   readonly data: Data;
 }
 
-/** One of the events that an interface names, where each has its data. */
+/** The union of event types for an interface that maps each event name to its data. */
 export type EventNamed<Events> = {
   [Type in keyof Events & string]: DomainEvent<Type, Events[Type] & Value>;
 }[keyof Events & string];
 
-/** A refusal. `rule` is stable and documented; RULE_VIOLATED carries it in `details.rule`. */
+/**
+ * The reason why a command was rejected. `rule` is a stable, documented id, which a RULE_VIOLATED
+ * error carries in `details.rule`.
+ */
 export interface Rejection {
   readonly code: ErrorCode;
   readonly rule: string;
@@ -51,20 +57,21 @@ export interface Rejection {
   readonly details?: Value;
 }
 
-/** Whose time to live a command renews: that of the record, or that of its ownership. */
+/** Selects which lease a command renews: the record's own, or the lease on its ownership. */
 export type LeaseOf = 'record' | 'ownership';
 
 /**
- * No events means that the answer is yes and nothing changed (`noop`), except for `renews`: a time
- * to live begins anew, without a new version.
+ * A decider's verdict on a command. Acceptance without events changes nothing (`noop`), unless
+ * `renews` is set, which restarts a lease without creating a new version.
  */
 export type Decision<E extends DomainEvent = DomainEvent> =
   | { readonly accepted: true; readonly events: readonly E[]; readonly renews: LeaseOf | null }
   | { readonly accepted: false; readonly rejection: Rejection };
 
 /**
- * The rules of one kind of record: pure and synchronous, run on every replica. Versions, fences,
- * leases, preconditions and deduplication are not its business: they are the same for all kinds.
+ * The rules of one kind of record. A decider is pure and synchronous, and runs on every replica.
+ * The state machine handles versions, fences, leases, preconditions and deduplication for all
+ * kinds, so a decider does not.
  */
 export interface Decider<
   V extends Value = Value,
@@ -72,7 +79,9 @@ export interface Decider<
   E extends DomainEvent = DomainEvent,
 > {
   decide(state: RecordState<V>, command: C, context: DecideContext): Decision<E>;
-  /** The value after `event`; null when the record is gone. Never changes what it is given. */
+  /**
+   * Returns the record's value after `event`, or null if it is removed. Never mutates its inputs.
+   */
   evolve(value: V | null, event: E): V | null;
 }
 
@@ -91,7 +100,7 @@ export const accept = <E extends DomainEvent>(...events: E[]): Decision<E> => ({
   renews: null,
 });
 
-/** Yes, and the time to live begins anew. */
+/** Accepts a command and restarts the time to live of the given lease, without any event. */
 export const renew = (lease: LeaseOf): Decision<never> => ({
   accepted: true,
   events: [],

@@ -3,12 +3,12 @@ import type { ContentHash } from './content-hash.js';
 import type { StoredRecord } from './record.js';
 
 /**
- * What a digest sums up of a record. The ends of leases are left out: renewals move them without a
- * new version.
+ * Hashes a record for a digest. Lease expiry times are excluded, because renewals change them
+ * without creating a new version.
  */
 export function recordHash(record: StoredRecord): ContentHash {
   const { kind, namespace, key, version, ownership, value, createdAt, updatedAt, index } = record;
-  // The value is the only object inside: its hash is known from the command.
+  // `value` must be the only nested object, so that its hash cached from the command is reused.
   const about: unknown[] = [kind, namespace, key, version, createdAt, updatedAt, index, value];
   if (ownership !== null) about.push(ownership.owner, ownership.fence, ownership.lease?.ttlMs);
   return hashContent(about);
@@ -17,9 +17,9 @@ export function recordHash(record: StoredRecord): ContentHash {
 type Lanes = Pick<ContentHash, 'high' | 'low'>;
 
 /**
- * Sum of the hashes of a set of records, whatever their order: adding and removing a record are one
- * addition each, and two replicas (or a replica and its tables) hold the same records if their
- * digests at the same index are equal.
+ * The order-independent sum of the hashes of a set of records. Adding or removing a record takes
+ * constant time. Two replicas, or a replica and its tables, are compared by their digests at the
+ * same log index.
  */
 export class Digest {
   private high = 0;
@@ -35,18 +35,20 @@ export class Digest {
     this.low = (this.low - hash.low) | 0;
   }
 
-  /** Adds another digest: the digest of the union of two disjoint sets. */
+  /**
+   * Adds another digest to this one, giving the digest of the union of two disjoint record sets.
+   */
   merge(other: Digest): void {
     this.high = (this.high + other.high) | 0;
     this.low = (this.low + other.low) | 0;
   }
 
-  /** 16 hexadecimal digits. */
+  /** Formats the digest as 16 hexadecimal digits. */
   toString(): string {
     return hex(this.high) + hex(this.low);
   }
 
-  /** Reads what `toString` wrote. */
+  /** Parses a digest from the 16 hexadecimal digits that `toString` returns. */
   static parse(text: string): Digest {
     const digest = new Digest();
     digest.high = Number.parseInt(text.slice(0, 8), 16) | 0;

@@ -1,3 +1,11 @@
+/**
+ * The event-sourcing building blocks: records, deciders (the rules that turn a command into
+ * events), committed events, content hashes and digests.
+ *
+ * Invariants:
+ * - Deciders are pure and synchronous, so every replica computes the same result.
+ * - Records and values are never mutated. The hash and JSON caches rely on this.
+ */
 export type { Value, Lease, Ownership, StoredRecord, RecordChange } from './record.js';
 export { PROLONGED } from './record.js';
 export type { AppliedEntry } from './applied-entry.js';

@@ -1,13 +1,17 @@
 /**
- * ISO 8601 ↔ milliseconds since the epoch, by arithmetic alone: the rules read deadlines, and what
- * they do must not hang on a clock, a time zone or an engine's idea of a date. Years 1970 … 9999.
+ * Converts between ISO 8601 strings and milliseconds since the Unix epoch, for the years 1970 to
+ * 9999. It uses only arithmetic, because deciders parse deadlines and their results must not depend
+ * on a clock, a time zone or the JavaScript engine's date parser.
  */
 const ISO = /^(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?(Z|[+-]\d\d:?\d\d)$/;
 const DAY_MS = 86_400_000;
 const MINUTE_MS = 60_000;
 const MINUTES_A_DAY = DAY_MS / MINUTE_MS;
 
-/** Milliseconds, fractions cut; null when the text is not a date and time with a zone. */
+/**
+ * Parses an ISO 8601 date and time with a time zone into milliseconds since the epoch, discarding
+ * finer fractions. Returns null if the string is invalid.
+ */
 export function parseIsoTime(text: string): number | null {
   const match = ISO.exec(text);
   if (match === null) return null;
@@ -22,11 +26,11 @@ export function parseIsoTime(text: string): number | null {
   return days * DAY_MS + seconds * 1_000 + millis - offsetMs(match[8] as string);
 }
 
-// The time of an entry is written several times in what follows from it.
+// Caches the last formatted time, because one entry's timestamp is formatted several times.
 let lastMillis = -1;
 let lastIso = '';
 
-/** `2026-11-22T12:00:05.000Z`. */
+/** Formats milliseconds since the epoch as a UTC time such as `2026-11-22T12:00:05.000Z`. */
 export function formatIsoTime(millis: number): string {
   if (millis === lastMillis) return lastIso;
   const minute = Math.floor(millis / MINUTE_MS);
@@ -53,7 +57,7 @@ function daysIn(year: number, month: number): number {
   return month === 2 && isLeap(year) ? 29 : (MONTH_DAYS[month - 1] ?? 0);
 }
 
-/** Days since 1970-01-01; null when there is no such day. */
+/** Returns the number of days from 1970-01-01 to a date, or null if the date is invalid. */
 function daysFromCivil(year: number, month: number, day: number): number | null {
   if (year < 1970 || month < 1 || month > 12 || day < 1 || day > daysIn(year, month)) return null;
   let days = daysBefore(year);
@@ -69,7 +73,7 @@ function daysBefore(year: number): number {
 }
 const LEAPS_BEFORE_1970 = 477;
 
-// Nearly all times that are written together fall on one day.
+// Caches the last formatted date, because consecutive timestamps usually fall on the same day.
 let lastDays = -1;
 let lastText = '';
 
@@ -90,14 +94,15 @@ function dateText(days: number): string {
 
 const two = (value: number): string => String(value).padStart(2, '0');
 
-// Texts of what a time ends with, and of minutes: a record's times lie in few of them.
+// Precomputed strings for seconds and milliseconds, and a cache of formatted minutes. The
+// timestamps of a record usually fall within a few different minutes.
 const SECONDS = Array.from({ length: 60 }, (_, second) => two(second));
 const MILLIS = Array.from({ length: 1_000 }, (_, milli) => `.${String(milli).padStart(3, '0')}Z`);
 const minuteSlots = 64;
 const minutes = new Float64Array(minuteSlots).fill(-1);
 const minuteTexts = new Array<string>(minuteSlots).fill('');
 
-/** `2026-11-22T12:00:`. */
+/** Formats minutes since the epoch as a timestamp prefix such as `2026-11-22T12:00:`. */
 function minuteText(minute: number): string {
   const slot = minute % minuteSlots;
   if (minutes[slot] === minute) return minuteTexts[slot] as string;

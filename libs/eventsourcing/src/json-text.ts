@@ -1,13 +1,12 @@
 import type { Value } from './record.js';
 
-// The value whose text was made last. Values are never changed once made, so its identity stands
-// for its content.
+// Caches the last serialized value. Values are immutable, so the same object gives the same JSON.
 let lastValue: Value | null = null;
 let lastText = '';
 
 /**
- * `JSON.stringify` of a value, which is remembered for the next call: a command's data are, as they
- * stand, in its event, in the record that follows from it, and in the answer.
+ * Returns `JSON.stringify(value)` and caches the last result, because a command's data object is
+ * serialized again in its event, in the resulting record and in the reply.
  */
 export function jsonText(value: Value): string {
   if (value === lastValue) return lastText;

@@ -1,28 +1,31 @@
 import type { LogAge, LogIndex, LogTime } from '@metad/foundation';
 
-/** The plain data of a record or event: JSON and nothing else. Never mutated once made. */
+/** The data of a record or event. It contains only JSON values and is never mutated. */
 export type Value = Readonly<Record<string, unknown>>;
 
-/** A time to live that runs: of a record, or of the ownership of one. */
+/** A running time to live, either of a record or of its ownership. */
 export interface Lease {
   readonly ttlMs: number;
-  /** Age of the partition at which it ends. */
+  /** The partition age (the partition's elapsed-time clock) at which the lease expires. */
   readonly end: LogAge;
-  /** The same as a time that people read: by the clock of the leader that granted it. */
+  /**
+   * The expiry as a wall-clock time for display, by the clock of the leader that granted the lease.
+   */
   readonly endsAt: LogTime;
   /**
-   * What tables show as its end: never later than it. Renewals move it only once half of the time
-   * to live has passed, so that heartbeats cost no rows.
+   * The expiry time shown in projection tables, which is never later than the real one. A renewal
+   * advances it only after half of the time to live has passed, so that most heartbeats write no
+   * rows.
    */
   readonly shownEnd: LogTime;
 }
 
-/** Who holds a record. */
+/** The owner of a record, with its fencing token and lease. */
 export interface Ownership {
   readonly owner: string;
-  /** Version of the change that granted it. */
+  /** The fencing token: the version of the change that granted the ownership. */
   readonly fence: number;
-  /** Null when it has no end. */
+  /** The lease on the ownership, or null if the ownership does not expire. */
   readonly lease: Lease | null;
 }
 
@@ -30,35 +33,41 @@ export interface Ownership {
 export interface StoredRecord<V extends Value = Value> {
   readonly kind: string;
   readonly namespace: string;
-  /** Unique within kind and namespace: `acme` for a tenant, `acme/db-1` for a resource. */
+  /**
+   * The record's key, unique within its kind and namespace: `acme` for a tenant, `acme/db-1` for a
+   * resource.
+   */
   readonly key: string;
-  /** From the partition's count of changes: it grows, and never repeats for a key. */
+  /**
+   * The record's version, taken from the partition's change counter. It increases and never repeats
+   * for a key.
+   */
   readonly version: number;
-  /** What the kind declares. */
+  /** The record's fields, as declared by its kind. */
   readonly value: V;
-  /** Null when nobody owns it. */
+  /** The record's current ownership, or null if it has no owner. */
   readonly ownership: Ownership | null;
-  /** After which the record itself is gone; null when it stays. */
+  /** The lease whose expiry removes the record, or null if the record does not expire. */
   readonly lease: Lease | null;
   readonly createdAt: LogTime;
   readonly updatedAt: LogTime;
-  /** Log index of the last change. */
+  /** Log index of the entry that last changed the record. */
   readonly index: LogIndex;
 }
 
-/** One event as applied, with the record before and after it: enough to project it. */
+/** One applied event with the record before and after it, which is all that a projection needs. */
 export interface RecordChange {
-  /** `ResourceAssigned`: as the kind declares it. */
+  /** The event type as declared by the kind, such as `ResourceAssigned`. */
   readonly type: string;
   readonly kind: string;
   readonly namespace: string;
   readonly key: string;
-  /** Of the record that it made, or took away. */
+  /** The version of the record after the change, or the version of its removal. */
   readonly version: number;
   readonly data: Value;
   readonly before: StoredRecord | null;
   readonly after: StoredRecord | null;
 }
 
-/** The type of a change that only shows a later end of a lease: see `Lease.shownEnd`. */
+/** The type of a change that only advances the lease expiry shown in tables (`Lease.shownEnd`). */
 export const PROLONGED = 'LeaseProlonged';

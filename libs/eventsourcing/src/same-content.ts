@@ -1,6 +1,6 @@
 /**
- * Deep equality of JSON values under which the order of properties does not matter and a property
- * that is null or undefined counts as absent: the equality that `hashContent` respects.
+ * Compares two JSON values deeply, ignoring property order and treating null or undefined
+ * properties as absent. Values that are equal by this test have the same `hashContent`.
  */
 export function sameContent(left: unknown, right: unknown): boolean {
   if (left === right) return true;
@@ -32,6 +32,6 @@ function sameObject(left: Properties, right: Properties): boolean {
 
 const isPresent = (value: unknown): boolean => value !== null && value !== undefined;
 
-/** Not what an object inherits: a label may be called `constructor`. */
+/** Reads an own property only, because a label may be named `constructor`. */
 const own = (object: Properties, name: string): unknown =>
   Object.hasOwn(object, name) ? object[name] : undefined;

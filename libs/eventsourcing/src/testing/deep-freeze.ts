@@ -1,4 +1,4 @@
-/** Freezes a value and everything it holds: whoever changes it throws. */
+/** Freezes a value recursively, so that any attempt to modify it throws. */
 export function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   Object.freeze(value);

@@ -1,7 +1,7 @@
 import { logIndex, logTime } from '@metad/foundation';
 import type { StoredRecord, Value } from '../record.js';
 
-/** A record that nobody owns and that does not end, but for what a test says. */
+/** Builds a record for tests. By default the record has no owner and no lease. */
 export const recordOf = <V extends Value = Value>(
   said: Partial<StoredRecord<V>> & Pick<StoredRecord<V>, 'key'>,
 ): StoredRecord<V> => ({

@@ -13,7 +13,7 @@ import type { Value } from '../record.js';
 import { deepFreeze } from './deep-freeze.js';
 
 /**
- * Given-when-then for deciders, in events and commands alone:
+ * Builds given-when-then tests for a decider from events and commands:
  *
  *     const tenant = scenarioOf(tenantDecider);
  *     tenant
@@ -21,20 +21,20 @@ import { deepFreeze } from './deep-freeze.js';
  *       .when('EvictTenant', { tenantId: 'acme' })
  *       .then(new TenantEvicted({ tenantId: 'acme' }));
  *
- * Each step also checks what every replica relies on: a decider changes nothing that it is given
- * (all of it is frozen), and decides the same twice.
+ * Each scenario also checks two properties that replication relies on: the decider does not mutate
+ * its inputs, which are frozen, and it returns the same decision when it is called twice.
  */
 export function scenarioOf<V extends Value, C extends KindCommand, E extends DomainEvent>(
   decider: Decider<V, C, E>,
 ) {
   return {
-    /** The record's history so far; nothing means that there is no record. */
+    /** Sets the record's past events. With no events, the record does not exist. */
     given: (...events: readonly E[]): Given<V, C, E> =>
       new Given(decider, events, { ownership: null, dependents: 0, hasParent: true }, CONTEXT),
   };
 }
 
-/** What the machinery knows of a record beside its value. */
+/** The parts of a record's state that the state machine tracks in addition to its value. */
 export type Circumstances = Pick<RecordState, 'ownership' | 'dependents' | 'hasParent'>;
 
 const CONTEXT = { now: 1_000_000, index: 42, term: 3, level: 1 } as unknown as DecideContext;
@@ -47,13 +47,15 @@ export class Given<V extends Value, C extends KindCommand, E extends DomainEvent
     private readonly context: DecideContext,
   ) {}
 
-  /** Somebody owns it, it has dependents, … */
+  /** Sets the ownership, number of dependents or presence of a parent for the scenario's record. */
   and(circumstances: Partial<Circumstances>): Given<V, C, E> {
     const all = { ...this.circumstances, ...circumstances };
     return new Given(this.decider, this.events, all, this.context);
   }
 
-  /** Under the rules of an older feature level, at another time. */
+  /**
+   * Overrides the scenario's context, for example to use another time or an older feature level.
+   */
   under(context: Partial<DecideContext>): Given<V, C, E> {
     return new Given(this.decider, this.events, this.circumstances, {
       ...this.context,
@@ -70,7 +72,7 @@ export class Given<V extends Value, C extends KindCommand, E extends DomainEvent
     const command = deepFreeze({ name, data, expect }) as unknown as C;
     const decision = this.decider.decide(state, command, this.context);
     const again = this.decider.decide(state, command, this.context);
-    assert.deepEqual(again, decision, 'the same state and command are decided alike');
+    assert.deepEqual(again, decision, 'the decider returned different decisions for the same state and command');
     return new When(decision, fold(this.decider, state.value, decision));
   }
 
@@ -85,7 +87,7 @@ export class Given<V extends Value, C extends KindCommand, E extends DomainEvent
 export class When<V extends Value, E extends DomainEvent> {
   constructor(
     private readonly decision: Decision<E>,
-    /** The value afterwards. */
+    /** The record's value after the command, or null if the record does not exist. */
     readonly value: V | null,
   ) {}
 
@@ -94,37 +96,37 @@ export class When<V extends Value, E extends DomainEvent> {
     return this;
   }
 
-  /** Accepted, and the record is now this; null when it is gone. */
+  /** Asserts that the command was accepted and left the record with `value` (null if removed). */
   thenRecord(value: V | null): this {
     this.accepted();
     assert.deepEqual(plain(this.value), plain(value));
     return this;
   }
 
-  /** Accepted without any change: a `noop`. */
+  /** Asserts that the command was accepted and changed nothing (`noop`). */
   thenNothing(): this {
     assert.deepEqual(this.accepted(), { accepted: true, events: [], renews: null });
     return this;
   }
 
-  /** Accepted; a time to live begins anew and nothing else changes. */
+  /** Asserts that the command was accepted and only renewed the given lease. */
   thenRenewed(renews: LeaseOf): this {
     assert.deepEqual(this.accepted(), { accepted: true, events: [], renews });
     return this;
   }
 
-  /** Refused with this code by this rule. */
+  /** Asserts that the command was rejected with the given error code and rule id. */
   thenRefused(code: string, rule: string): this {
-    assert.equal(this.decision.accepted, false, 'the command is refused');
+    assert.equal(this.decision.accepted, false, 'expected the command to be rejected, but it was accepted');
     const { rejection } = this.decision;
     assert.deepEqual({ code: rejection.code, rule: rejection.rule }, { code, rule });
-    assert.notEqual(rejection.message, '', 'a refusal says why');
+    assert.notEqual(rejection.message, 'the rejection has an empty message', 'a refusal says why');
     return this;
   }
 
   private accepted() {
     const { decision } = this;
-    assert.ok(decision.accepted, `refused: ${JSON.stringify(decision)}`);
+    assert.ok(decision.accepted, `expected the command to be accepted, but it was rejected: ${JSON.stringify(decision)}`);
     return decision;
   }
 }
@@ -141,10 +143,10 @@ function fold<V extends Value, C extends KindCommand, E extends DomainEvent>(
   );
 }
 
-/** Events are class instances; what is compared is what the log would hold. */
+/** Converts a value to plain JSON, so that event instances are compared by their data alone. */
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value ?? null));
 
-/** An event as a test states it. */
+/** Creates a plain event object for a test. */
 export const event = <Type extends string, Data extends Value>(
   type: Type,
   data: Data,
