@@ -24,7 +24,7 @@ describe('the content hash', () => {
     );
   });
 
-  it('is the same exactly where contents are the same', () => {
+  it('is equal for two values exactly when their contents are equal', () => {
     const values = fc.jsonValue({ maxDepth: 2, stringUnit: 'grapheme-ascii' });
     fc.assert(
       fc.property(values, values, (left, right) => {
@@ -45,29 +45,29 @@ describe('the content hash', () => {
     ['32-bit neighbours', 2 ** 31, -(2 ** 31)],
     ['time stamps', 1_763_812_800_000, 1_763_812_800_001],
     ['swapped values', { a: 1, b: 2 }, { a: 2, b: 1 }],
-  ])('tells apart %s', (_what, left, right) => {
+  ])('distinguishes %s', (_what, left, right) => {
     expect(hash(left)).not.toBe(hash(right));
     expect(sameContent(left, right)).toBe(false);
   });
 
-  it('takes null and undefined properties for absent ones, as a row has them', () => {
+  it('treats null and undefined properties as absent, like a database row', () => {
     expect(hash({ a: 1, b: null, c: undefined })).toBe(hash({ a: 1 }));
     expect(sameContent({ a: 1, b: null }, { a: 1, c: undefined })).toBe(true);
     expect(hash(-0)).toBe(hash(0));
   });
 
-  it('does not take what an object inherits for its own', () => {
+  it('does not treat inherited properties as own properties', () => {
     expect(sameContent({ constructor: 'x' }, {})).toBe(false);
     expect(sameContent({}, { toString: 'x' })).toBe(false);
   });
 
-  it('knows the size of ASCII and other text', () => {
+  it('computes the size of ASCII and non-ASCII strings', () => {
     const sizeOf = (value: unknown) => hashContent(value).bytes;
     expect(sizeOf('abc')).toBe(Buffer.byteLength('"abc"'));
     expect(sizeOf('é€😀')).toBe(Buffer.byteLength('"é€😀"'));
   });
 
-  it('spreads: 200,000 near values have as many hashes', () => {
+  it('gives 200,000 similar values distinct hashes', () => {
     const seen = new Set<string>();
     for (let at = 0; at < 200_000; at += 1) seen.add(hash({ key: `r${at}`, version: at % 3 }));
     expect(seen.size).toBe(200_000);

@@ -13,7 +13,7 @@ const digestOf = (...records: StoredRecord[]): string => {
 };
 
 describe('a digest', () => {
-  it('is a sum: order does not matter, and what is taken out is as if it had never been', () => {
+  it('does not depend on order, and subtracting a record undoes adding it', () => {
     const [a, b, c] = [record('a'), record('b'), record('c')];
     expect(digestOf(a, b, c)).toBe(digestOf(c, a, b));
     const digest = Digest.parse(digestOf(a, b, c));
@@ -51,7 +51,7 @@ describe('a digest', () => {
     );
   });
 
-  it('is this, today and for ever: projections keep it beside their rows', () => {
+  it('has a fixed value for known records, because projections store digests', () => {
     expect(digestOf(record('a'))).toBe('c15d06f65873bd1d');
   });
 });

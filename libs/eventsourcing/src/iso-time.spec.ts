@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { formatIsoTime, parseIsoTime } from './iso-time.js';
 
 describe('ISO 8601', () => {
-  it('is written and read as the platform does', () => {
+  it('is formatted and parsed in the same way as by Date', () => {
     const dates = fc.date({
       min: new Date('1970-01-01T00:00:00Z'),
       max: new Date('9999-12-31T23:59:59.999Z'),
@@ -23,11 +23,11 @@ describe('ISO 8601', () => {
     '2026-11-22T12:00:05.5+02:00',
     '2024-02-29T23:59:59.123-11:30',
     '2000-02-29T00:00:00Z',
-  ])('%s means what the platform says', (text) => {
+  ])('parses %s in the same way as Date', (text) => {
     expect(parseIsoTime(text)).toBe(Date.parse(text));
   });
 
-  it('cuts what is finer than a millisecond', () => {
+  it('discards fractions of a millisecond', () => {
     expect(parseIsoTime('1970-01-01T00:00:00.1239Z')).toBe(123);
   });
 
@@ -40,7 +40,7 @@ describe('ISO 8601', () => {
     '1969-12-31T23:59:59Z',
     'tomorrow',
     '',
-  ])('%p is not a time', (text) => {
+  ])('rejects %p', (text) => {
     expect(parseIsoTime(text)).toBeNull();
   });
 });

@@ -15,27 +15,27 @@ const honest: Decider<Counter, Add, DomainEvent> = {
   evolve: (value, { data }) => ({ count: (value?.count ?? 0) + Number(data['by']) }),
 };
 
-describe('the given-when-then kit', () => {
-  it('holds where what is said holds', () => {
+describe('the given-when-then test helper', () => {
+  it('passes when the expectations are met', () => {
     const counter = scenarioOf(honest);
     counter.given(added(1)).when('Add', { by: 2 }).then(added(2)).thenRecord({ count: 3 });
     counter.given().when('Add', { by: 0 }).thenNothing();
     counter.given().when('Add', { by: -1 }).thenRefused('RULE_VIOLATED', 'counter-rises');
   });
 
-  it('fails where it does not', () => {
+  it('fails when an expectation is not met', () => {
     const counter = scenarioOf(honest);
     expect(() => counter.given().when('Add', { by: 2 }).then(added(3))).toThrow();
     expect(() => counter.given().when('Add', { by: 2 }).then()).toThrow();
     expect(() => counter.given().when('Add', { by: 2 }).thenNothing()).toThrow();
     expect(() => counter.given().when('Add', { by: 0 }).thenRenewed('record')).toThrow();
-    expect(() => counter.given().when('Add', { by: -1 }).then()).toThrow(/refused/);
+    expect(() => counter.given().when('Add', { by: -1 }).then()).toThrow(/it was rejected/);
     expect(() => counter.given().when('Add', { by: 2 }).thenRecord({ count: 3 })).toThrow();
     const refused = counter.given().when('Add', { by: -1 });
     expect(() => refused.thenRefused('RULE_VIOLATED', 'another-rule')).toThrow();
   });
 
-  it('finds a rule that changes what it is given', () => {
+  it('detects a decider that mutates its input', () => {
     const decide: (typeof honest)['decide'] = ({ value }) => {
       if (value !== null) (value as { count: number }).count += 1;
       return accept();
@@ -44,10 +44,10 @@ describe('the given-when-then kit', () => {
     expect(() => greedy.given(added(1)).when('Add', { by: 0 })).toThrow(TypeError);
   });
 
-  it('finds a rule that wavers', () => {
+  it('detects a decider that is not deterministic', () => {
     let calls = 0;
     const decide: (typeof honest)['decide'] = () => accept(added((calls += 1)));
     const fickle = scenarioOf({ ...honest, decide });
-    expect(() => fickle.given().when('Add', { by: 1 })).toThrow(/decided alike/);
+    expect(() => fickle.given().when('Add', { by: 1 })).toThrow(/different decisions/);
   });
 });

@@ -1,3 +1,8 @@
+/**
+ * Test support for Raft: in-memory adapters, a simulated disk, interaction scripts and the
+ * deterministic simulation. The same seed always produces the same simulation run.
+ * `libs/raft/SPEC.md` lists the invariants that these tools check.
+ */
 export { ReplicaGroup, perform } from './replica-group.js';
 export { runScript, purposeOf } from './interaction/script.js';
 export { SimulatedDisk, PowerLoss } from './simulated-disk.js';

@@ -3,7 +3,9 @@ import type { LogIndex, Term } from '@metad/foundation';
 import { entryBytes } from '../core/index.js';
 import type { ConfState, Entry, SnapshotMeta, StoredLog } from '../core/index.js';
 
-/** A stored log in memory, for tests of the core: its driver decides what "durable" means. */
+/**
+ * An in-memory `StoredLog` for tests of the Raft core. The test decides when a write is durable.
+ */
 export class MemoryLog implements StoredLog {
   private held: Entry[] = [];
   private base: SnapshotMeta;
@@ -48,7 +50,7 @@ export class MemoryLog implements StoredLog {
     return this.base;
   }
 
-  /** As a durable write does: snapshot, then truncation, then entries. */
+  /** Applies a write in the same order as the real log: snapshot, truncation, entries. */
   write(entries: readonly Entry[], snapshot: SnapshotMeta | null): void {
     if (snapshot !== null) {
       this.base = snapshot;
@@ -64,7 +66,7 @@ export class MemoryLog implements StoredLog {
     for (const entry of entries) this.held.push(entry);
   }
 
-  /** As damage does: entries behind `last` are gone. */
+  /** Simulates log damage by discarding the entries after index `last`. */
   cut(last: LogIndex): void {
     this.held.length = Math.max(0, Math.min(this.held.length, last - this.compactedTo));
   }

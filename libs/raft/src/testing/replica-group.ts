@@ -4,7 +4,7 @@ import { createReplica } from '../core/index.js';
 import type { ConfState, Entry, Message, Ready, Replica, ReplicaOptions } from '../core/index.js';
 import { MemoryLog } from './memory-log.js';
 
-/** Plain voters, not joint. */
+/** Builds a simple (not joint) Raft configuration from voters and optional learners. */
 export const confOf = (
   voters: readonly NodeName[],
   learners: readonly NodeName[] = [],
@@ -16,7 +16,7 @@ export const confOf = (
   autoLeave: false,
 });
 
-/** Options of a fresh replica in tests; `overrides` win. */
+/** Returns the default options of a new replica in tests, merged with `overrides`. */
 export const replicaOptions = (
   self: NodeName,
   log: MemoryLog,
@@ -38,7 +38,7 @@ export const replicaOptions = (
   ...overrides,
 });
 
-/** One replica with its log, and what it applied. */
+/** A replica in a test group, with its log and the entries that it has applied. */
 interface GroupMember {
   readonly name: NodeName;
   readonly log: MemoryLog;
@@ -46,12 +46,15 @@ interface GroupMember {
   readonly applied: Entry[];
 }
 
-/** `compactEvery`: forget applied entries, in log and list, beyond so many; 0 keeps everything. */
+/**
+ * Options of a `ReplicaGroup`. A replica compacts its log and clears its list of applied entries
+ * after `compactEvery` entries; 0 keeps everything.
+ */
 type GroupOptions = Partial<ReplicaOptions> & { readonly compactEvery?: number };
 
 /**
- * Replicas in memory, written and delivered at once: the smallest possible driver. `lose` decides
- * which messages never arrive.
+ * A minimal Raft driver for tests: in-memory replicas whose writes and messages complete
+ * immediately. The `lose` callback selects messages to drop.
  */
 export class ReplicaGroup {
   readonly members = new Map<NodeName, GroupMember>();
@@ -70,7 +73,7 @@ export class ReplicaGroup {
     });
   }
 
-  /** Until nobody has anything to do. */
+  /** Runs the replicas and delivers messages until no replica has work left. */
   settle(): void {
     for (let busy = true; busy;) {
       busy = false;
@@ -110,7 +113,7 @@ export class ReplicaGroup {
     }
   }
 
-  /** The leader of the highest term. */
+  /** Returns the leader with the highest term. Throws if there is no leader. */
   leader(): Replica {
     const leaders = [...this.members.values()]
       .map(({ replica }) => replica)
@@ -122,7 +125,7 @@ export class ReplicaGroup {
   }
 }
 
-/** Does what a Ready asks, in its order; returns the messages to send. */
+/** Persists and applies the contents of a `Ready`, and returns the messages to send. */
 export function perform(member: GroupMember, ready: Ready): readonly Message[] {
   const { log, replica, applied } = member;
   log.write(ready.entries, ready.snapshot);

@@ -5,7 +5,7 @@ import type { DiskFile, FileSystem } from '../storage/file-system-port.js';
 import { SimulatedFile } from './simulated-file.js';
 import type { Fate } from './simulated-file.js';
 
-/** The machine lost power in the middle of an operation: nothing after this happened. */
+/** Thrown by the simulated disk when power is lost. No later operation takes effect. */
 export class PowerLoss extends Error {
   override readonly name = 'PowerLoss';
 }
@@ -13,25 +13,25 @@ export class PowerLoss extends Error {
 interface SimulatedDiskOptions {
   readonly clock: Clock;
   readonly seed: number;
-  /** Bytes that fit; default without end. */
+  /** Capacity of the simulated disk in bytes. The default is unlimited. */
   readonly capacityBytes?: number;
 }
 
-/** What a power cut makes of that which was not synced: contents of files, and their names. */
+/** Determines whether unsynced file contents and directory entries survive a power loss. */
 export interface CrashFate {
   readonly data: Fate;
   readonly names: Fate;
 }
 
-/** A creation, a rename, a removal: of entries in one directory. */
+/** An unsynced change to a directory's entries: a creation, rename or removal. */
 interface NameChange {
   readonly directory: string;
   readonly apply: (names: Map<string, SimulatedFile>) => void;
-  /** The directory that it makes; null when it is about a file. */
+  /** The path of the directory that this change creates, or null if the change concerns a file. */
   readonly made: string | null;
 }
 
-/** What changes the disk: each is a boundary at which power can be cut. */
+/** The operations that modify the simulated disk. Power can be cut during any of them. */
 export type DiskOperation =
   'mkdir' | 'create' | 'rename' | 'remove' | 'sync directory' | 'write' | 'truncate' | 'sync';
 
@@ -40,36 +40,37 @@ const AS_CHANCE_HAS_IT: CrashFate = { data: 'chance', names: 'chance' };
 const fault = (code: string, what: string): Error =>
   Object.assign(new Error(`${code}: ${what}`), { code });
 
-/** The directory that a path lies in. */
+/** Returns the parent directory of a path. */
 const above = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/';
 
 /**
- * A disk in memory with the freedoms of a real one. Until a file is synced, a crash may keep, tear
- * or lose each of its writes; until its directory is synced, creations, renames and removals in it
- * may be undone, the newest first; a directory that is undone takes along what lies in it, synced
- * or not. Syncs take time on the given clock, may stall, and may fail for good. Everything that
- * chance decides comes from the seed.
+ * An in-memory disk that fails in the ways a real disk can.
  *
- * Missing: reordering of name changes, and reads that fail.
+ * Until a file is synced, a crash may keep, tear or lose each write to it. Until a directory is
+ * synced, a crash may undo creations, renames and removals in it, newest first. Undoing the
+ * creation of a directory loses its contents, even if they were synced. Syncs take time on the
+ * given clock, and may stall or fail permanently. All randomness comes from the seed.
+ *
+ * Reordered directory changes and read errors are not simulated.
  */
 export class SimulatedDisk implements FileSystem {
   private names = new Map<string, SimulatedFile>();
   private durableNames = new Map<string, SimulatedFile>();
   private nameChanges: NameChange[] = [];
-  /** Directories that were made here; those that nobody made are taken for older than the disk. */
+  /** Directories created on this disk. Any other directory is assumed to have always existed. */
   private directories = new Set<string>();
   private locks = new Set<string>();
   private readonly random: Random;
-  /** Counts ends of processes: handles from before the last are dead. */
+  /** Number of simulated process exits. File handles opened before the last exit are invalid. */
   private boot = 0;
   private stepsLeft = Infinity;
   private failures: { writes: number; syncs: number } = { writes: 0, syncs: 0 };
-  /** How long a sync takes. */
+  /** Duration of a simulated sync, in milliseconds. */
   syncMs = 0;
   capacityBytes: number;
-  /** Operations that changed the disk so far: the write boundaries of a crash matrix. */
+  /** Number of operations that have modified the disk. Crash tests cut power at each in turn. */
   steps = 0;
-  /** The operation during which power was cut, and what it was about; null while there is power. */
+  /** The operation and path during which power was cut, or null while the power is on. */
   cutDuring: { readonly operation: DiskOperation; readonly path: string } | null = null;
 
   constructor(private readonly options: SimulatedDiskOptions) {
@@ -77,14 +78,17 @@ export class SimulatedDisk implements FileSystem {
     this.capacityBytes = options.capacityBytes ?? Infinity;
   }
 
-  // What tests do to it.
+  // Fault injection and inspection for tests.
 
-  /** Power is cut during the operation that comes after `steps` more: it is done in part. */
+  /** Lets `steps` more operations succeed, then cuts power part-way through the next one. */
   cutPowerAfter(steps: number): void {
     this.stepsLeft = steps;
   }
 
-  /** Power comes back: what was not synced has its fate, all handles and locks are gone. */
+  /**
+   * Simulates a power cycle: `fate` decides which unsynced changes survive, and all file handles
+   * and locks become invalid.
+   */
   crash(fate: CrashFate = AS_CHANCE_HAS_IT): void {
     this.kill();
     this.failures = { writes: 0, syncs: 0 };
@@ -97,7 +101,7 @@ export class SimulatedDisk implements FileSystem {
     this.names = new Map(this.durableNames);
   }
 
-  /** The process dies and the machine lives: nothing written is lost. */
+  /** Simulates the death of the process without a power loss, so all written data is kept. */
   kill(): void {
     this.boot += 1;
     this.cutDuring = null;
@@ -113,20 +117,20 @@ export class SimulatedDisk implements FileSystem {
   }
 
   /**
-   * The disk as the process that runs now sees it: what is left of that process after its end, say
-   * work in a thread pool, changes nothing any more.
+   * Returns a view of the disk for the current process. After that process dies, the view throws,
+   * so its leftover background work cannot modify the disk.
    */
   mounted(): FileSystem {
     const { boot } = this;
     return new Proxy<FileSystem>(this, {
       get: (disk, name: keyof FileSystem) => {
-        if (boot !== this.boot) throw new PowerLoss('this process is gone');
+        if (boot !== this.boot) throw new PowerLoss('the simulated process that used this disk has exited');
         return disk[name].bind(disk);
       },
     });
   }
 
-  /** Another disk with the same content, all of it durable, and its own fate. */
+  /** Returns an independent disk with the same contents, all durable, and its own random seed. */
   clone(seed: number): SimulatedDisk {
     const copy = new SimulatedDisk({ ...this.options, seed });
     for (const [path, file] of this.names) copy.names.set(path, file.clone());
@@ -135,7 +139,7 @@ export class SimulatedDisk implements FileSystem {
     return copy;
   }
 
-  /** What would be left if power failed now, at the worst. */
+  /** Returns a copy of the disk with only the synced data: the worst outcome of a power loss. */
   synced(): SimulatedDisk {
     const copy = new SimulatedDisk(this.options);
     for (const [path, file] of this.durableNames) copy.names.set(path, file.clone(true));
@@ -150,12 +154,14 @@ export class SimulatedDisk implements FileSystem {
     this.failures.syncs = count;
   }
 
-  /** Rot: one bit of a file turns, in the cache and on the platter. */
+  /**
+   * Simulates bit rot by flipping one bit of a file, in both the page cache and durable storage.
+   */
   flipBit(path: string, byte: number, bit: number): void {
     this.file(path).flipBit(byte, bit);
   }
 
-  /** The bytes of a file as programs see them; do not write to them. */
+  /** Returns a file's contents, including unsynced writes. The caller must not modify them. */
   bytesOf(path: string): Uint8Array {
     return this.file(path).bytes;
   }
@@ -164,7 +170,7 @@ export class SimulatedDisk implements FileSystem {
     return [...this.names.keys()].sort();
   }
 
-  // FileSystem.
+  // Implementation of `FileSystem`.
 
   ensureDirectory(path: string): void {
     if (path === '/' || this.directories.has(path)) return;
@@ -251,7 +257,7 @@ export class SimulatedDisk implements FileSystem {
     this.nameChanges.push({ directory: above(path), made: null, apply });
   }
 
-  /** Counts an operation; the one that power does not last for is done in part by `partly`. */
+  /** Counts a disk operation. If power is cut during it, runs `partly` and throws `PowerLoss`. */
   private step(operation: DiskOperation, path: string, partly?: () => void): void {
     if (this.cutDuring !== null) throw new PowerLoss('the power is off');
     this.steps += 1;
@@ -275,7 +281,7 @@ export class SimulatedDisk implements FileSystem {
     const alive = (): void => {
       if (closed) throw fault('EBADF', `${path} was closed`);
       if (boot !== this.boot || this.cutDuring !== null) {
-        throw new PowerLoss('this handle died with the machine');
+        throw new PowerLoss('the file handle is invalid after a simulated crash');
       }
     };
     return {

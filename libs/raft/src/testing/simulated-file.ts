@@ -2,16 +2,16 @@ import type { Random } from '@metad/foundation';
 
 const SECTOR_BYTES = 512;
 
-/** What becomes of a write that was not synced, or each by its own lot. */
+/** Whether a crash keeps all unsynced writes, loses them all, or decides randomly for each. */
 export type Fate = 'kept' | 'lost' | 'chance';
 
 interface PendingWrite {
   readonly position: number;
-  /** Null for a change of size. */
+  /** The bytes written, or null for a truncation. */
   readonly bytes: Uint8Array | null;
 }
 
-/** The content of one file: as programs see it, and as the platter has it. */
+/** A file on the simulated disk, with separate cached and durable contents. */
 export class SimulatedFile {
   private cached = new Uint8Array(0);
   private durable = new Uint8Array(0);
@@ -35,7 +35,7 @@ export class SimulatedFile {
     this.pending.push({ position: size, bytes: null });
   }
 
-  /** Remembers what a sync that begins now will make durable. */
+  /** Starts a sync. The returned function makes durable the writes that preceded the start. */
   beginSync(): () => void {
     const covered = this.pending.length;
     return () => {
@@ -43,12 +43,12 @@ export class SimulatedFile {
     };
   }
 
-  /** A sync that failed: the kernel forgets that the pages were dirty, and the data is gone. */
+  /** Simulates a failed fsync: the kernel marks the pages clean, so they never become durable. */
   failSync(): void {
     this.pending = [];
   }
 
-  /** Power is cut: by chance, each write since the last sync survives, is torn, or is lost. */
+  /** Simulates a power loss, in which each unsynced write is kept, torn or lost. */
   crash(random: Random, fate: Fate): void {
     for (const write of this.pending) {
       if (fate === 'kept') this.settle(write);
@@ -69,7 +69,7 @@ export class SimulatedFile {
     for (const part of tear(write, write.bytes, random)) this.settle(part);
   }
 
-  /** As programs see it, or only what is on the platter. */
+  /** Copies the file's cached contents or, with `isSynced`, only its durable contents. */
   clone(isSynced = false): SimulatedFile {
     const copy = new SimulatedFile();
     copy.cached = (isSynced ? this.durable : this.cached).slice();
@@ -91,7 +91,7 @@ export class SimulatedFile {
   }
 }
 
-/** The front of a write, cut at a sector of the device or, rarely, inside one. */
+/** Tears a write by keeping a random prefix, which usually ends at a sector boundary. */
 function front(write: PendingWrite, bytes: Uint8Array, random: Random): PendingWrite[] {
   let kept = random.below(bytes.length + 1);
   if (random.below(3) > 0) {
@@ -101,7 +101,7 @@ function front(write: PendingWrite, bytes: Uint8Array, random: Random): PendingW
   return [{ position: write.position, bytes: bytes.subarray(0, kept) }];
 }
 
-/** Any of the sectors that a write covers, as a device that reorders them leaves it. */
+/** Tears a write by keeping a random subset of its sectors, as a device that reorders them does. */
 function someSectors(write: PendingWrite, bytes: Uint8Array, random: Random): PendingWrite[] {
   const kept: PendingWrite[] = [];
   let at = 0;

@@ -21,7 +21,7 @@ describe('the identity of a data directory', () => {
   });
   afterEach(() => rmSync(directory, { recursive: true }));
 
-  it('keeps what it was told of members, over a restart', async () => {
+  it('keeps the member list across a restart', async () => {
     const made = await FileIdentity.make(directory, false);
     await made.remember(list({ n1: a, n2: b }));
     expect(FileIdentity.read(directory)).toMatchObject({
@@ -30,7 +30,7 @@ describe('the identity of a data directory', () => {
     });
   });
 
-  it('never takes a forgotten disk back, whatever an older list says', async () => {
+  it('never readmits a removed disk, even if an older member list names it', async () => {
     const made = await FileIdentity.make(directory, false);
     await made.remember(list({ n1: a }), [b]);
     await made.remember(list({ n1: a, n2: b }));
@@ -38,7 +38,7 @@ describe('the identity of a data directory', () => {
     expect(FileIdentity.read(directory)?.forgotten).toEqual(new Set([b, c]));
   });
 
-  it('keeps the newest list of members while an older log is read again', async () => {
+  it('keeps the newest member list while older log entries are replayed', async () => {
     const made = await FileIdentity.make(directory, false);
     await made.remember(list({ n1: a }));
     await made.remember(list({ n1: a, n2: b }, 9, 'i1'));
@@ -49,7 +49,7 @@ describe('the identity of a data directory', () => {
     expect(made.forgotten).toEqual(new Set([c]));
   });
 
-  it('takes up the list of a new history, however young', async () => {
+  it('accepts the member list of a new incarnation, even at a lower index', async () => {
     const made = await FileIdentity.make(directory, false);
     await made.remember(list({ n1: a, n2: b }, 9, 'i1'));
     await made.remember(list({ n1: a }, 4, 'i2', 'i1'));

@@ -79,13 +79,13 @@ async function readOneOf(count: number): Promise<CountedDisk> {
   return disk;
 }
 
-describe('reading entries back', () => {
-  it('takes a partition that has the log for itself in large pieces', async () => {
+describe('RecordReader', () => {
+  it('reads ahead in large blocks when the log holds only one partition', async () => {
     const disk = await readOneOf(1);
     expect(disk.reads).toBeLessThan(4);
   });
 
-  it('takes only its own records from a log that many partitions share', async () => {
+  it('reads only the requested records when many partitions share the log', async () => {
     const disk = await readOneOf(16);
     expect(disk.bytes).toBeLessThan(rounds * (data.length + 200));
   });

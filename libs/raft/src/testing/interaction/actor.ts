@@ -11,8 +11,8 @@ import { raftOf } from '../simulation/nodes/raft-of.js';
 const FRESH: HardState = { term: term(0), vote: null, commit: logIndex(0) };
 
 /**
- * One replica of an interaction script: what is durable, what is being written, and the replica
- * itself while it runs. Writes finish at once unless they are held back.
+ * One node in an interaction script: its durable state, its pending writes and, while it runs, its
+ * Raft replica. Writes complete immediately unless the script holds them.
  */
 export class Actor {
   replica: Replica | null = null;
@@ -37,8 +37,9 @@ export class Actor {
   }
 
   /**
-   * Comes back as a driver brings back one whose log was damaged: what is behind `last` is gone, so
-   * is its vote, and it starts above every term that it may have voted in, under a floor.
+   * Restarts the replica as the driver does after log damage. The entries after `last` and the vote
+   * are lost. The replica starts in term `from`, above every term in which it may have voted, and
+   * votes only for logs that reach `floor`.
    */
   refill(last: LogIndex, from: Term, floor: LogPosition): void {
     this.crash();
@@ -48,14 +49,14 @@ export class Actor {
     this.replica?.restrain(floor);
   }
 
-  /** Loses everything that is not durable. */
+  /** Stops the replica and discards all state that is not durable. */
   crash(): void {
     this.replica = null;
     this.writes = [];
     this.writesHeld = false;
   }
 
-  /** Takes every Ready; returns what it sends. */
+  /** Processes every pending `Ready` of the replica and returns the messages to send. */
   work(): readonly Message[] {
     const sent: Message[] = [];
     while (this.replica?.hasReady() === true) {
@@ -69,12 +70,12 @@ export class Actor {
     return sent;
   }
 
-  /** The oldest writes become durable; returns the messages that waited for them. */
+  /** Completes the oldest `count` pending writes and returns the messages that waited for them. */
   finishWrites(count: number): readonly Message[] {
     return this.writes.splice(0, count).flatMap((ready) => this.write(ready));
   }
 
-  /** Null when only a snapshot that is still being written knows it. */
+  /** Returns the term at `index`, or null if it is known only to a snapshot still being written. */
   termAt(index: LogIndex): Term | null {
     const pending = this.replica && raftOf(this.replica).log.lastPending();
     return pending?.index === index ? pending.term : this.log.termAt(index);

@@ -7,7 +7,7 @@ import { raftOf } from '../simulation/nodes/raft-of.js';
 import type { Stage } from './stage.js';
 import type { WireRule } from './wires.js';
 
-/** One command of the interaction language: mutates the stage, tells what is worth telling. */
+/** One command of an interaction script. It changes the scripted cluster and may print output. */
 type Command = (stage: Stage, args: readonly string[]) => void;
 
 const encoder = new TextEncoder();
@@ -19,7 +19,7 @@ function pairs(args: readonly string[]): Record<string, string> {
   return Object.fromEntries(args.filter(isPair).map((arg) => arg.split('=') as [string, string]));
 }
 
-/** `n1>n2`, `n1>*`, `*>n2`, `*>*`, with an optional kind behind it. */
+/** Parses a message filter: `n1>n2`, `n1>*`, `*>n2` or `*>*`, then an optional message kind. */
 function ruleOf(args: readonly string[]): WireRule {
   const [from, to] = (args[0] ?? '*>*').split('>');
   const name = (text: string | undefined): NodeName | null =>
@@ -57,7 +57,7 @@ function open(stage: Stage, args: readonly string[]): void {
   stage.open(voters.map(nodeName), learners.map(nodeName), overrides);
 }
 
-/** Parts that cannot hear each other: `n1 | n2 n3`. */
+/** Splits the network into groups that cannot reach each other, written as `n1 | n2 n3`. */
 function split(stage: Stage, args: readonly string[]): void {
   const parts = args.join(' ').split('|');
   const groups = parts.map((part) => part.trim().split(/\s+/).map(nodeName));
@@ -69,13 +69,16 @@ function split(stage: Stage, args: readonly string[]): void {
   }
 }
 
-/** Where a log ends: `4@2`. */
+/** Parses a log position written as index@term, such as `4@2`. */
 function position(text = '0@0'): LogPosition {
   const [index, at] = text.split('@').map(Number);
   return { index: logIndex(index ?? 0), term: term(at ?? 0) };
 }
 
-/** A message that nobody sent: `append from=n1 to=n2 term=3 prev=4@2 commit=5 entries=5@3:x`. */
+/**
+ * Builds a Raft message from script arguments such as `append from=n1 to=n2 term=3 prev=4@2
+ * commit=5 entries=5@3:x`.
+ */
 function forge(stage: Stage, args: readonly string[]): Message {
   const p = pairs(args);
   const at = (text = '0@0'): [number, number] => text.split('@').map(Number) as [number, number];
@@ -125,7 +128,7 @@ function snapshot(stage: Stage, [name, trailing]: readonly string[]): void {
   stage.tell(`${name} has snapshot ${applied}@${at}, first=${log.firstIndex()}`);
 }
 
-/** Asks every replica or one of them, and works after it. */
+/** Creates a command that acts on one replica or on all, and then processes their pending work. */
 const each =
   (act: (stage: Stage, name: NodeName, args: readonly string[]) => void): Command =>
   (stage, args) => {
@@ -133,7 +136,7 @@ const each =
     stage.work();
   };
 
-/** The words of the interaction language. */
+/** The commands available in interaction scripts, by name. */
 export const COMMANDS: Readonly<Record<string, Command>> = {
   open,
   add: (stage, args) => args.forEach((name) => stage.add(nodeName(name))),

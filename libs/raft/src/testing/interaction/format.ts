@@ -1,7 +1,7 @@
 import type { ConfChange, ConfState, Entry, Message, ReplicaStatus } from '../../core/index.js';
 
-// How an interaction script shows things. An entry is `index@term` and what it holds; an append is
-// anchored by the entry before it; a status is one line per replica.
+// Formats the output of interaction scripts. An entry is shown as `index@term` and its content, an
+// append with the entry that precedes it, and a status as one line per replica.
 
 const decoder = new TextDecoder();
 

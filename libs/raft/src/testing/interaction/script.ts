@@ -1,10 +1,10 @@
 import { COMMANDS } from './commands.js';
 import { Stage } from './stage.js';
 
-// An interaction script is its own golden file. It opens with a comment that says why it exists;
-// then come blocks, parted by empty lines: commands, `---`, and what happened. Comments (`#`) may
-// stand between commands. `INTERACTION_REWRITE=1` writes what happens now into the file: do that
-// only when the difference can be explained.
+// An interaction script is its own golden file. It starts with a comment that explains its purpose.
+// Blocks separated by empty lines follow, each with commands, `---` and the expected output.
+// Comments (`#`) may appear between commands. `INTERACTION_REWRITE=1` replaces the expected output
+// with the actual output; use it only when you can explain the difference.
 
 interface Block {
   readonly commands: readonly string[];
@@ -29,7 +29,7 @@ function parse(text: string): readonly Block[] {
 function perform(stage: Stage, line: string): void {
   const [word, ...args] = line.trim().split(/\s+/);
   const command = COMMANDS[word ?? ''];
-  if (command === undefined) throw new Error(`not a command: ${line}`);
+  if (command === undefined) throw new Error(`unknown script command: ${line}`);
   try {
     command(stage, args);
   } catch (error) {
@@ -37,7 +37,9 @@ function perform(stage: Stage, line: string): void {
   }
 }
 
-/** Runs a script; returns the same script with what happened this time. */
+/**
+ * Runs an interaction script and returns its text with the actual output in place of the expected.
+ */
 export function runScript(text: string): string {
   const stage = new Stage();
   const blocks = parse(text).map(({ commands }) => {
@@ -48,7 +50,7 @@ export function runScript(text: string): string {
   return `${blocks.join('\n\n')}\n`;
 }
 
-/** The comment that opens a script: why it exists. */
+/** Returns the opening comment of an interaction script, which states the script's purpose. */
 export const purposeOf = (text: string): string =>
   text
     .split('\n')

@@ -7,10 +7,10 @@ import { Actor } from './actor.js';
 import { showMessage, showStatus } from './format.js';
 import { Wires } from './wires.js';
 
-/** Rounds of delivery after which a script counts as never settling. */
+/** Number of message delivery rounds after which a script fails for not settling. */
 const settleRoundsMax = 1_000;
 
-/** The replicas and the network of one interaction script, and what it has to say. */
+/** The replicas, network and collected output of one interaction script. */
 export class Stage {
   readonly actors = new Map<NodeName, Actor>();
   readonly wires = new Wires();
@@ -33,7 +33,7 @@ export class Stage {
     for (const name of [...voters, ...learners]) this.add(name);
   }
 
-  /** A replica with an empty log; it is told who belongs to the group, as a new node would be. */
+  /** Adds a replica with an empty log and the group's initial membership, like a new node. */
   add(name: NodeName): void {
     const seed = this.actors.size + 1;
     const log = new MemoryLog(this.bootstrap);
@@ -44,11 +44,11 @@ export class Stage {
 
   actor(name: string | undefined): Actor {
     const actor = this.actors.get(nodeName(name ?? ''));
-    if (actor === undefined) throw new Error(`no replica is called ${name}`);
+    if (actor === undefined) throw new Error(`the script has no replica named ${name}`);
     return actor;
   }
 
-  /** The running replica of that name. */
+  /** Returns the replica with this name. Throws if the replica is not running. */
   replica(name: string | undefined): Replica {
     const { replica } = this.actor(name);
     if (replica === null) throw new Error(`${name} does not run`);
@@ -68,7 +68,7 @@ export class Stage {
     }
   }
 
-  /** Delivers until nothing may be delivered any more. */
+  /** Delivers messages until no deliverable message remains. */
   settle(): void {
     this.work();
     for (let round = 0; round < settleRoundsMax; round += 1) {
@@ -76,7 +76,7 @@ export class Stage {
       if (free.length === 0) return;
       this.deliver(free);
     }
-    throw new Error('the replicas never settle');
+    throw new Error(`the replicas still exchange messages after ${settleRoundsMax} delivery rounds`);
   }
 
   status(name: NodeName): string {

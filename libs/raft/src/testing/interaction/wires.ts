@@ -1,7 +1,7 @@
 import type { Message } from '../../core/index.js';
 import type { NodeName } from '@metad/foundation';
 
-/** A rule about messages: from, to, kind; null means any. */
+/** Selects Raft messages by sender, recipient and kind. A null field matches any value. */
 export interface WireRule {
   readonly from: NodeName | null;
   readonly to: NodeName | null;
@@ -13,7 +13,9 @@ export const applies = (rule: WireRule, message: Message): boolean =>
   (rule.to === null || rule.to === message.to) &&
   (rule.kind === null || rule.kind === message.kind);
 
-/** The network of an interaction script: messages wait in one line; rules lose or keep them. */
+/**
+ * The network of an interaction script: one message queue, with filters that drop or hold messages.
+ */
 export class Wires {
   queue: Message[] = [];
   private losing: WireRule[] = [];
@@ -27,7 +29,7 @@ export class Wires {
     this.keeping.push(rule);
   }
 
-  /** No rule holds any more; what was kept back is delivered by the next `settle`. */
+  /** Removes all message filters. The next `settle` delivers the messages that were held. */
   heal(): void {
     this.losing = [];
     this.keeping = [];
@@ -39,14 +41,14 @@ export class Wires {
     }
   }
 
-  /** Everything that may be delivered now, in order. */
+  /** Removes and returns, in order, all queued messages that no filter holds. */
   takeFree(): readonly Message[] {
     const free = this.queue.filter((message) => !this.isKept(message));
     this.queue = this.queue.filter((message) => this.isKept(message));
     return free;
   }
 
-  /** Waiting messages that match, kept back or not. */
+  /** Removes and returns the queued messages that match `rule`, including held ones. */
   take(rule: WireRule): readonly Message[] {
     const taken = this.queue.filter((message) => applies(rule, message));
     this.queue = this.queue.filter((message) => !applies(rule, message));

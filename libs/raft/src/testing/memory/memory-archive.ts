@@ -9,7 +9,7 @@ import {
 
 const RUN_ENTRIES = 64;
 
-/** An archive without a disk, for tests and demonstrations; keeps everything. */
+/** An in-memory archive for tests and demonstrations. It never prunes entries. */
 export class MemoryArchive implements Archive {
   private readonly held = new Map<PartitionId, Map<number, Entry>>();
 

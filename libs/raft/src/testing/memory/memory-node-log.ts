@@ -23,7 +23,7 @@ import type {
 } from '../../storage/log-port.js';
 import { LogMarks, newLife, type LogLife } from '../../storage/wal/log-marks.js';
 
-/** A partition's log as a plain list: what the log on disk must be equal to. */
+/** One partition's log as a plain array. It is the reference model for the log on disk. */
 class MemoryPartition implements StoredLog {
   hardState: HardState = { term: term(0), vote: null, commit: logIndex(0) };
   damage: string | null = null;
@@ -95,17 +95,17 @@ class MemoryPartition implements StoredLog {
   }
 }
 
-/** What a memory log leaves behind when it is closed: hand it to the next one to restart a node. */
+/** The contents of a `MemoryNodeLog`. Pass them to a new log to simulate a restart of the node. */
 export class MemoryLogContent {
   readonly partitions = new Map<PartitionId, MemoryPartition>();
-  /** Writes so far. */
+  /** Number of batches written so far. */
   batches = 0;
   readonly lives: LogLife[] = [];
   readonly salt = randomInt(0x1_0000_0000);
   marks: ReadonlyMap<string, Uint8Array> = new Map();
 }
 
-/** A log without a disk, for tests and demonstrations: durable as long as its content is held. */
+/** An in-memory `NodeLog` for tests and demonstrations. Its data is kept in `MemoryLogContent`. */
 export class MemoryNodeLog implements NodeLog {
   private readonly found: readonly RecoveredPartition[];
   private readonly fresh: boolean;
@@ -116,7 +116,8 @@ export class MemoryNodeLog implements NodeLog {
     const life = newLife();
     const past = { lives: [...content.lives], forgiven: [], lastBatch: content.batches };
     this.marks = new LogMarks(content.salt, life, past);
-    content.batches += 1; // As on disk, a life begins with a batch: marks name one of their own.
+    // As on disk, each log session starts with a batch, so its marks name a batch of its own.
+    content.batches += 1;
     content.lives.push({ from: content.batches, life });
     this.fresh = content.partitions.size === 0;
     this.found = [...content.partitions]
@@ -235,7 +236,7 @@ export class MemoryNodeLog implements NodeLog {
   }
 
   async close(): Promise<void> {
-    // Nothing is held beyond the content.
+    // An in-memory log has no resources to release.
   }
 
   private log(partition: PartitionId): MemoryPartition {

@@ -22,7 +22,7 @@ function summary(meta: SnapshotMeta, chunks: readonly Uint8Array[]): StoredSnaps
   return { meta, bytes, chunks: chunks.length, checksum: sum };
 }
 
-/** Snapshots without a disk, for tests and demonstrations. */
+/** An in-memory snapshot store for tests and demonstrations. */
 export class MemorySnapshotStore implements SnapshotStore {
   private readonly held = new Map<PartitionId, Held[]>();
   private readonly parts = new Map<string, Uint8Array[]>();
@@ -42,7 +42,7 @@ export class MemorySnapshotStore implements SnapshotStore {
     chunks: AsyncIterable<Uint8Array>,
   ): Promise<StoredSnapshot> {
     const copies: Uint8Array[] = [];
-    // Not slice(): of a Buffer that is a view.
+    // Copy with `Uint8Array.from`, because `slice()` on a Buffer returns a view.
     for await (const chunk of chunks) copies.push(Uint8Array.from(chunk));
     return this.keep(partition, { stored: summary(meta, copies), chunks: copies });
   }
@@ -63,7 +63,7 @@ export class MemorySnapshotStore implements SnapshotStore {
 
   async *read(partition: PartitionId, index: LogIndex): AsyncGenerator<Uint8Array> {
     const held = this.find(partition, index);
-    if (held === undefined) throw new Error(`no snapshot of ${partition} at ${index}`);
+    if (held === undefined) throw new Error(`partition ${partition} has no snapshot at index ${index}`);
     yield* held.chunks;
   }
 
@@ -85,7 +85,7 @@ export class MemorySnapshotStore implements SnapshotStore {
       },
       put: async (chunk, bytes) => {
         if (chunk > part.length || chunk >= snapshot.chunks) {
-          throw new RangeError(`chunk ${chunk} came where ${part.length} was expected`);
+          throw new RangeError(`received snapshot chunk ${chunk}, but expected chunk ${part.length}`);
         }
         if (chunk === part.length) part.push(bytes.slice());
       },
@@ -93,7 +93,7 @@ export class MemorySnapshotStore implements SnapshotStore {
         this.parts.delete(key);
         const arrived = summary(snapshot.meta, part);
         if (arrived.checksum !== snapshot.checksum || arrived.bytes !== snapshot.bytes) {
-          throw new Error(`the snapshot of partition ${partition} did not arrive whole`);
+          throw new Error(`the snapshot of partition ${partition} did not arrive intact`);
         }
         return this.keep(partition, { stored: arrived, chunks: part });
       },

@@ -10,17 +10,18 @@ import type {
 } from '../../transport/transport-port.js';
 
 /**
- * Decides the fate of one frame: the delay in milliseconds of every copy that arrives. `[]` loses
- * it, `[5]` delays it, `[1, 30]` delivers it twice; different delays reorder frames.
+ * Returns the delay in milliseconds of each delivered copy of a frame. `[]` drops the frame, `[5]`
+ * delays it and `[1, 30]` delivers it twice. Different delays reorder frames.
  */
 type FrameRoute = (from: NodeName, to: NodeName, bytes: number) => readonly number[];
 
 const atOnce: readonly number[] = [0];
 
 /**
- * The nodes of one process, or of one simulation: frames travel through the clock, so that virtual
- * time decides their order, and through `route`, which can lose, delay, repeat and reorder them.
- * Whether a node listens at all is known at once, as NATS knows it (`gone`).
+ * An in-memory network for the nodes of one process or simulation. Frames are scheduled on the
+ * clock, so virtual time determines their order, and `route` can drop, delay, duplicate and reorder
+ * them. As with NATS, a request to a node that is not listening fails with `gone` instead of timing
+ * out.
  */
 export class MemoryHub {
   route: FrameRoute = () => atOnce;
@@ -34,7 +35,7 @@ export class MemoryHub {
     this.frameBytesMax = options.frameBytesMax ?? 1024 * 1024;
   }
 
-  /** A new end point. A later one under the same name takes its place, as a restarted node does. */
+  /** Creates a node's transport. A later one with the same name replaces it, as after a restart. */
   transport(self: NodeName, membership: Membership = {}): Transport {
     return new MemoryTransport(this, self, membership);
   }
@@ -52,7 +53,7 @@ export class MemoryHub {
     return this.listening.get(node);
   }
 
-  /** Runs `deliver` once for every copy that arrives. */
+  /** Calls `deliver` once for each copy of a frame that `route` lets through, after its delay. */
   carry(from: NodeName, to: NodeName, bytes: number, deliver: () => void): void {
     for (const delayMs of this.route(from, to, bytes)) this.clock.after(delayMs, deliver);
   }

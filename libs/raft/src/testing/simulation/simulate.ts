@@ -1,3 +1,8 @@
+/**
+ * Runs a Raft cluster in virtual time from one seed. A run injects faults while clients read and
+ * write, then removes the faults and requires the cluster to recover. The oracle checks the safety
+ * invariants after every event, and the clients' history is checked for linearizability at the end.
+ */
 import type { NodeName } from '@metad/foundation';
 import { Nemesis } from './faults/nemesis.js';
 import type { DiskFaults, Plan } from './faults/plan.js';
@@ -16,12 +21,12 @@ import { CALM, Network } from './world/network.js';
 import { World } from './world/world.js';
 
 /**
- * What a run is made of: bare cores, many times faster, or nodes as they run in production; their
- * members may come, go and be replaced.
+ * The kind of nodes in a simulation run: `core` (Raft cores only, much faster), `whole` (production
+ * nodes) or `members` (production nodes that an operator adds, removes and replaces).
  */
 export type Level = 'core' | 'whole' | 'members';
 
-/** What a run was, when nothing was wrong. */
+/** Statistics of a simulation run that found no violation. */
 export interface Report {
   readonly seed: number;
   readonly virtualMs: number;
@@ -32,7 +37,7 @@ export interface Report {
 }
 
 const CALM_DISK: DiskFaults = { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 };
-/** Logs are compared pairwise after so many events. */
+/** Number of events between two pairwise comparisons of all logs. */
 const compareEvery = 500;
 
 class Run {
@@ -77,7 +82,7 @@ class Run {
       else world.after(world.random.below(this.staggerMs), () => node.start());
     }
     this.makeClients().forEach((client) => client.start(() => this.over));
-    // How a cluster begins among faults is for the other runs.
+    // Runs with an operator bootstrap without faults; the other levels test bootstrap under faults.
     const hasBegun = (): boolean => nodes.some((node) => (node.status()?.commit ?? 0) > 0);
     if (this.operator !== null) await world.runUntil(plan.recoveryMs, hasBegun);
     network.faults = plan.links;
@@ -123,7 +128,7 @@ class Run {
     if (node !== undefined) this.nemesis.onMoment(node);
   }
 
-  /** Liveness: a client succeeds again, and every member has everything. */
+  /** Checks liveness: a client must succeed again, and every member must apply the whole log. */
   private async recover(): Promise<void> {
     const { world, plan } = this;
     const deadline = world.now + plan.recoveryMs;
@@ -134,7 +139,7 @@ class Run {
     });
     await world.runUntil(deadline, () => alive && this.isConverged());
     demand(alive, () => `liveness: no progress in ${plan.recoveryMs} ms: ${this.describe()}`);
-    demand(this.isConverged(), () => `liveness: not all have everything: ${this.describe()}`);
+    demand(this.isConverged(), () => `liveness: not every member has applied the whole log: ${this.describe()}`);
   }
 
   private async tryOldDisk(): Promise<void> {
@@ -144,7 +149,7 @@ class Run {
     node.diskFaults(CALM_DISK);
     node.start();
     await this.world.runUntil(this.world.now + 1_500, () => node.isMistaken);
-    demand(!node.isMistaken, () => `membership: ${node.name} takes part with a disk of the past`);
+    demand(!node.isMistaken, () => `membership: ${node.name} was admitted with an old, replaced disk`);
   }
 
   private isConverged(): boolean {
@@ -158,7 +163,7 @@ class Run {
       const member = this.nodes.find((node) => node.name === name);
       const known = member?.status() ?? null;
       if (known !== null) return known.applied === status.lastIndex;
-      // One that has lost even its membership is right to stay away, until it is replaced.
+      // A damaged node that has also lost its membership correctly stays out until it is replaced.
       return this.operator === null && member?.damaged === true;
     });
   }
@@ -215,7 +220,7 @@ const describeStatus = (status: NonNullable<ReturnType<SimNode['status']>>): str
   `commit=${status.commit} applied=${status.applied} ` +
   `voters=${status.confInForce.voters.join(',')}/${status.confInForce.votersOutgoing.join(',')}`;
 
-/** Runs one plan to its end; throws what was violated. */
+/** Runs one simulation plan to its end. Throws `Violation` if an invariant is broken. */
 export async function simulate(
   plan: Plan,
   level: Level,

@@ -94,8 +94,8 @@ const op = fc.record({
   count: fc.integer({ min: 1, max: 12 }),
 });
 
-describe('the budget of tails', () => {
-  it('keeps what it should over many logs, whatever is cut and compacted meanwhile', () => {
+describe('TailBudget', () => {
+  it('caches the right entries of many logs through truncations and compactions', () => {
     fc.assert(
       fc.property(fc.array(op, { minLength: 50, maxLength: 400 }), (ops) => {
         const budget = new TailBudget(bytesMax);
@@ -119,7 +119,7 @@ describe('the budget of tails', () => {
     );
   });
 
-  it('keeps what is not on disk yet, beyond its limit', () => {
+  it('keeps entries that are not yet written, even above its limit', () => {
     const budget = new TailBudget(1);
     const bench = new Bench(1, budget);
     for (let batch = 1; batch <= 200; batch += 1) bench.append(1, 10, batch);

@@ -1,6 +1,6 @@
 import type { Level } from '../simulate.js';
 
-/** `--name value` anywhere, and what stands by itself. */
+/** Splits command-line arguments into `--name value` options and positional arguments. */
 export function readArguments(args: readonly string[]): {
   readonly options: Readonly<Record<string, string>>;
   readonly rest: readonly string[];
@@ -21,6 +21,6 @@ export function readArguments(args: readonly string[]): {
 export const levelOf = (text: string | undefined): Level =>
   text === 'core' || text === 'members' ? text : 'whole';
 
-/** What replays one run. */
+/** Returns the shell command that replays one simulation run. */
 export const replayCommand = (level: Level, seed: number): string =>
   `npm run sim -- ${seed} --level ${level}`;

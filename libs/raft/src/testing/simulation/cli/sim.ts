@@ -3,12 +3,12 @@ import { SABOTAGES } from '../faults/sabotage.js';
 import { simulate } from '../simulate.js';
 import { levelOf, readArguments } from './arguments.js';
 
-// npm run sim -- <seed> [--level whole|core] [--bug <name>]
+// npm run sim -- <seed> [--level core|whole|members] [--bug <name>]
 //
-// Replays one seed: prints its plan and what happened, or what was violated (exit code 1). `--bug`
-// plants one of the deliberate bugs first.
+// Replays one seed. Prints its plan, then its report or the violated invariant (exit code 1).
+// `--bug` first injects one of the planted bugs.
 
-const usage = `usage: npm run sim -- <seed> [--level whole|core] [--bug <name>]
+const usage = `usage: npm run sim -- <seed> [--level core|whole|members] [--bug <name>]
   bugs: ${SABOTAGES.map(({ name }) => name).join(', ')}`;
 
 async function main(): Promise<void> {

@@ -5,9 +5,9 @@ import { levelOf, readArguments, replayCommand } from './arguments.js';
 
 // npm run sim:soak -- --minutes N [--from <seed>] [--level members|whole|core]
 //
-// Runs one seed after the other until the time is over, and sums up: of four, one with bare cores,
-// one with whole nodes, two with whole nodes whose members change. Every failure prints the command
-// that replays it; exit code 1 when there was one.
+// Runs consecutive seeds until the time is up, then prints totals. Of every four seeds, one runs at
+// level `core`, one at `whole` and two at `members`. Each failure prints the command that replays
+// it and sets the exit code to 1.
 
 interface Totals {
   seeds: Record<Level, number>;
@@ -32,7 +32,8 @@ function add(totals: Totals, level: Level, report: Report): void {
 
 const usage = `usage: npm run sim:soak -- [--minutes 30] [--from <seed>]
                               [--level members|whole|core]
-  one seed after the other, until the time is over; without --from any, without --level all`;
+  Runs consecutive seeds until the time is up. By default it starts at an arbitrary seed
+and uses all levels.`;
 
 const LEVELS: readonly Level[] = ['core', 'members', 'whole', 'members'];
 

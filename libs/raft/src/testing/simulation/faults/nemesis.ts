@@ -12,7 +12,9 @@ const ofFiles: ReadonlySet<keyof Mischief> = new Set([
   ...(['fullDisks', 'failingSyncs', 'bitRot', 'lostDisks', 'disksPutBack'] as const),
 ]);
 
-/** Does harm at random times, of the kinds that the plan allows; counts what it did. */
+/**
+ * Injects the kinds of faults that the simulation plan enables, at random times, and counts them.
+ */
 export class Nemesis {
   readonly counts: Record<string, number> = {};
   private active = true;
@@ -23,7 +25,9 @@ export class Nemesis {
     private readonly network: Network,
     private readonly nodes: readonly SimNode[],
     private readonly plan: Plan,
-    /** Where the members change, only by its orders. */
+    /**
+     * The simulated operator, if the run has one. Only the operator then changes the membership.
+     */
     private readonly operator: Operator | null,
   ) {
     const all: readonly (readonly [keyof Mischief, Act])[] = [
@@ -56,7 +60,7 @@ export class Nemesis {
       this.world.after(delay, () => {
         if (!this.active) return;
         const [kind, act] = this.pick(this.acts);
-        // What befalls files is counted by the nodes that have some.
+        // File faults are counted by the nodes themselves, because only full nodes have files.
         if (!ofFiles.has(kind)) this.counts[kind] = (this.counts[kind] ?? 0) + 1;
         act();
         next();
@@ -65,7 +69,7 @@ export class Nemesis {
     next();
   }
 
-  /** Undoes all harm: links mend, processes run. */
+  /** Stops injecting faults, restores all network links, and restarts or resumes every node. */
   stop(): void {
     this.active = false;
     this.network.mendAll();
@@ -88,7 +92,7 @@ export class Nemesis {
     });
   }
 
-  /** Somebody, or the leader. */
+  /** Picks the target of a fault: the leader with probability `leaderHunt`, otherwise any node. */
   private victim(): SimNode {
     const hunted = this.world.random.fraction() < this.plan.leaderHunt ? this.leader() : null;
     return hunted ?? this.pick(this.nodes);
@@ -127,7 +131,8 @@ export class Nemesis {
   }
 
   private crash(): void {
-    // Some come back at once: that is when forgotten promises show.
+    // Restart some nodes almost immediately, which exposes votes or entries that were not
+    // persisted.
     this.crashFor(this.victim(), this.world.random.below(2) > 0 ? 1_500 : 30);
   }
 
@@ -171,7 +176,7 @@ export class Nemesis {
     });
   }
 
-  /** Between two and five voters. */
+  /** Picks a random membership change that aims to keep between two and five voters. */
   private drawStep(conf: ConfState): ConfStep {
     const node: NodeName = this.pick(this.nodes).name;
     const isVoter = conf.voters.includes(node);
@@ -183,7 +188,7 @@ export class Nemesis {
     return { action: this.world.random.below(2) > 0 ? 'remove' : 'addLearner', node };
   }
 
-  /** The leader's node is cut off, and the others are told at once. */
+  /** Tells the other nodes that the leader's node is gone, usually after disconnecting it. */
   private signalDeadLeader(): void {
     const leader = this.leader()?.name;
     if (leader === undefined) return;
@@ -200,7 +205,10 @@ export class Nemesis {
     this.forAWhile(1_500, () => this.network.mendAll());
   }
 
-  /** The leader dies, two others campaign at once, and whoever returned dies while it votes. */
+  /**
+   * Crashes the leader and makes two other nodes campaign at once. The old leader restarts and is
+   * crashed again while it votes.
+   */
   private duel(): void {
     const old = this.leader() ?? this.pick(this.nodes);
     const rivals = this.nodes.filter((node) => node !== old);
@@ -208,7 +216,7 @@ export class Nemesis {
     const duellists = [rivals[first], rivals[(first + 1) % rivals.length]];
     const tripMs = 1 + this.plan.links.delayMs;
     this.crashFor(old, 2 * tripMs);
-    // What the old leader sent must be over, or it would call the duellists back.
+    // Wait until the old leader's messages have arrived, or they would cancel the two campaigns.
     this.world.after(2 * tripMs, () => {
       if (!this.active) return;
       for (const node of rivals) node.leaderGone(old.name, duellists.includes(node));
@@ -239,7 +247,7 @@ export class Nemesis {
     this.crashFor(node, 30);
   }
 
-  /** A voter that may lose something: one at a time, so that a quorum keeps all. */
+  /** Picks a running voter that can lose data while a quorum still holds every entry, or null. */
   private pickSound(): SimNode | null {
     if (this.operator !== null) {
       const expendable = this.operator.expendable();
@@ -247,7 +255,7 @@ export class Nemesis {
     }
     const { membership } = this.plan.mischief;
     if (membership || this.nodes.some((node) => node.damaged)) return null;
-    // Before the cluster has begun, an empty disk is as good as any other.
+    // Before the first commit, an empty disk is indistinguishable from the original one.
     if (!this.nodes.some((node) => (node.status()?.commit ?? 0) > 0)) return null;
     const node = this.pick(this.nodes.slice(0, this.plan.voters));
     return node.host.up ? node : null;
@@ -263,7 +271,7 @@ export class Nemesis {
     });
   }
 
-  /** Of a voter whose disk was copied before; else one is copied now. */
+  /** Rolls a voter's disk back to an earlier copy. If no copy is usable, takes one for later. */
   private putDiskBack(): void {
     const node = this.pickSound();
     if (node === null) return;
@@ -279,7 +287,10 @@ export class Nemesis {
     node.copyDisk();
   }
 
-  /** Something telling happened at `node`: strike, now and then, before the news spreads. */
+  /**
+   * Called when a node changes role or term, or commits as leader. Occasionally crashes or isolates
+   * the node before the others learn of the change.
+   */
   onMoment(node: SimNode): void {
     const { random } = this.world;
     if (!this.active || !this.plan.mischief.ambushes || random.fraction() > this.plan.ambushRate)

@@ -2,17 +2,19 @@ import { seededRandom } from '@metad/foundation';
 import type { Random } from '@metad/foundation';
 import type { LinkFaults } from '../world/network.js';
 
-/** How the disks of a run behave. Times in milliseconds, chances in [0, 1]. */
+/**
+ * The behaviour of disks in a simulation run. Times are in milliseconds, probabilities in [0, 1].
+ */
 export interface DiskFaults {
   readonly syncMs: number;
-  /** One node's disk is so many times slower than the others'. */
+  /** Factor by which one node's disk is slower than the others. */
   readonly laggardFactor: number;
-  /** Chance that a sync takes `stallMs` instead. */
+  /** Probability that a sync stalls for up to `stallMs`. */
   readonly stalling: number;
   readonly stallMs: number;
 }
 
-/** What the nemesis may do in a run; every seed draws its own mixture. */
+/** The kinds of faults enabled in a simulation run. Each seed selects its own combination. */
 export interface Mischief {
   readonly splits: boolean;
   readonly oneWay: boolean;
@@ -24,53 +26,60 @@ export interface Mischief {
   readonly deadLeaderSignals: boolean;
   readonly duels: boolean;
   readonly slowDisks: boolean;
-  /** Strike at telling moments: an election won, a commit index just moved. */
+  /**
+   * Enables crashing or isolating a node just after it wins an election or advances the commit
+   * index.
+   */
   readonly ambushes: boolean;
   readonly fullDisks: boolean;
   readonly failingSyncs: boolean;
   /** All nodes lose power at once. */
   readonly blackouts: boolean;
-  /** One node's log loses a bit, and it restarts. Not together with membership changes. */
+  /**
+   * Enables damaging one node's log and restarting it. Not combined with the `membership` fault.
+   */
   readonly bitRot: boolean;
-  /** A node comes back with an empty disk, and later, perhaps, with its own. */
+  /** Enables restarting a node with an empty disk, and possibly later with its original disk. */
   readonly lostDisks: boolean;
-  /** A node comes back with its disk as it was some time ago. */
+  /** Enables restarting a node with an earlier copy of its disk. */
   readonly disksPutBack: boolean;
 }
 
-/** Everything that a seed decides before the run begins. */
+/** The parameters of a simulation run, all derived from its seed before the run begins. */
 export interface Plan {
   readonly seed: number;
   readonly voters: number;
-  /** Nodes that exist but do not belong to the group at first. */
+  /** Number of extra nodes that are not initially members of the Raft group. */
   readonly spares: number;
   readonly links: LinkFaults;
   readonly disk: DiskFaults;
   readonly mischief: Mischief;
-  /** Mean time between two acts of the nemesis. */
+  /** Mean time between two injected faults, in milliseconds. */
   readonly mischiefEveryMs: number;
-  /** Chance that the nemesis strikes at a telling moment. */
+  /**
+   * Probability of injecting a fault just after a node changes role or term, or commits as leader.
+   */
   readonly ambushRate: number;
-  /** The nodes start one after the other, within this time. */
+  /** The nodes start at random times within this many milliseconds. */
   readonly staggerMs: number;
-  /** Mean time between two orders of an operator, where the members change. */
+  /** Mean time between the simulated operator's membership changes, in milliseconds. */
   readonly ordersEveryMs: number;
-  /** How often the nemesis picks the leader as its victim, rather than anybody. */
+  /** Probability that a fault targets the leader instead of a random node. */
   readonly leaderHunt: number;
-  /** Rates of the nodes' clocks lie in [1 − drift, 1 + drift]. */
+  /** Maximum clock drift: each node's clock rate is in [1 − drift, 1 + drift]. */
   readonly drift: number;
   readonly snapshotEntries: number;
-  /** After a pause the drivers of cores give every tick that is due at once, not a single one. */
+  /** If true, a core-only node gets all the ticks that it missed during a pause, instead of one. */
   readonly makesUpTicks: boolean;
   readonly appendBytesMax: number;
   readonly inflightAppendsMax: number;
   readonly clients: number;
   readonly keys: number;
-  /** Mean pause of a client between two operations. */
+  /** Mean time that a client waits between two operations, in milliseconds. */
   readonly thinkMs: number;
-  /** How long faults last. */
+  /** Duration of the fault injection phase, in milliseconds. */
   readonly faultsMs: number;
-  /** After the faults stop, everything must work again within this time. */
+  /** Time within which the cluster must recover after the faults stop, in milliseconds. */
   readonly recoveryMs: number;
 }
 
@@ -115,13 +124,13 @@ export function drawPlan(seed: number, faultsMs = 6_000): Plan {
   const drift = often(random, 0.3) ? random.fraction() * 0.3 : 0;
   return {
     seed,
-    // Three voters most often: every quorum then hangs on one replica.
+    // Three voters are the most common choice, because every quorum then depends on one replica.
     voters: 3 + Math.max(0, random.below(5) - 2),
     spares: random.below(3),
     links: drawLinks(random),
     disk: drawDisk(random),
     mischief: drawMischief(random, seededRandom(seed ^ 0xd15c)),
-    // From a storm of one act in 50 ms to one in 3.2 s, evenly over the magnitudes.
+    // The mean interval between faults is log-uniform from 50 ms to 3.2 s.
     mischiefEveryMs: 50 * 2 ** (random.fraction() * 6),
     ambushRate: 0.003 * 2 ** (random.fraction() * 5),
     staggerMs: seed % 2 === 0 ? 1_000 : 0,
@@ -160,7 +169,7 @@ const NO_MISCHIEF: Mischief = {
   disksPutBack: false,
 };
 
-/** The same draw, but with these faults and no others. */
+/** Restricts a simulation plan to the listed kinds of faults and overrides some of its settings. */
 export interface Focus {
   readonly mischief: readonly (keyof Mischief)[];
   readonly settings?: Partial<Plan>;

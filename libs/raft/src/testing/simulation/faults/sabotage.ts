@@ -11,42 +11,43 @@ import type { Level } from '../simulate.js';
 import type { KvBugs } from '../workload/kv-machine.js';
 
 /**
- * A deliberate bug, planted from outside into every replica that a run creates: production code
- * carries nothing for it. A simulation that does not find it proves nothing.
+ * A deliberate bug that is injected into every node of a simulation run, to prove that the
+ * simulation detects it. Bugs are patched in from outside, so production code has no hooks for
+ * them.
  */
 export interface Sabotage {
   readonly name: string;
-  /** The bug in one sentence. */
+  /** A one-sentence description of the bug. */
   readonly bug: string;
-  /** The simulations that must find it; that of bare cores where none is named. */
+  /** The simulation levels that must detect the bug. The default is `core`. */
   readonly levels?: readonly Level[];
-  /** Seeds within which they must; 100 where nothing is said. */
+  /** Number of seeds within which the bug must be detected. The default is 100. */
   readonly seedsMax?: number;
-  /** The faults that bring it to light, when a general draw does so too rarely. */
+  /** The faults and settings that expose the bug, for bugs that random plans expose too rarely. */
   readonly focus?: Focus;
   plant?(replica: Replica, raft: RaftState): void;
-  /** Names are taken for disks: whoever speaks under one takes part. */
+  /** If true, peers are accepted by node name alone, without checking their disk id. */
   readonly trustsNames?: boolean;
-  /** A disk is admitted under a name while another one is still counted on. */
+  /** If true, a new disk is admitted under a node name while the old disk is still a member. */
   readonly admitsHastily?: boolean;
-  /** Who comes later votes like anybody else. */
+  /** If true, a joining node votes before it has caught up. */
   readonly newcomersVote?: boolean;
-  /** Leaders change all members at once, whoever is there and has caught up. */
+  /** If true, leaders change all members at once, without waiting for new voters to catch up. */
   readonly rushes?: boolean;
-  /** Changes the log of a whole node. */
+  /** Injects the bug into a full node's write-ahead log. */
   readonly spoil?: (log: NodeLog) => void;
-  /** What the log of a whole node sees of its disk. */
+  /** Wraps the file system that a full node's write-ahead log uses. */
   readonly fileSystem?: (disk: FileSystem) => FileSystem;
   readonly machine?: KvBugs;
 }
 
-/** Changes what a replica hands out. */
+/** Patches a replica so that every `Ready` it returns passes through `alter`. */
 function alterReady(replica: Replica, alter: (ready: Ready) => Ready): void {
   const take = replica.takeReady.bind(replica);
   replica.takeReady = () => alter(take());
 }
 
-/** Changes a getter of one object. */
+/** Overrides a getter on one object. `get` receives the value of the original getter. */
 function overrideGetter(target: object, name: string, get: (original: unknown) => unknown): void {
   const found = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(target), name);
   Object.defineProperty(target, name, { get: () => get(found?.get?.call(target)) });
@@ -66,7 +67,7 @@ function readAll(raft: RaftState, from: number): readonly Entry[] {
 const CONSENSUS: readonly Sabotage[] = [
   {
     name: 'old-term-commit',
-    bug: 'a leader commits an entry of an older term because a quorum stored it',
+    bug: 'a leader commits an entry from an earlier term because a quorum stored it',
     focus: {
       mischief: ['crashes', 'ambushes', 'splits'],
       settings: {
@@ -92,7 +93,7 @@ const CONSENSUS: readonly Sabotage[] = [
   },
   {
     name: 'vote-not-persisted',
-    bug: 'a vote is given but not remembered across a restart',
+    bug: 'a vote is granted but not persisted across a restart',
     focus: {
       mischief: ['crashes', 'duels'],
       settings: {
@@ -113,7 +114,7 @@ const CONSENSUS: readonly Sabotage[] = [
   },
   {
     name: 'no-durability-wait',
-    bug: 'answers go out before what they promise is durable',
+    bug: 'responses are sent before the state that they acknowledge is durable',
     focus: {
       mischief: ['crashes', 'blackouts'],
       settings: {
@@ -153,7 +154,7 @@ const CONSENSUS: readonly Sabotage[] = [
   },
   {
     name: 'no-truncation',
-    bug: 'a conflicting suffix is overwritten, but what lies behind it stays',
+    bug: 'conflicting entries are overwritten, but the entries after them are kept',
     focus: {
       mischief: ['splits', 'ambushes', 'deadLeaderSignals'],
       settings: { leaderHunt: 0.9, mischiefEveryMs: 300 },
@@ -171,7 +172,7 @@ const CONSENSUS: readonly Sabotage[] = [
   },
   {
     name: 'no-election-restriction',
-    bug: 'a vote is given to a log that lacks entries',
+    bug: 'a vote is granted to a candidate whose log is not up to date',
     levels: ['core', 'whole'],
     plant(_replica, raft) {
       raft.log.isUpToDate = () => true;
@@ -179,7 +180,7 @@ const CONSENSUS: readonly Sabotage[] = [
   },
   {
     name: 'no-consistency-check',
-    bug: 'a follower takes entries without looking at the one before them',
+    bug: 'a follower appends entries without checking the preceding entry',
     levels: ['core', 'whole'],
     plant(_replica, raft) {
       const matches = raft.log.matches.bind(raft.log);
@@ -189,7 +190,7 @@ const CONSENSUS: readonly Sabotage[] = [
   },
   {
     name: 'commit-beyond-match',
-    bug: 'followers are told a commit index beyond what they are known to have',
+    bug: 'followers are sent a commit index beyond their match index',
     levels: ['core', 'whole'],
     plant(replica, raft) {
       const tell = (message: Message): Message =>
@@ -204,7 +205,7 @@ const CONSENSUS: readonly Sabotage[] = [
 const SERVICE: readonly Sabotage[] = [
   {
     name: 'read-without-quorum',
-    bug: 'a leader answers reads from its own belief that it leads',
+    bug: 'a leader serves reads without confirming its leadership with a quorum',
     focus: {
       mischief: ['splits', 'deadLeaderSignals'],
       settings: { leaderHunt: 0.9, clients: 8, thinkMs: 4, keys: 1 },
@@ -220,7 +221,7 @@ const SERVICE: readonly Sabotage[] = [
   },
   {
     name: 'applied-twice',
-    bug: 'after a restart some entries are handed out a second time',
+    bug: 'some entries are applied a second time after a restart',
     levels: ['core', 'whole'],
     plant(_replica, raft) {
       const { log } = raft;
@@ -231,7 +232,7 @@ const SERVICE: readonly Sabotage[] = [
   },
   {
     name: 'deduplication-not-in-snapshot',
-    bug: 'a snapshot forgets which commands were done',
+    bug: 'snapshots omit the deduplication table',
     levels: ['core', 'whole'],
     machine: { deduplicationNotInSnapshot: true },
   },
@@ -240,7 +241,7 @@ const SERVICE: readonly Sabotage[] = [
 const MEMBERSHIP: readonly Sabotage[] = [
   {
     name: 'no-joint-configuration',
-    bug: 'several voters change in one step, the outgoing majority is not asked',
+    bug: 'several voters change in one step, without a majority of the outgoing voters',
     plant(_replica, raft) {
       const known = new Map<unknown, ConfState>();
       const strip = (original: unknown): ConfState => {
@@ -255,7 +256,7 @@ const MEMBERSHIP: readonly Sabotage[] = [
   },
   {
     name: 'changes-in-parallel',
-    bug: 'a membership change is taken while another one is not committed',
+    bug: 'a membership change is accepted while another one is uncommitted',
     focus: {
       mischief: ['splits', 'membership', 'crashes'],
       settings: { voters: 3, spares: 2, leaderHunt: 0.7, mischiefEveryMs: 150 },
@@ -266,7 +267,7 @@ const MEMBERSHIP: readonly Sabotage[] = [
   },
   {
     name: 'snapshot-without-membership',
-    bug: 'a snapshot is installed without the membership that belongs to it',
+    bug: 'a snapshot is installed without its membership',
     focus: {
       mischief: ['splits', 'membership', 'crashes'],
       settings: { voters: 3, spares: 2, snapshotEntries: 30 },
@@ -277,7 +278,7 @@ const MEMBERSHIP: readonly Sabotage[] = [
   },
 ];
 
-/** The same disk, whose syncs do nothing. */
+/** Wraps a file system so that file syncs do nothing. */
 function withoutSyncs(disk: FileSystem): FileSystem {
   const open = (path: string, mode: 'create' | 'write' | 'read'): DiskFile =>
     Object.assign(disk.open(path, mode), {
@@ -292,7 +293,7 @@ const OF_DISKS = { voters: 3, spares: 0, thinkMs: 4, mischiefEveryMs: 200 };
 const STORAGE: readonly Sabotage[] = [
   {
     name: 'log-not-synced',
-    bug: 'what is written to the log is not synced',
+    bug: 'writes to the log are not synced',
     focus: {
       mischief: ['crashes', 'blackouts'],
       settings: {
@@ -318,7 +319,7 @@ const STORAGE: readonly Sabotage[] = [
   },
   {
     name: 'deaf-to-marks',
-    bug: 'a disk that was put back is not told that it has forgotten something',
+    bug: 'a node whose disk was rolled back ignores the durability marks that reveal the loss',
     focus: { mischief: ['disksPutBack', 'crashes', 'splits'], settings: OF_DISKS },
     levels: ['whole'],
     seedsMax: 200,
@@ -342,21 +343,21 @@ const OF_MEMBERS = {
 const MEMBERS: readonly Sabotage[] = [
   {
     name: 'hasty-admission',
-    bug: 'an empty disk is admitted under a name while the old one is still counted on',
+    bug: 'an empty disk is admitted under a node name while the old disk is still a member',
     focus: { mischief: [], settings: { ...OF_MEMBERS, ordersEveryMs: 300 } },
     levels: ['members'],
     admitsHastily: true,
   },
   {
     name: 'newcomers-vote',
-    bug: 'a newcomer votes before it has what others count on',
+    bug: 'a joining node votes before it has caught up',
     focus: { mischief: ['splits'], settings: { ...OF_MEMBERS, faultsMs: 15_000 } },
     levels: ['members'],
     newcomersVote: true,
   },
   {
     name: 'rushed-changes',
-    bug: 'nodes vote before they have caught up, and those that had everything leave',
+    bug: 'nodes become voters before they have caught up, while the up-to-date voters leave',
     focus: { mischief: ['crashes', 'splits'], settings: OF_MEMBERS },
     levels: ['members'],
     rushes: true,

@@ -5,12 +5,12 @@ import type { Disks } from '../../../storage/identity-port.js';
 /** A node that belongs to the cluster. */
 export interface Member {
   readonly node: NodeName;
-  /** The only one that speaks for the name. Null until the node has come, with an empty one. */
+  /** The only disk id accepted for this node name. Null until the node joins with an empty disk. */
   readonly disk: string | null;
   readonly leaving?: 'forGood' | 'toReturn';
 }
 
-/** One state of the records. */
+/** One version of the simulated cluster's member records. */
 export interface Roster {
   readonly version: number;
   readonly members: readonly Member[];
@@ -18,29 +18,29 @@ export interface Roster {
 }
 
 /**
- * Who belongs to the cluster, as partition 0 would say (the rules are those of `member-rules.ts` in
- * `libs/state-machine`): changed in one place, read by nodes that may learn of it late.
+ * Simulates the member records of partition 0, following the rules of `member-rules.ts` in
+ * `libs/state-machine`. The records change in one place, and nodes may read the changes late.
  */
 export class MemberRecords {
-  /** Null until the cluster has begun. */
+  /** The current member records, or null until the cluster has been bootstrapped. */
   latest: Roster | null = null;
-  /** Who should vote, and should a little earlier: a leader may go by that still. */
+  /** The last few desired voter sets. A leader with stale records may still act on any of them. */
   votersLately: readonly (readonly NodeName[])[] = [];
   readonly counts = { admittedDisks: 0, forgottenDisks: 0 };
-  /** The disks that the cluster began with; null until then. */
+  /** The disk ids with which the cluster was bootstrapped, or null before the bootstrap. */
   began: Disks | null = null;
-  /** By node: the version in which its last disk was forgotten. */
+  /** For each node, the version of the member records that removed its previous disk. */
   private readonly forgottenIn = new Map<NodeName, number>();
-  /** By disk: the version that is written down there. */
+  /** For each disk, the version of the member records that is stored on it. */
   private readonly writtenOn = new Map<string, number>();
 
   constructor(
     private readonly random: Random,
-    /** A disk is admitted as soon as it comes: a bug to be found. */
+    /** Enables the planted bug that admits a new disk before the old one is removed. */
     private readonly isHasty: boolean,
   ) {}
 
-  /** The initial members have agreed on these disks. */
+  /** Bootstraps the member records with the disk ids that the initial members agreed on. */
   begin(disks: Disks): void {
     if (this.latest !== null) return;
     this.began = disks;
@@ -48,12 +48,12 @@ export class MemberRecords {
     this.latest = { version: 0, members, voters: members.map(({ node }) => node) };
   }
 
-  /** The partition began before this disk came. */
+  /** Returns true if this disk joined after the cluster was bootstrapped. */
   isNewcomer(node: NodeName, disk: string): boolean {
     return this.latest !== null && this.began?.[node] !== disk;
   }
 
-  /** How often a node looks here: some learn very late. */
+  /** Picks a random interval at which a node polls the member records, so that some nodes lag. */
   patienceMs(): number {
     return 20 * 2 ** this.random.below(7);
   }
@@ -67,8 +67,8 @@ export class MemberRecords {
   }
 
   /**
-   * A node has come with an empty disk. It must wait until all the others have written down that
-   * the disk before it is forgotten: one that took that for the new one would count its votes.
+   * Admits a node with an empty disk, once all other members have stored the removal of its
+   * previous disk. A member that has not stored the removal would still count the old disk's votes.
    */
   admit(node: NodeName, disk: string): void {
     const known = this.find(node);
@@ -80,7 +80,8 @@ export class MemberRecords {
     if (!isFree && !(this.isHasty && known?.leaving === 'toReturn')) return;
     this.counts.admittedDisks += 1;
     this.put(node, { node, disk });
-    // It will take part when somebody has told it that it may, and with that all that was before.
+    // The new disk participates only after it learns of its admission, and so of all earlier
+    // changes.
     this.told(disk, this.latest?.version ?? 0);
   }
 
@@ -91,17 +92,17 @@ export class MemberRecords {
     else if (leaving === 'forGood') this.put(node, null);
   }
 
-  /** A node has written down who belongs to the cluster. */
+  /** Records that a node has stored this version of the member records on its disk. */
   told(disk: string, version: number): void {
     this.writtenOn.set(disk, version);
   }
 
-  /** How new that is. */
+  /** Returns the version of the member records that is stored on a disk. */
   knownOn(disk: string): number {
     return this.writtenOn.get(disk) ?? 0;
   }
 
-  /** No partition counts on the disk any more. */
+  /** Removes a leaving member's disk, once no partition's configuration includes the member. */
   forget(node: NodeName, disk: string): void {
     const known = this.find(node);
     if (known?.disk !== disk || known.leaving === undefined) return;
@@ -119,7 +120,7 @@ export class MemberRecords {
     const others = before.filter((one) => one.node !== node);
     const members = member === null ? others : [...others, member];
     const present = presentIn(members);
-    // As a rule voters stay; now and then somebody wants others.
+    // Usually keep the current voters, but occasionally choose a new set.
     const kept = this.random.below(3) > 0 ? voters.filter((name) => present.includes(name)) : [];
     const free = present.filter((name) => !kept.includes(name));
     const count = present.length >= 5 ? 5 : Math.min(present.length, 3);
@@ -129,7 +130,7 @@ export class MemberRecords {
   }
 }
 
-/** It has come and is to stay. */
+/** Returns true if the member has joined and is not leaving. */
 const isPresent = ({ disk, leaving }: Member): boolean => disk !== null && leaving === undefined;
 
 export const presentIn = (members: readonly Member[]): NodeName[] =>
@@ -142,6 +143,8 @@ export function wantedBy({ members, voters }: Roster): WantedReplicas {
   return { voters, learners: presentIn(members).filter((name) => !voters.includes(name)) };
 }
 
-/** Whose votes and acknowledgements count, also while they are being taken out. */
+/**
+ * Returns the disk ids whose votes and acknowledgements count, including those of leaving members.
+ */
 export const disksIn = ({ members }: Roster): Disks =>
   Object.fromEntries(members.flatMap(({ node, disk }) => (disk === null ? [] : [[node, disk]])));

@@ -9,19 +9,22 @@ import { Violation } from '../oracle/violation.js';
 import { disksIn, wantedBy } from './member-records.js';
 import type { MemberRecords, Roster } from './member-records.js';
 
-/** What all nodes of a run share about their members. */
+/** The membership state and callbacks shared by all nodes of a simulation run. */
 export interface MemberGroup {
   readonly records: MemberRecords;
-  /** Every leader changes the members at once and all together: a bug to be found. */
+  /** Enables the planted bug in which leaders change all members at once, without waiting. */
   readonly rushes: boolean;
-  /** Reads the records over the network; null when there is no answer. */
+  /** Reads the member records with a network delay. Resolves to null if none are available. */
   consult(from: NodeName): Promise<Roster | null>;
   onViolation(fault: Violation): void;
-  /** A leader has proposed this membership. */
+  /** Called when a leader has proposed a new Raft configuration. */
   onProposed(by: NodeName, conf: ConfState): void;
 }
 
-/** What one life of a node knows of the members, and what it does about them where it leads. */
+/**
+ * Tracks the cluster's members for one simulated process, and changes the Raft configuration to
+ * match them while the node is the leader.
+ */
 export class MemberWatch {
   private roster: Roster | null = null;
 
@@ -38,7 +41,10 @@ export class MemberWatch {
 
   readonly isMember = (node: NodeName, disk: string): boolean => this.disks?.[node] === disk;
 
-  /** Whatever it knows itself. */
+  /**
+   * True if this disk is a member according to the latest records, which the node may not have
+   * read.
+   */
   get isMemberNow(): boolean {
     const member = this.group?.records.find(this.self) ?? null;
     return member?.disk === this.identity.own;
@@ -50,7 +56,7 @@ export class MemberWatch {
 
   readonly names = (): readonly NodeName[] => Object.keys(this.disks ?? {}) as NodeName[];
 
-  /** Whom a node asks that starts: all that an operator could tell it of. */
+  /** Returns the peers that a starting node contacts: the initial members and all current ones. */
   peersOr(initial: readonly NodeName[]): readonly NodeName[] {
     const known = this.group?.records.latest?.members ?? [];
     return [...new Set([...initial, ...known.map(({ node }) => node), this.self])];
@@ -72,7 +78,10 @@ export class MemberWatch {
     };
   }
 
-  /** Ends when the node may take part. Who is asked by an empty disk lets it in, if it may come. */
+  /**
+   * Joins the cluster and resolves when the node may participate. A node with an empty disk
+   * requests admission whenever a member answers it.
+   */
   async join(
     hello: Hello,
     clock: Clock,
@@ -91,14 +100,14 @@ export class MemberWatch {
     group?.records.begin(members.disks);
   }
 
-  /** A bug to be found: who has the name takes part, whatever its disk. */
+  /** Joins by node name without a disk check. Used only by the planted bug `names-are-disks`. */
   async joinByName(): Promise<void> {
     if (this.identity.members !== null) return;
     const disks = { [this.self]: this.identity.own };
     await this.identity.remember({ disks, asOf: 0, incarnation: null, former: [] });
   }
 
-  /** Reads the records again and again, and follows them. Ends with the node's clock. */
+  /** Polls the member records and acts on them until the simulated process exits. */
   follow(node: RaftNode, clock: Clock, onDismissed: () => void): void {
     if (this.group === null) return;
     const { group } = this;
@@ -111,11 +120,12 @@ export class MemberWatch {
           if (roster === null) return;
           await this.learn(roster);
           if (disksIn(roster)[this.self] !== this.identity.own) onDismissed();
-          // A leader goes by what it has read since it leads: what it knew before may be withdrawn.
+          // A leader acts only on records read in its current term, because older ones may be
+          // obsolete.
           else if (term !== null && this.termLed(node) === term)
             await this.move(node, roster, term);
         })
-        // Its disk is full or fails, or it leads no more: it tries again.
+        // Other errors (a full or failing disk, lost leadership) are retried at the next poll.
         .catch((fault: unknown) => (fault instanceof Violation ? group.onViolation(fault) : null))
         .finally(() => clock.after(everyMs, next));
     };
@@ -144,7 +154,7 @@ export class MemberWatch {
       group?.onProposed(this.self, after);
     for (const { node: name, disk, leaving } of roster.members) {
       if (leaving === undefined || disk === null || this.countsOn(node, name)) continue;
-      // Still the leader: nobody can have asked for the old disk since the records were read.
+      // Confirm leadership, which proves that no other leader has re-added the old disk meanwhile.
       await node.readIndex(partition, 1_000);
       if (this.termLed(node) !== term || this.countsOn(node, name)) return;
       group?.records.forget(name, disk);

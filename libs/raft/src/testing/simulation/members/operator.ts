@@ -5,7 +5,10 @@ import type { ReplicaStatus } from '../../../core/index.js';
 import type { WholeNode } from '../nodes/whole-node.js';
 import type { World } from '../world/world.js';
 
-/** Adds, removes and replaces nodes at random moments, and makes the mistakes of operators. */
+/**
+ * A simulated operator that adds, removes and replaces nodes at random times, and sometimes starts
+ * a node on the wrong disk.
+ */
 export class Operator {
   private active = true;
 
@@ -13,7 +16,7 @@ export class Operator {
     private readonly world: World,
     private readonly nodes: readonly WholeNode[],
     private readonly records: MemberRecords,
-    /** Mean time between two orders. */
+    /** Mean time between two actions of the operator, in milliseconds. */
     private readonly everyMs: number,
   ) {}
 
@@ -33,20 +36,21 @@ export class Operator {
     this.active = false;
   }
 
-  /** Those that belong to the cluster. */
+  /** Returns the nodes that have joined the cluster and are not leaving. */
   members(): readonly WholeNode[] {
     const names = presentIn(this.records.latest?.members ?? []);
     return this.nodes.filter(({ name }) => names.includes(name));
   }
 
-  /** Those members that may lose something just now. */
+  /** Returns the running members that can lose their data now without breaking a quorum. */
   expendable(): readonly WholeNode[] {
     return this.members().filter((node) => node.host.up && this.isExpendable(node));
   }
 
   /**
-   * May this node forget what it holds? Whoever anybody takes for the voters, a majority of them
-   * must be whole without it: else even a right system loses something.
+   * Returns true if this node can safely lose its data: every voter set that any node may be using
+   * keeps an intact majority without it. Otherwise even a correct implementation would lose
+   * entries.
    */
   private isExpendable(node: WholeNode): boolean {
     const isWhole = (name: NodeName): boolean =>
@@ -61,7 +65,9 @@ export class Operator {
       .every((voters) => voters.filter(isWhole).length * 2 > voters.length);
   }
 
-  /** Everything is as ordered. */
+  /**
+   * Returns true if no member is joining or leaving and the Raft configuration matches the records.
+   */
   isSettled({ conf }: ReplicaStatus): boolean {
     const { latest } = this.records;
     if (latest === null) return false;
@@ -73,7 +79,10 @@ export class Operator {
     );
   }
 
-  /** A machine gets a disk that was replaced, if there is one, while other members run. */
+  /**
+   * Gives one node its old, replaced disk again while other members exist. Returns that node, or
+   * null.
+   */
   bringOldDiskBack(): WholeNode | null {
     const isMissed = (node: WholeNode): boolean => this.members().some((other) => other !== node);
     return this.nodes.find((one) => isMissed(one) && one.mistakeDisk()) ?? null;
@@ -101,7 +110,7 @@ export class Operator {
     if (this.members().length > 1) this.records.dismiss(node.name, 'forGood');
   }
 
-  /** Its disk is gone for good; that is noticed after a while. */
+  /** Replaces a node's disk with an empty one, and updates the member records after a delay. */
   private replace(node: WholeNode): void {
     if (this.members().length < 2 || !this.isExpendable(node)) return;
     node.crash();
@@ -112,7 +121,7 @@ export class Operator {
     this.startSoon(node);
   }
 
-  /** A machine starts from the disk that was replaced, until somebody notices. */
+  /** Starts a node on its old, replaced disk, and restores the correct disk after a delay. */
   private mistake(node: WholeNode): void {
     if (!node.mistakeDisk()) return;
     this.startSoon(node);

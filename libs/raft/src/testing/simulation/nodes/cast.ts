@@ -22,14 +22,14 @@ import { CoreNode } from './core-node.js';
 import type { SimNode } from './sim-node.js';
 import { WholeNode } from './whole-node.js';
 
-/** What the nodes of a run are made from. */
+/** The shared objects from which the nodes of a simulation run are created. */
 interface Cast {
   readonly plan: Plan;
   readonly world: World;
   readonly network: Network;
   readonly oracle: Oracle;
   readonly sabotage: Sabotage | null;
-  /** Null when its members are the same for ever. */
+  /** The simulated member records, or null if the run has no operator. */
   readonly records: MemberRecords | null;
 }
 
@@ -85,7 +85,8 @@ export function castWholeNodes(cast: Cast): readonly WholeNode[] {
       world.after(1_000, () => resolve(null));
       network.send(from, to, () => {
         const hello = nodes.get(to)?.hello() ?? null;
-        network.send(to, from, () => resolve(hello)); // The broker knows at once who is not there.
+        // A node that is down yields null without a timeout, as with NATS.
+        network.send(to, from, () => resolve(hello));
       });
     });
   const group = {
@@ -123,7 +124,8 @@ function changingOf(
   nodes: ReadonlyMap<NodeName, WholeNode>,
 ): MemberGroup | null {
   if (records === null) return null;
-  // Partition 0 has ways of its own: who is cut off from this partition may still know of members.
+  // Member records bypass the simulated network, because a node that is cut off from this partition
+  // may still reach partition 0.
   const consult = (from: NodeName): Promise<Roster | null> =>
     new Promise((resolve) => {
       const host = nodes.get(from)?.host;

@@ -4,7 +4,7 @@ import { MemoryLog } from '../../memory-log.js';
 import type { DiskFaults } from '../faults/plan.js';
 import type { Host } from '../world/host.js';
 
-/** No disk is slower than this. */
+/** Upper bound on the duration of a simulated write, in milliseconds. */
 const delayMsMax = 3_000;
 
 interface UnderWay {
@@ -14,17 +14,17 @@ interface UnderWay {
 }
 
 /**
- * The disk of a node that is only a core: one write at a time, durable after a while. A crash keeps
- * some of the writes that were given to it, in order, and may tear the last one.
+ * The simulated disk of a core-only node. It performs one write at a time, each durable after a
+ * delay. A crash keeps a prefix of the pending writes and may tear the next one.
  */
 export class CoreDisk {
   readonly log: MemoryLog;
   hardState: HardState = { term: term(0), vote: null, commit: logIndex(0) };
-  /** The state machine's image that belongs to the log's snapshot. */
+  /** The serialized state machine that belongs to the log's snapshot. */
   image: Uint8Array | null = null;
   readonly counts = { writes: 0, stalls: 0, lostWrites: 0, tornWrites: 0 };
   faults: DiskFaults = { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 };
-  /** Syncs take so many times longer. */
+  /** Factor by which syncs are currently slowed down. */
   slowness = 1;
   private queue: UnderWay[] = [];
   private busy = false;
@@ -36,13 +36,13 @@ export class CoreDisk {
     this.log = new MemoryLog(conf);
   }
 
-  /** `done` is called when this write and all before it are durable. */
+  /** Queues a write. `done` is called when this write and all earlier ones are durable. */
   write(ready: Ready, image: Uint8Array | null, done: () => void): void {
     this.queue.push({ ready, image, done });
     this.work();
   }
 
-  /** The process dies: what was not synced is lost, all of it or from somewhere on. */
+  /** Simulates a crash, which keeps a random prefix of the pending writes and loses the rest. */
   crash(): void {
     const { random } = this.host.world;
     const kept = random.below(this.queue.length + 1);
@@ -52,11 +52,11 @@ export class CoreDisk {
     this.queue = [];
     this.busy = false;
     if (torn === undefined || torn.ready.snapshot !== null || random.below(2) === 0) return;
-    // Records are written in order: some entries may have reached the disk, the hard state not.
+    // Records are written in order, so some entries may reach the disk without the hard state.
     this.counts.tornWrites += 1;
     const { entries } = torn.ready;
     const prefix = entries.slice(0, random.below(entries.length + 1));
-    // A log whose newest term is above the stored one cannot be: the hard state comes first then.
+    // Entries never have a higher term than the stored hard state, which would be written first.
     const last = prefix[prefix.length - 1];
     if (last !== undefined && last.term <= this.hardState.term) this.log.write(prefix, null);
   }
@@ -68,7 +68,7 @@ export class CoreDisk {
     if (ready.hardState !== null) this.hardState = ready.hardState;
   }
 
-  /** All that gathered goes in one write. */
+  /** Writes all queued updates as one batch, unless a write is already in progress. */
   private work(): void {
     if (this.busy || this.queue.length === 0) return;
     this.busy = true;

@@ -21,7 +21,7 @@ import { PendingOutcomes } from './pending-outcomes.js';
 import { raftOf } from './raft-of.js';
 import type { ProposalFate, SimNode } from './sim-node.js';
 
-/** What the nodes of a simulated group share. */
+/** The settings and callbacks shared by all core-only nodes of a simulation run. */
 interface CoreGroup {
   readonly oracle: Oracle;
   readonly bootstrap: ConfState;
@@ -31,13 +31,13 @@ interface CoreGroup {
   readonly snapshotEntries: number;
   readonly bugs: KvBugs;
   createReplica(options: ReplicaOptions): Replica;
-  /** An `installSnapshot` carries the image along. */
+  /** Sends a Raft message. For `installSnapshot`, `image` is the snapshot data. */
   send(message: Message, image: Uint8Array | null): void;
 }
 
 /**
- * The core with the smallest driver that is right, on a simulated disk: many times faster than a
- * whole node, and the first place where a fault of the core shows.
+ * A simulated node that consists of the Raft core, a minimal driver and a simulated disk. It runs
+ * many times faster than a full node, so bugs in the core usually appear here first.
  */
 export class CoreNode implements SimNode {
   readonly name: NodeName;
@@ -48,9 +48,9 @@ export class CoreNode implements SimNode {
   private machine: KvMachine;
   private outcomes = new PendingOutcomes();
   private snapshotAt = logIndex(0);
-  /** On its own clock: until when the core has its ticks. */
+  /** The time on this node's clock up to which the Raft core has received its ticks. */
   private tickedUntil = 0;
-  /** Images that belong to snapshots on their way into the core, by index. */
+  /** Snapshot data that was received but is not yet installed, by log index. */
   private images = new Map<LogIndex, Uint8Array>();
 
   constructor(
@@ -153,7 +153,7 @@ export class CoreNode implements SimNode {
     this.disk.faults = faults;
   }
 
-  // The disk of a core has no files that could be full, fail or rot: see WholeNode.
+  // A core-only node has no files, so file faults do nothing here. `FullNode` implements them.
   fullDisk(): void {}
   failSync(): void {}
   rot(): void {}
@@ -181,7 +181,7 @@ export class CoreNode implements SimNode {
     const meta: SnapshotMeta = { index, term: at, conf };
     const image = machine.serialize();
     this.snapshotAt = index;
-    // The image becomes durable first, then the log may forget.
+    // The snapshot data must be durable before the log is compacted.
     this.host.later(disk.faults.syncMs, () => {
       if (index <= disk.log.snapshot().index || disk.log.termAt(index) !== at) return;
       disk.image = image;
@@ -202,7 +202,8 @@ export class CoreNode implements SimNode {
   private ticking(): void {
     this.host.clock.after(this.group.tickMs, () => this.ticking());
     if (this.group.makesUpTicks) this.catchUp();
-    else this.replica?.tick(); // One for a whole pause: nobody holds that against a leader.
+    // A whole pause counts as one tick, so that it does not trigger an election.
+    else this.replica?.tick();
     this.work();
   }
 
@@ -266,7 +267,7 @@ export class CoreNode implements SimNode {
 
   private imageOf(snapshot: SnapshotMeta): Uint8Array {
     const image = this.images.get(snapshot.index);
-    if (image === undefined) throw new Error(`no image of snapshot ${snapshot.index}`);
+    if (image === undefined) throw new Error(`no data was received for the snapshot at index ${snapshot.index}`);
     this.images.clear();
     return image;
   }

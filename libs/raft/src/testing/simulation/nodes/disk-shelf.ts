@@ -7,16 +7,19 @@ import { SimulatedDisk } from '../../simulated-disk.js';
 
 export const DIRECTORY = '/data';
 
-/** The disks of one machine: the one it runs on, and those that lie beside it. */
+/**
+ * The disks of one simulated machine: the mounted disk, and removed, replaced or copied ones. Disks
+ * may be swapped or copied only while the machine is off.
+ */
 export class DiskShelf {
   mounted: SimulatedDisk;
-  /** The disk that the node had, while an empty one is in its place. */
+  /** The node's own disk, while another disk is temporarily mounted instead. */
   private removed: SimulatedDisk | null = null;
-  /** What the node ran on before its disk was replaced. */
+  /** The disk that the node used before its last permanent disk replacement. */
   private former: SimulatedDisk | null = null;
-  /** What was copied while the machine was off, and the first mark of the log after that. */
+  /** An earlier copy of the disk, with the log's first durability mark after the copy was taken. */
   private copy: { readonly disk: SimulatedDisk; since: Uint8Array | null } | null = null;
-  /** The last mark of a disk in whose place the copy was put. */
+  /** The last durability mark of the disk that was rolled back to the copy. */
   private lost: Uint8Array | null = null;
 
   constructor(
@@ -30,7 +33,9 @@ export class DiskShelf {
     return new SimulatedDisk({ clock: this.clock, seed: this.random.below(1 << 30) });
   }
 
-  /** The machine is off: an empty disk takes the place of its own, if that has had a part. */
+  /**
+   * Temporarily mounts an empty disk instead of the node's own, if that disk has joined a cluster.
+   */
   remove(): void {
     if (this.removed !== null || !hadPart(this.mounted)) return;
     this.removed = this.mounted;
@@ -42,16 +47,16 @@ export class DiskShelf {
     return this.removed !== null;
   }
 
-  /** The machine is off: its own disk comes back. */
+  /** Mounts the node's own disk again after a temporary swap. */
   giveBack(): void {
     this.mounted = this.removed ?? this.mounted;
     this.removed = null;
   }
 
-  /** The machine is off: an empty disk takes the place of its own, for good. */
+  /** Permanently replaces the node's disk with an empty one. */
   replace(): void {
     const own = this.removed ?? this.mounted;
-    // One that never had a part would be taken for the new one, and rightly so.
+    // Do not keep a disk that never joined, because it would correctly be accepted as the new disk.
     if (hadPart(own)) this.former = own;
     this.mounted = this.newDisk();
     this.removed = null;
@@ -59,31 +64,32 @@ export class DiskShelf {
     this.lost = null;
   }
 
-  /** A disk that was replaced lies beside the machine. */
+  /** True if an old, replaced disk is available to be mounted by mistake. */
   get hasFormer(): boolean {
     return this.former !== null && this.removed === null;
   }
 
-  /** The machine is off: by mistake it gets that one. */
+  /** Mounts the old, replaced disk, as an operator might by mistake. */
   mistake(): void {
     this.removed = this.mounted;
     this.mounted = this.former ?? this.mounted;
     this.copy = null;
   }
 
-  /** The machine is off. */
+  /** Copies the mounted disk, so that it can be rolled back later. */
   takeCopy(): void {
     this.copy = { disk: this.mounted.clone(this.random.below(1 << 30)), since: null };
   }
 
-  /** The machine runs on this log. */
+  /** Called when the node opens its log. Records the first durability mark after a disk copy. */
   opened(log: NodeLog): void {
     if (this.copy !== null) this.copy.since ??= log.mark();
   }
 
   /**
-   * The machine is off: the copy takes the place of its disk. Only when all `others` have written
-   * down that the log went on after it was made: who never heard of that cannot tell.
+   * Rolls the disk back to its copy and returns true, provided that all `others` have stored a
+   * durability mark issued after the copy was taken. Without such a mark a peer cannot detect the
+   * rollback.
    */
   putBack(name: NodeName, log: NodeLog, others: readonly DiskShelf[]): boolean {
     const { copy } = this;
@@ -96,7 +102,7 @@ export class DiskShelf {
     return true;
   }
 
-  /** Its log has not been told yet that it was put back. */
+  /** Returns true if the disk was rolled back and the log has not yet handled the loss. */
   isUnaware(log: NodeLog): boolean {
     if (this.lost !== null && !log.hasLost(this.lost)) this.lost = null;
     return this.lost !== null;

@@ -7,7 +7,7 @@ interface Proposal {
   readonly done: (fate: ProposalFate) => void;
 }
 
-/** What the clients of one node wait for: entries to be applied, reads to be allowed. */
+/** Tracks the proposals and reads that clients are waiting for on one simulated node. */
 export class PendingOutcomes {
   private proposals = new Map<LogIndex, Proposal>();
   private reads = new Map<number, (index: LogIndex) => void>();
@@ -40,7 +40,7 @@ export class PendingOutcomes {
   applied(entry: Entry): void {
     const proposal = this.proposals.get(entry.index);
     this.proposals.delete(entry.index);
-    // Another entry at its index: the proposal is not in the log, for certain.
+    // If an entry of another term was applied at this index, the proposal was certainly dropped.
     proposal?.done(proposal.term === entry.term ? { index: entry.index } : 'dropped');
     this.appliedTo(entry.index);
   }
@@ -52,7 +52,7 @@ export class PendingOutcomes {
     for (const waiter of ready) waiter.done();
   }
 
-  /** Leadership is lost: what is still open may or may not take effect. */
+  /** Reports all pending proposals as `unknown`, because this node has lost leadership. */
   lost(): void {
     const open = [...this.proposals.values()];
     this.proposals.clear();

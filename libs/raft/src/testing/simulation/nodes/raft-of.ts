@@ -5,14 +5,14 @@ import type { Engine } from '../../../node/engine.js';
 import type { Partition } from '../../../node/partition/partition.js';
 import type { RaftNode } from '../../../node/raft-node-port.js';
 
-// The one place that looks inside: for scripts and the oracle, which compare logs, and for planted
-// bugs.
+// These helpers are the only test support code that reads private Raft state. Interaction scripts
+// and the oracle use them to compare logs, and planted bugs use them to patch replicas.
 
-/** The state inside a replica. */
+/** Returns the private Raft state of a replica. */
 export const raftOf = (replica: Replica): RaftState =>
   (replica as unknown as { readonly raft: RaftState }).raft;
 
-/** The partition inside a node. */
+/** Returns the private `Partition` object of a Raft node. */
 export function partitionOf(node: RaftNode, id: PartitionId): Partition {
   const { engine } = node as unknown as { readonly engine: Engine };
   const found = engine.partitions.get(id);

@@ -2,9 +2,12 @@ import type { Random } from '@metad/foundation';
 import type { SimulatedDisk } from '../../simulated-disk.js';
 
 /**
- * A bit turns or a write goes astray; found when the node starts the next time. Every other time it
- * hits the newest records that are confirmed: those of the segment before the present one. What is
- * not confirmed yet looks like a torn write, and is for crashes to tear. Returns what it did.
+ * Damages a node's log with a flipped bit or a misdirected write, which the node finds at its next
+ * start. Returns the names of the faults injected.
+ *
+ * Half of the time it targets the newest confirmed records, in the segment before the current one.
+ * It avoids unconfirmed records, because damage there looks like a torn write, which crashes
+ * already test.
  */
 export function rotLog(
   disk: SimulatedDisk,
@@ -31,7 +34,7 @@ export function rotLog(
   return newest ? ['newestRecordsHit', kind] : [kind];
 }
 
-/** What was meant for one sector is found in another. */
+/** Simulates a misdirected write by overwriting sector `to` with the contents of sector `from`. */
 function misdirect(disk: SimulatedDisk, path: string, from: number, to: number): void {
   const bytes = disk.bytesOf(path);
   for (let at = 0; at < 512; at += 1) {

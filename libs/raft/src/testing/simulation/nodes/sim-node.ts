@@ -4,51 +4,53 @@ import type { DiskFaults } from '../faults/plan.js';
 import type { Witness } from '../oracle/oracle.js';
 import type { Host } from '../world/host.js';
 
-/** What became of a proposal: in force at an index; certainly not; or nobody knows. */
+/** The outcome of a proposal: applied at an index, certainly dropped, or unknown. */
 export type ProposalFate = { readonly index: LogIndex } | 'dropped' | 'unknown';
 
-/** One simulated node, whatever it is made of. Callbacks come at most once, or never. */
+/** A node in the simulation, either core-only or full. Each callback is called at most once. */
 export interface SimNode {
   readonly name: NodeName;
   readonly host: Host;
-  /** Faults that its disk brought about, by kind. */
+  /** Number of disk faults that this node has experienced, by kind. */
   readonly counts: Readonly<Record<string, number>>;
-  /** Its log was damaged, and it has not come back yet. */
+  /** True if the node's log was damaged and has not been repaired yet. */
   readonly damaged: boolean;
-  /** Why it died last by itself. */
+  /** The error that last terminated the node's process, or null if there was none. */
   readonly lastTrouble: string | null;
-  /** Starts the process on what its disk holds. */
+  /** Starts the node's process from the current contents of its disk. */
   start(): void;
-  /** Kills the process and loses what its disk had not synced. */
+  /** Kills the node's process and cuts power to its disk, so unsynced data may be lost. */
   crash(): void;
   propose(data: Uint8Array, done: (fate: ProposalFate) => void): void;
-  /** A linearizable read; null when it was refused. */
+  /** Performs a linearizable read. `done` receives null if the read was rejected. */
   read(key: string, done: (value: string | null) => void): void;
-  /** Null while the node is down. */
+  /** Returns the node's Raft state for the invariant checks, or null while the node is down. */
   witness(): Witness | null;
   status(): ReplicaStatus | null;
-  /** Order the leader here, if it leads; nothing happens otherwise. */
+  /** Asks this node to transfer leadership. Does nothing unless the node is the leader. */
   transfer(to: NodeName): void;
   changeMembers(change: ConfChange): void;
-  /** The word that this leader's node is gone. */
+  /** Notifies this node that the node of the given leader is down. */
   leaderGone(leader: NodeName, campaign: boolean): void;
   diskFaults(faults: DiskFaults): void;
-  /** A full disk takes no writes. */
+  /** Makes the node's disk full, so that writes fail, or frees it again. */
   fullDisk(full: boolean): void;
-  /** The next sync fails, and with it the process. */
+  /** Makes the node's next sync fail, which terminates its process. */
   failSync(): void;
-  /** One bit of its log turns. */
+  /** Damages the node's log with a flipped bit or a misdirected write. */
   rot(): void;
-  /** While it is down: an empty disk takes the place of its own. */
+  /** Temporarily swaps the node's disk for an empty one. The node must be down. */
   loseDisk(): void;
-  /** It crashes and gets its own disk again; false when it has that. */
+  /** Crashes the node and restores its own disk. Returns false if that disk is already mounted. */
   giveDiskBack(): boolean;
-  /** While it is down: to be put back later. */
+  /** Copies the node's disk for a later rollback. The node must be down. */
   copyDisk(): void;
-  /** It crashes and gets its disk as it was copied; false when it cannot be. */
+  /**
+   * Crashes the node and rolls its disk back to the copy. Returns false if that is not possible.
+   */
   putDiskBack(nodes: readonly SimNode[]): boolean;
-  /** From now on syncs take so many times longer. */
+  /** Multiplies the duration of the node's syncs by `factor`. */
   slowDisk(factor: number): void;
-  /** Takes a snapshot now, if there is something new. */
+  /** Takes a snapshot now, if entries were applied since the last one. */
   snapshot(): void;
 }

@@ -9,7 +9,7 @@ import type { Host } from '../world/host.js';
 const silent = { applied: () => undefined, restored: () => undefined };
 const delayMsMax = 400;
 
-/** Replays as a second thread does: by and by, beside the node, and now and then not at all. */
+/** Simulates log replay in a worker thread, with random delays and occasional failures. */
 export class SimReplayer implements Replayer {
   private readonly random: Random;
 
@@ -33,7 +33,7 @@ export class SimReplayer implements Replayer {
     await new Promise<void>((resolve) => {
       this.host.later(this.random.below(delayMsMax), resolve);
     });
-    if (this.random.below(4) === 0) throw new Error('the thread has ended');
+    if (this.random.below(4) === 0) throw new Error('the simulated replay thread has exited');
     const machine = new KvMachine(silent, HONEST);
     const stored = from === 0 ? null : this.snapshots.newestUpTo(partition, from);
     if (stored !== null) {
@@ -46,6 +46,6 @@ export class SimReplayer implements Replayer {
   }
 
   close(): void {
-    // What is under way ends with this life of the process.
+    // Nothing needs closing, because pending replays end with the simulated process.
   }
 }

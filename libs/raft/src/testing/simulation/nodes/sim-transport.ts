@@ -2,7 +2,10 @@ import type { MemoryHub } from '../../memory/memory-transport.js';
 import type { Membership, Transport } from '../../../transport/transport-port.js';
 import type { Host } from '../world/host.js';
 
-/** The memory transport as a process sees it that can be paused or killed. */
+/**
+ * Creates an in-memory transport whose callbacks wait while the simulated process is paused, and
+ * are dropped after it is killed.
+ */
 export function transportOf(hub: MemoryHub, host: Host, membership: Membership): Transport {
   const inner = hub.transport(host.name, membership);
   const { life } = host;

@@ -34,46 +34,49 @@ import { transportOf } from './sim-transport.js';
 const PARTITION = partitionId(1);
 const SEGMENT_BYTES = 32 * 1024;
 
-/** What the whole nodes of a run share. */
+/** The settings and services shared by all full nodes of a simulation run. */
 interface WholeGroup {
   readonly oracle: Oracle;
   readonly bootstrap: ConfState;
   readonly limits: Partial<NodeLimits>;
   readonly sabotage: Sabotage | null;
   readonly hub: MemoryHub;
-  /** Time as it really passes: what disks and wires obey. */
+  /** The simulation's clock without drift or offset, used by disks and the network. */
   readonly trueClock: Clock;
-  /** Everybody who belongs to the cluster from its beginning. */
+  /** The names of the cluster's initial members. */
   readonly members: readonly NodeName[];
   ask(from: NodeName, to: NodeName): Promise<Hello | null>;
-  /** Null when its members are the same for ever. */
+  /** The shared membership state, or null if the run has no operator. */
   readonly changing: MemberGroup | null;
 }
 
-/** What one life of the process is made of. */
+/** The components of one running process of a simulated node. */
 interface Life {
   readonly node: RaftNode;
   readonly log: NodeLog;
   readonly transport: Transport;
   readonly machine: () => KvMachine | null;
-  /** Its disk speaks for its name. */
+  /** Returns true if the member records currently list this disk for the node's name. */
   readonly isMember: () => boolean;
 }
 
-/** A node as it runs in production, but for its disk, its wires, its clock and its turns. */
+/** A production Raft node that runs on a simulated disk, network, clock and event loop. */
 export class WholeNode implements SimNode {
   readonly name: NodeName;
   readonly shelf: DiskShelf;
   readonly counts: Record<string, number> = {};
-  /** The life in which its log was damaged last, until a later one is whole again. */
+  /**
+   * The process generation (`Host.life`) in which the log was last damaged, or null once a later
+   * process has a healthy log.
+   */
   private damagedIn: number | null = null;
   lastTrouble: string | null = null;
   private readonly random: Random;
   private running: Life | null = null;
-  /** What it says of itself to those who ask; null while it cannot. */
+  /** Builds the node's reply to a peer's join request. Null while the node cannot reply. */
   private greeting: (() => Hello) | null = null;
   private syncMs = 1;
-  /** Its replica when it was seen last on the disk that it should have. */
+  /** The replica's state when it was last observed running on its correct disk. */
   lastSeen: LastSeen | null = null;
 
   constructor(
@@ -102,7 +105,7 @@ export class WholeNode implements SimNode {
     return this.damagedIn !== null;
   }
 
-  /** It runs on its own disk, which has everything that it ever acknowledged. */
+  /** True if the node is running on its own disk, with every entry that it has acknowledged. */
   get isWhole(): boolean {
     return !this.damaged && this.partition() !== null;
   }
@@ -143,7 +146,7 @@ export class WholeNode implements SimNode {
     return true;
   }
 
-  /** While it is down: its disk is gone for good, an empty one takes its place. */
+  /** Permanently replaces the node's disk with an empty one. The node must be down. */
   replaceDisk(): void {
     this.count('replacedDisks');
     this.shelf.replace();
@@ -151,7 +154,7 @@ export class WholeNode implements SimNode {
     this.damagedIn = this.host.life;
   }
 
-  /** It crashes and gets the disk that was replaced; false when there is none. */
+  /** Crashes the node and mounts its old, replaced disk. Returns false if there is no such disk. */
   mistakeDisk(): boolean {
     if (!this.shelf.hasFormer) return false;
     this.count('oldDisksBack');
@@ -161,7 +164,7 @@ export class WholeNode implements SimNode {
     return true;
   }
 
-  /** It runs, but not from the disk that it should have. */
+  /** True if the node is running on a disk other than its own. */
   get isMistaken(): boolean {
     return this.running !== null && this.shelf.isRemoved;
   }
@@ -182,8 +185,8 @@ export class WholeNode implements SimNode {
   }
 
   /**
-   * The process dies of its disk; the machine is started again after a while. Its power is cycled,
-   * since after a failed sync the page cache shows what the platter does not have.
+   * Ends the process after a disk error and restarts it after a delay. Power is cycled too, because
+   * after a failed sync the page cache holds data that is not on the disk.
    */
   private die(reason: string): void {
     this.count(reason);
@@ -247,11 +250,11 @@ export class WholeNode implements SimNode {
   }
 
   leaderGone(): void {
-    // The driver finds out by itself, from the transport.
+    // The production driver detects a dead leader through the transport.
   }
 
   snapshot(): void {
-    // The driver takes them by itself.
+    // The production driver schedules its own snapshots.
   }
 
   diskFaults({ syncMs }: DiskFaults): void {
@@ -334,7 +337,7 @@ export class WholeNode implements SimNode {
     return { node, log, transport, machine: () => machine, isMember: () => watch.isMemberNow };
   }
 
-  /** Tells the oracle only while this life of the process lasts. */
+  /** Creates a state machine that reports to the oracle only while this process is alive. */
   private newMachine(life: number): KvMachine {
     const { host, name } = this;
     const { oracle, sabotage } = this.group;
@@ -378,7 +381,10 @@ export class WholeNode implements SimNode {
     else this.die('failedBoots');
   }
 
-  /** It does not belong, or not yet: where members change it is started again, to ask. */
+  /**
+   * Stops a node that is not admitted to the cluster. If the run has an operator, the node restarts
+   * and asks again.
+   */
   private keepOut(): void {
     this.count('keptOut');
     this.leave();

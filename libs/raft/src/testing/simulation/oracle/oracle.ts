@@ -11,22 +11,22 @@ interface Applied {
   readonly by: NodeName;
 }
 
-/** What the oracle sees of one node: everything. */
+/** The complete Raft state of one node, as exposed to the invariant checks. */
 export interface Witness {
   readonly name: NodeName;
   readonly life: number;
   readonly raft: RaftState;
 }
 
-/** A replica when it was seen last, on the disk that speaks for its name. */
+/** The state of a replica when it was last observed running on its registered disk. */
 export interface LastSeen {
   readonly raft: RaftState;
   readonly at: number;
-  /** It is not being refilled. */
+  /** True if the replica was neither stopped nor being refilled after damage. */
   readonly isWhole: boolean;
 }
 
-/** A leader may learn so late that another node is gone. */
+/** Maximum time that a leader may take to notice that another node is down, in milliseconds. */
 const newsMs = 2_500;
 
 interface Seen {
@@ -42,21 +42,21 @@ const fingerprint = (entry: Entry): string =>
   entry.change === null ? Buffer.from(entry.data).toString('latin1') : JSON.stringify(entry.change);
 
 /**
- * Knows everything that happened anywhere, and compares: the invariants of SPEC.md, stated over all
- * nodes at once, which no node can check by itself.
+ * Observes all nodes of a simulation and checks the invariants of SPEC.md that span several nodes,
+ * which no single node can check.
  */
 export class Oracle {
   readonly applied = new Map<number, Applied>();
   appliedMax = 0;
-  /** Where each command took effect. */
+  /** Maps each command id to the log index at which the command took effect. */
   readonly effects = new Map<string, number>();
-  /** The term in which each index was committed, as it was first seen to be. */
+  /** For each log index, the term in which it was first observed to be committed. */
   private readonly commitTerms = new Map<number, number>();
   private commitMax = 0;
   private readonly leaders = new Map<number, NodeName>();
   private readonly seen = new Map<NodeName, Seen>();
 
-  /** State machine safety, exactly once, and equal digests at equal index. */
+  /** Checks state machine safety, exactly-once execution, and equal digests at equal indexes. */
   onApply(by: NodeName, entry: Entry, effect: string | null, digest: number): void {
     const data = fingerprint(entry);
     const known = this.applied.get(entry.index);
@@ -81,10 +81,13 @@ export class Oracle {
   onRestore(by: NodeName, index: number, digest: number): void {
     const known = this.applied.get(index);
     if (known === undefined) return;
-    demand(known.digest === digest, () => `${by} restored another state at ${index}`);
+    demand(known.digest === digest, () => `state machine safety: ${by} restored a snapshot whose digest differs at index ${index}`);
   }
 
-  /** After every event, for the nodes that are up. True when something telling just happened. */
+  /**
+   * Checks one running node after an event. Returns true if the node changed role or term, or
+   * advanced its commit index as leader.
+   */
   observe(witness: Witness): boolean {
     const { name, life, raft } = witness;
     const { role, term, log } = raft;
@@ -113,22 +116,23 @@ export class Oracle {
     const { term, log } = raft;
     if (seen.role === 'leader' && seen.term === term && seen.life === life) return;
     const known = this.leaders.get(term) ?? name;
-    demand(known === name, () => `election safety: ${known} and ${name} lead ${term}`);
+    demand(known === name, () => `election safety: ${known} and ${name} are both leader in term ${term}`);
     this.leaders.set(term, name);
-    // Leader completeness: what was committed in an earlier term is in the log of this leader. Late
-    // votes may make one of a term that others are past: what they commit is none of its business.
+    // Leader completeness: this leader's log has every entry committed in an earlier term. Delayed
+    // votes can elect a leader for a term that other nodes have left, so entries committed in later
+    // terms are skipped.
     for (let index: number = log.firstIndex(); index <= this.appliedMax; index += 1) {
       const committed = this.applied.get(index)?.term;
       if (committed === undefined) continue;
       if ((this.commitTerms.get(index) ?? committed) >= term) continue;
-      demand(log.lastIndex >= index, () => `leader completeness: ${name}@${term} lacks ${index}`);
+      demand(log.lastIndex >= index, () => `leader completeness: ${name}, leader of term ${term}, lacks committed entry ${index}`);
       const held = log.termAt(logIndex(index));
       if (held === null) continue;
-      demand(held === committed, () => `leader completeness: ${name}@${term} at ${index}`);
+      demand(held === committed, () => `leader completeness: ${name}, leader of term ${term}, has a different entry at committed index ${index}`);
     }
   }
 
-  /** No change leaves the partition without a majority that was there when it was proposed. */
+  /** Checks that a majority of the proposed voters was recently alive. */
   onProposed(
     by: NodeName,
     { voters }: ConfState,
@@ -141,7 +145,7 @@ export class Oracle {
     const names = there.map(({ raft }) => raft.self);
     demand(
       names.length * 2 > voters.length,
-      () => `membership: ${by} proposed ${voters.join()}, of which only ${names.join()} are there`,
+      () => `membership: ${by} proposed the voters ${voters.join()}, of which only ${names.join()} are alive`,
     );
   }
 
@@ -154,12 +158,12 @@ export class Oracle {
 }
 
 function observeSameLife(seen: Seen, { self, role, term, log }: RaftState): void {
-  demand(term >= seen.term, () => `${self} went back from term ${seen.term}`);
-  demand(log.commitIndex >= seen.commit, () => `${self} lost its commit index`);
-  demand(log.appliedIndex >= seen.applied, () => `${self} lost its applied index`);
-  demand(log.appliedIndex <= log.commitIndex, () => `${self} applied the uncommitted`);
+  demand(term >= seen.term, () => `the term of ${self} decreased from ${seen.term}`);
+  demand(log.commitIndex >= seen.commit, () => `the commit index of ${self} decreased`);
+  demand(log.appliedIndex >= seen.applied, () => `the applied index of ${self} decreased`);
+  demand(log.appliedIndex <= log.commitIndex, () => `${self} applied an uncommitted entry`);
   const leads = role === 'leader' && seen.role === 'leader' && term === seen.term;
-  demand(!leads || log.lastIndex >= seen.lastIndex, () => `leader append-only: ${self}`);
+  demand(!leads || log.lastIndex >= seen.lastIndex, () => `leader append-only: the log of leader ${self} became shorter`);
 }
 
 function compareTwo(a: Witness, b: Witness): void {
@@ -168,7 +172,7 @@ function compareTwo(a: Witness, b: Witness): void {
   let agreed = false;
   for (let at = Math.min(one.lastIndex, other.lastIndex); at >= first; at -= 1) {
     const same = one.termAt(logIndex(at)) === other.termAt(logIndex(at));
-    demand(same || !agreed, () => `log matching: ${a.name} and ${b.name} at ${at}`);
+    demand(same || !agreed, () => `log matching: the logs of ${a.name} and ${b.name} differ at index ${at} but agree at a later index`);
     agreed ||= same;
   }
 }

@@ -1,4 +1,4 @@
-/** A promise of the system was broken. The message says which and how. */
+/** Thrown when the simulation detects a broken invariant. The message names the invariant. */
 export class Violation extends Error {
   override readonly name = 'Violation';
 }

@@ -7,20 +7,20 @@ import type { KvCommand } from './kv-command.js';
 const patienceMsMax = 600;
 const triesMax = 12;
 
-/** All that the clients of a run did and learned. */
+/** Records the operations and results of all clients in a simulation run. */
 export class Ledger {
   readonly operations: Operation[] = [];
-  /** Commands that were acknowledged, with the index that was told. */
+  /** Maps the id of each acknowledged command to the log index reported to the client. */
   readonly acknowledged = new Map<string, number>();
-  /** Increments that were ever sent. */
+  /** The ids of all increment commands that clients have sent. */
   readonly increments = new Set<string>();
   reads = 0;
   retries = 0;
 }
 
 /**
- * A client as the contract wants it: it retries with the same command id until it knows the
- * outcome, elsewhere when refused; now and then it gives up, and never learns.
+ * A simulated client. It retries a command with the same id until it learns the outcome, and tries
+ * another node after a rejection. After too many attempts it gives up, leaving the outcome unknown.
  */
 export class Client {
   private sequence = 0;
@@ -35,7 +35,7 @@ export class Client {
     private readonly thinkMs: number,
   ) {}
 
-  /** Goes on for ever, one operation after the other. */
+  /** Performs random operations, one at a time, until `isOver` returns true. */
   start(isOver: () => boolean): void {
     const next = (): void => {
       if (!isOver())
@@ -44,7 +44,7 @@ export class Client {
     next();
   }
 
-  /** One write and one read that must succeed: proof of life after the faults. */
+  /** Retries one write and one read until both succeed, to prove liveness after the faults. */
   prove(done: () => void): void {
     const write = (): void => this.write((applied) => (applied ? read() : write()));
     const read = (): void => this.read((value) => (value === null ? read() : done()));
@@ -121,7 +121,7 @@ export class Client {
     this.reach(node, () => node.propose(data, (fate) => this.back(() => answer(fate))));
   }
 
-  /** The first answer counts; without one in time, `otherwise` does. */
+  /** Returns a callback that passes only its first result to `done`, or `otherwise` on timeout. */
   private once<T>(otherwise: T, done: (value: T) => void): (value: T) => void {
     let open = true;
     const answer = (value: T): void => {
@@ -130,7 +130,7 @@ export class Client {
       cancel();
       done(value);
     };
-    // Some are impatient: they find a new leader while the old one still believes in itself.
+    // Some timeouts are short, so a client can reach a new leader before the old one steps down.
     const patience = 20 + this.world.random.fraction() ** 2 * patienceMsMax;
     const cancel = this.world.after(patience, () => answer(otherwise));
     return answer;
@@ -144,7 +144,7 @@ export class Client {
     this.world.after(this.world.random.fraction() * 2, act);
   }
 
-  /** The node it talks to: the one that answered last. */
+  /** Returns the node that this client currently believes to be the leader. */
   private aim(): SimNode {
     return this.nodes[this.target % this.nodes.length] as SimNode;
   }
@@ -153,7 +153,10 @@ export class Client {
     return this.nodes[this.world.random.below(this.nodes.length)] as SimNode;
   }
 
-  /** Asks for the leader, or tries another. */
+  /**
+   * After a failed attempt, switches to the leader that the current node names, or to a random
+   * node.
+   */
   private miss(): void {
     const leader = this.aim().status()?.leader ?? null;
     const at = this.nodes.findIndex(({ name }) => name === leader);

@@ -2,27 +2,33 @@
 export interface Operation {
   readonly kind: 'write' | 'read';
   readonly key: string;
-  /** What was written, or what was read; '' is the initial value. Written values are unique. */
+  /** The value written or read. Written values are unique, and '' is the initial value. */
   value: string;
   readonly invokedAt: number;
-  /** Infinity while the outcome is not known: it may take effect at any time. */
+  /**
+   * Completion time, or Infinity if the outcome is unknown and the write may take effect at any
+   * time.
+   */
   completedAt: number;
 }
 
 interface Zone {
-  /** The first completion of an operation with this value. */
+  /** The earliest completion time of any operation with this value. */
   readonly low: number;
-  /** The last invocation of one. */
+  /** The latest invocation time of any operation with this value. */
   readonly high: number;
   readonly value: string;
 }
 
 /**
- * Is a register's history linearizable? For registers whose written values are unique there is an
- * exact and fast answer (Gibbons and Korach, "Testing Shared Memories", 1997): all operations on
- * one value form a cluster. A cluster whose first completion comes before its last invocation must
- * hold the register over that whole time (a forward zone); two such zones must not overlap, and no
- * other cluster may lie within one. Returns what is wrong, or null.
+ * Checks that a register's history is linearizable. Returns a description of the violation, or
+ * null.
+ *
+ * Written values are unique, which allows an exact and fast test (Gibbons and Korach, "Testing
+ * Shared Memories", 1997). All operations on one value form a cluster. If a cluster's first
+ * completion precedes its last invocation, the register must hold that value for the whole
+ * interval, called a forward zone. Forward zones must not overlap, and no other cluster may lie
+ * within one.
  */
 export function linearizabilityFault(key: string, operations: readonly Operation[]): string | null {
   const clusters = new Map<string, Operation[]>();
@@ -33,7 +39,7 @@ export function linearizabilityFault(key: string, operations: readonly Operation
   for (const read of operations) {
     if (read.kind !== 'read') continue;
     const cluster = clusters.get(read.value);
-    if (cluster === undefined) return `${key}: read ${read.value}, which nobody wrote`;
+    if (cluster === undefined) return `${key}: a read returned ${read.value}, which was never written`;
     if (read.completedAt < (cluster[0]?.invokedAt ?? 0)) {
       return `${key}: read ${read.value} before it was written`;
     }
@@ -57,10 +63,10 @@ function zoneFault(key: string, zones: readonly Zone[]): string | null {
   }
   for (const { low, high, value } of zones) {
     if (low < high) continue;
-    // A backward zone reaches from its last invocation to its first completion.
+    // A backward zone extends from a cluster's last invocation to its first completion.
     const around = forward.find((zone) => zone.low < high && low < zone.high);
     if (around !== undefined)
-      return `${key}: ${value} came and went while ${around.value} was read`;
+      return `${key}: ${value} took effect while the register must have held ${around.value}`;
   }
   return null;
 }

@@ -1,9 +1,11 @@
-/** What clients of a simulation ask for: a register is set, or a counter goes up by one. */
+/** A command sent by a simulated client: set a register, or increment a counter. */
 export interface KvCommand {
   readonly id: string;
   readonly kind: 'set' | 'increment';
   readonly key: string;
-  /** For `set`: unique in the whole run, so that a read names the write it saw. */
+  /**
+   * The value to set. It is unique within the run, so each read identifies the write that it saw.
+   */
   readonly value: string;
 }
 

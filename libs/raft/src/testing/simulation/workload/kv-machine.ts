@@ -4,13 +4,15 @@ import type { Entry, SnapshotMeta } from '../../../core/index.js';
 import type { StateImage, StateMachine } from '../../../node/state-machine-port.js';
 import { decodeCommand } from './kv-command.js';
 
-/** Told of every apply, with what it did. */
+/**
+ * Is notified of every entry that the state machine applies and every snapshot that it restores.
+ */
 interface ApplyObserver {
   applied(entry: Entry, effect: string | null, digest: number): void;
   restored(index: LogIndex, digest: number): void;
 }
 
-/** Deliberate bugs of the state machine, for negative controls. */
+/** Deliberate state machine bugs, used to prove that the simulation detects them. */
 export interface KvBugs {
   readonly deduplicationNotInSnapshot: boolean;
 }
@@ -33,8 +35,8 @@ function hash(text: string): number {
 }
 
 /**
- * A replicated map with deduplication: small enough to be obviously right, and shaped like the real
- * one. Its digest is the exclusive or of a hash per key, so it does not depend on order.
+ * The simulation's state machine: a small key-value map that deduplicates commands, like the real
+ * one. Its digest is the XOR of one hash per key, so it does not depend on order.
  */
 export class KvMachine implements StateMachine {
   private index = logIndex(0);
@@ -62,7 +64,7 @@ export class KvMachine implements StateMachine {
     return entry.index;
   }
 
-  /** The command's id if it took effect, null if it was a repetition. */
+  /** Executes a command and returns its id, or returns null if the command is a duplicate. */
   private execute(data: Uint8Array): string | null {
     const { id, kind, key, value } = decodeCommand(data);
     if (this.done.has(id)) return null;
@@ -79,7 +81,7 @@ export class KvMachine implements StateMachine {
     this.digest ^= hash(`${key}=${value}`);
   }
 
-  /** The whole state, as of `appliedIndex()`. */
+  /** Serializes the whole state as of `appliedIndex()`. */
   serialize(): Uint8Array {
     const { index, values, done } = this;
     const kept = this.bugs.deduplicationNotInSnapshot ? [] : [...done];

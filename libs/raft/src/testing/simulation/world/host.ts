@@ -1,29 +1,31 @@
 import type { Clock, NodeName } from '@metad/foundation';
 import type { World } from './world.js';
 
-/** Where virtual wall clocks begin, milliseconds since the epoch. */
+/** The initial wall-clock time of a simulation, in milliseconds since the epoch. */
 const EPOCH_MS = 1_700_000_000_000;
 
 /**
- * The machine that a simulated node runs on: its clock, with a rate and an offset of its own, and
- * its process, which can be paused (everything waits) or killed (everything it planned is gone).
+ * The machine on which a simulated node runs. Its clock has its own rate and offset. Its process
+ * can be paused, which defers all callbacks, or killed, which discards them.
  */
 export class Host {
   paused = false;
   up = false;
-  /** Counts the process' lives. */
+  /** Process generation, incremented at every start and kill to invalidate old callbacks. */
   life = 0;
   private backlog: (() => void)[] = [];
 
   constructor(
     readonly name: NodeName,
     readonly world: World,
-    /** Virtual milliseconds of this clock per true one. */
+    /** Milliseconds that pass on this host's clock per millisecond of simulation time. */
     readonly clockRate: number,
     readonly clockOffsetMs: number,
   ) {}
 
-  /** The clock of the process now alive; its timers die with it. */
+  /**
+   * The clock of the host's current process. Its timers are cancelled when the process is killed.
+   */
   readonly clock: Clock = {
     now: () => EPOCH_MS + this.clockOffsetMs + Math.floor(this.world.now * this.clockRate),
     monotonic: () => this.world.now * this.clockRate,
@@ -51,7 +53,7 @@ export class Host {
     for (const callback of this.backlog.splice(0)) this.run(callback);
   }
 
-  /** Runs `callback` after a true delay, if this life of the process still lasts by then. */
+  /** Runs `callback` after `delayMs` of simulation time, unless the process is killed first. */
   later(delayMs: number, callback: () => void): () => void {
     const { life } = this;
     return this.world.after(delayMs, () => {
@@ -59,7 +61,7 @@ export class Host {
     });
   }
 
-  /** Runs now, or when the process is resumed. */
+  /** Runs `callback` now, or on resume if the process is paused. Does nothing if it is down. */
   run(callback: () => void): void {
     if (!this.up) return;
     if (this.paused) this.backlog.push(callback);

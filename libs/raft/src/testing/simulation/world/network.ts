@@ -1,20 +1,20 @@
 import type { NodeName } from '@metad/foundation';
 import type { World } from './world.js';
 
-/** How links behave while faults are on. Chances in [0, 1], times in milliseconds. */
+/** The behaviour of faulty network links. Probabilities are in [0, 1], times in milliseconds. */
 export interface LinkFaults {
   readonly loss: number;
   readonly duplication: number;
   readonly delayMs: number;
-  /** Chance of a delay many times longer: what reorders messages across whole terms. */
+  /** Probability that a message is delayed by up to 3 s, which reorders messages across terms. */
   readonly straggling: number;
 }
 
 export const CALM: LinkFaults = { loss: 0, duplication: 0, delayMs: 1, straggling: 0 };
 
 /**
- * The network between nodes: every delivery is an event of its own, lost, delayed, doubled and
- * overtaken as the faults say. A cut link loses what is sent and what is under way.
+ * The simulated network, which drops, delays, duplicates and reorders messages according to
+ * `faults`. A cut link drops both new messages and messages in flight.
  */
 export class Network {
   faults: LinkFaults = CALM;
@@ -48,7 +48,7 @@ export class Network {
     }
   }
 
-  /** The delays of the copies that arrive, unless the link is cut meanwhile. */
+  /** Returns the delay of each copy of a message to deliver; an empty list drops the message. */
   route(from: NodeName, to: NodeName): readonly number[] {
     const { random } = this.world;
     this.counts.sent += 1;

@@ -10,18 +10,18 @@ interface Event {
 const earlier = (a: Event, b: Event): boolean =>
   a.at < b.at || (a.at === b.at && a.order < b.order);
 
-/** Lets every promise that can settle without new events settle. */
+/** Waits until all promise callbacks that need no further simulation event have run. */
 const settlePromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /**
- * Virtual time: a queue of events, each run to its end before the next. Everything that happens in
- * a simulation is an event; chance comes from one seed, so the same seed gives the same run.
+ * The simulation's event queue and virtual clock. Each event runs to completion before the next.
+ * All randomness comes from one seed, so the same seed gives the same run.
  */
 export class World {
   now = 0;
   events = 0;
   readonly random: Random;
-  /** Looked at after every event: the invariants. Throws what ends the run. */
+  /** Called after every event to check the invariants. An exception ends the run. */
   afterEvent: () => void = () => undefined;
   private order = 0;
   private heap: Event[] = [];
@@ -29,13 +29,13 @@ export class World {
 
   constructor(
     readonly seed: number,
-    /** False when nothing in the world uses promises: much faster. */
+    /** Whether to wait for promises after each event. Runs without promises are much faster. */
     private readonly promises: boolean,
   ) {
     this.random = seededRandom(seed);
   }
 
-  /** Runs `callback` after `delayMs` of virtual time; returns what cancels it. */
+  /** Runs `callback` after `delayMs` of virtual time. Returns a function that cancels the call. */
   after(delayMs: number, callback: () => void): () => void {
     this.order += 1;
     const event: Event = { at: this.now + Math.max(0, delayMs), order: this.order, run: callback };
@@ -45,7 +45,7 @@ export class World {
     };
   }
 
-  /** Ends the run with this failure. */
+  /** Makes the simulation run end with this error after the current event. */
   fail(error: Error): void {
     this.stopped ??= error;
   }
