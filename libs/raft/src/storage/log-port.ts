@@ -64,7 +64,7 @@ export interface EntryPlaces {
   readonly salt: number;
   readonly partition: PartitionId;
   /**
-   * Record locations in the row format of `RecordSlots`. The first and last record may also hold
+   * Record locations in the row format of `RecordLocationIndex`. The first and last record may also hold
    * entries outside the requested range.
    */
   readonly records: Uint32Array;

@@ -32,7 +32,7 @@ const entry = (index: number): Entry => ({
   change: null,
 });
 
-/** A disk that counts what is read from it. */
+/** A simulated disk that counts the reads from its files. */
 class CountedDisk extends SimulatedDisk {
   bytes = 0;
   reads = 0;
@@ -49,7 +49,7 @@ class CountedDisk extends SimulatedDisk {
   }
 }
 
-/** Opens a log anew to which `count` partitions wrote in turns, and reads one of them through. */
+/** Reopens a log that `count` partitions wrote in turn, and reads all entries of one partition. */
 async function readOneOf(count: number): Promise<CountedDisk> {
   const disk = new CountedDisk({ clock, seed: 1 });
   const owner = { cluster: 'test', node: nodeName('n1'), directory: '/data' };

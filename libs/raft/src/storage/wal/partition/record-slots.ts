@@ -19,7 +19,7 @@ export class Slot {
   length = 0;
 }
 
-/** Returns the total size in bytes of the log records listed in rows of `RecordSlots`. */
+/** Returns the total size in bytes of the log records listed in rows of `RecordLocationIndex`. */
 export function bytesOf(records: Uint32Array): number {
   let bytes = 0;
   for (let at = LENGTH; at < records.length; at += WORDS) bytes += records[at] as number;

@@ -10,7 +10,7 @@ import { TailBudget } from './tail-budget.js';
 const bytesMax = 20_000;
 const conf = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** A log with a budget shared by several, beside the list of what it should hold. */
+/** A partition log that shares a cache budget, with the list of entries that it should hold. */
 class Bench {
   readonly log: PartitionLog;
   model: Entry[] = [];
@@ -94,7 +94,7 @@ const op = fc.record({
   count: fc.integer({ min: 1, max: 12 }),
 });
 
-describe('TailBudget', () => {
+describe('EntryCacheBudget', () => {
   it('caches the right entries of many logs through truncations and compactions', () => {
     fc.assert(
       fc.property(fc.array(op, { minLength: 50, maxLength: 400 }), (ops) => {
