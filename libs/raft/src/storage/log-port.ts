@@ -64,8 +64,8 @@ export interface EntryPlaces {
   readonly salt: number;
   readonly partition: PartitionId;
   /**
-   * Record locations in the row format of `RecordLocationIndex`. The first and last record may also hold
-   * entries outside the requested range.
+   * Record locations in the row format of `RecordLocationIndex`. The first and last record may also
+   * hold entries outside the requested range.
    */
   readonly records: Uint32Array;
 }

@@ -29,7 +29,9 @@ export class ReplayedPartition {
   private anchored = false;
   private started = false;
   private doubted: string | null = null;
-  /** Why records are missing. While set, records are skipped until one has `FLAG_SEQUENCE_RESET`. */
+  /**
+   * Why records are missing. While set, records are skipped until one has `FLAG_SEQUENCE_RESET`.
+   */
   private loss: string | null = null;
   private termSeen = 0;
   /**

@@ -33,7 +33,7 @@ function add(totals: Totals, level: Level, report: Report): void {
 const usage = `usage: npm run sim:soak -- [--minutes 30] [--from <seed>]
                               [--level members|whole|core]
   Runs consecutive seeds until the time is up. By default it starts at an arbitrary seed
-and uses all levels.`;
+  and uses all levels.`;
 
 const LEVELS: readonly Level[] = ['core', 'members', 'whole', 'members'];
 
