@@ -12,20 +12,21 @@ import type { MachineSettings } from './machine-settings.js';
 import type { SystemCommand } from './system/system-state.js';
 
 /**
- * Entry bytes of a user partition, version 1, little endian:
+ * Binary format of a log entry in a user partition (version 1, little endian):
  *
  *     u8 format = 1 · u8 type · u16 feature level · f64 log time · f64 monotonic time · payload
  *
- * The payload of a command is `u8 length, namespace · u8 length, command · request body`: the
- * client's own bytes stay opaque from the door to the state machine, where they are parsed once.
- * Where it is proved who sent it, the type is another, and `u16 length, who (UTF-8)` comes first.
- * The payloads of the other types are JSON (`Payloads`): they are rare, or batched.
+ * The payload of a command is `u8 length, namespace · u8 length, command · request body`. The
+ * client's bytes pass unchanged from the transport to the state machine, which parses them once. A
+ * command with an authenticated sender has the type `provedCommand`, and its payload starts with
+ * `u16 length, sender (UTF-8)`. The payloads of the other types are JSON (see `Payloads`), because
+ * those entries are rare or batched.
  */
 const ENTRY_FORMAT = 1;
 const HEADER_BYTES = 20;
 const SLAB_BYTES = 16 * 1024;
 
-/** Their places, from 1 on, are what an entry has of its type. */
+/** Log entry types. An entry stores its type as the 1-based position in this list. */
 const TYPES = [
   'command',
   'expiry',
@@ -34,22 +35,22 @@ const TYPES = [
   'system',
   'digest',
   'kinds',
-  'incarnation', // From feature level 2 on.
-  'provedCommand', // From feature level 2 on.
+  'incarnation', // Requires feature level 2.
+  'provedCommand', // Requires feature level 2.
 ] as const;
-/** `provedCommand` is a matter of bytes: it is read as a command that says who sent it. */
+/** Type of a decoded entry. A `provedCommand` is decoded as a `command` with `provedBy` set. */
 type EntryType = Exclude<(typeof TYPES)[number], 'provedCommand'>;
 
-/** What entries hold beside their stamp. */
+/** JSON payload of each log entry type other than `command`. */
 interface Payloads {
   readonly expiry: ExpiryPayload;
   readonly renewals: RenewalsPayload;
   /** New limits for the replicated state. */
   readonly settings: MachineSettings;
-  /** A command of partition 0. */
+  /** A command for the system partition (partition 0). */
   readonly system: SystemCommand;
   readonly digest: DigestPayload;
-  /** What applications have applied, as far as the partition does not know it. */
+  /** Changes to the dynamic kinds that the partition has not applied yet. */
   readonly kinds: KindsChange;
   readonly incarnation: IncarnationPayload;
 }
@@ -59,11 +60,11 @@ interface CommandEntry extends EntryStamp {
   readonly command: string;
   /** The client's request, as received and validated. */
   readonly body: Uint8Array;
-  /** Who was proved to have sent it (`provedName`). Left out below its feature level. */
+  /** Authenticated identity of the sender. Not encoded below `PROVED_COMMAND_LEVEL`. */
   readonly provedBy?: string | null;
 }
 
-/** Times to live that the leader of `term` saw end; each is checked again when applied. */
+/** Records whose leases the leader of `term` saw expire. Replicas check each again on apply. */
 export interface ExpiryPayload {
   readonly term: number;
   readonly records: readonly ExpiringRecord[];
@@ -76,27 +77,27 @@ export interface ExpiringRecord {
   readonly version: number;
 }
 
-/** Requests of one cheap command that arrived together: one entry, an outcome for each. */
+/** Lease renewal requests that are batched into one log entry. Each gets its own outcome. */
 export interface RenewalsPayload {
-  /** `RenewInstances`. */
+  /** Name of the renewal command, such as `RenewInstances`. */
   readonly command: string;
   readonly requests: readonly { readonly namespace: string; readonly body: string }[];
 }
 
 /**
- * Makes every replica note the digest of its state as of this entry, and names the one that a
- * majority had at an earlier such entry: null when that is not known.
+ * Payload of an entry that makes every replica compute its state digest. `agreed` is the digest
+ * that a majority had at an earlier digest entry, or null if that is unknown.
  */
 export interface DigestPayload {
   readonly agreed: StateMark | null;
 }
 
 /**
- * The partition's history goes on from here in another way than it once did. It begins a term, and
- * so gives all leases their full time again.
+ * Payload of the entry that starts a new incarnation of a partition after a restore or a forced
+ * recovery. The entry begins a term, so every lease gets its full TTL again.
  */
 export interface IncarnationPayload {
-  /** Versions that are left out, since the history that was lost may have given them away. */
+  /** Number of record versions to skip, because the lost history may have assigned them. */
   readonly versionsSkipped: number;
 }
 
@@ -107,7 +108,7 @@ export interface StateMark {
 }
 
 export interface EntryStamp extends ClockReading {
-  /** Feature level in force when it was proposed. */
+  /** Feature level that was active when the entry was proposed. */
   readonly level: number;
 }
 
@@ -144,13 +145,14 @@ export function encodeEntry<Type extends keyof Payloads>(
   return bytes;
 }
 
-/** What new entries are cut from, and how much of it is taken. */
+/** Buffer from which new log entries are allocated. `slabUsed` counts the bytes taken. */
 let slab = Buffer.alloc(0);
 let slabUsed = 0;
 
 /**
- * An entry stays in the log's tail long after its neighbours in the pool of `Buffer` are gone, and
- * would keep all of their pool alive: four times its own bytes. So entries share with entries only.
+ * Allocates memory for a log entry from a slab that holds only entries. An entry stays in the log's
+ * tail for a long time, so in Node's shared `Buffer` pool it would keep the whole pool alive, which
+ * costs four times the entry's own size.
  */
 function entryBytes(length: number): Buffer {
   if (length * 2 > SLAB_BYTES) return Buffer.allocUnsafeSlow(length);
@@ -174,19 +176,19 @@ function writeHeader(
   bytes.writeDoubleLE(monotonic, 12);
 }
 
-/** An entry's bytes, taken apart as far as its header says. */
+/** A log entry whose header and names are decoded. The body is still JSON text. */
 export interface DecodedEntry extends EntryStamp {
   readonly type: EntryType;
-  /** Empty but for commands. */
+  /** Namespace of the command. It and `command` are empty for other entry types. */
   readonly namespace: string;
   readonly command: string;
-  /** Who was proved to have sent a command; null where nobody was. */
+  /** Authenticated identity of the command's sender, or null if the entry records none. */
   readonly provedBy: string | null;
   /** JSON text: the request of a command, the payload of other types. */
   readonly body: string;
 }
 
-/** Throws `UnreadableEntry` for what this program is too old to read. */
+/** Decodes a log entry. Throws `UnreadableEntry` if this binary is too old to read it. */
 export function decodeEntry(
   data: Uint8Array,
   withBody: boolean,
@@ -223,11 +225,14 @@ export function decodeEntry(
   };
 }
 
-/** Names read last, each in a place that follows from its length and ends. */
+/** Size of the cache of recently decoded names. A name's length and end bytes select its slot. */
 const NAME_PLACES = 64;
 const names = new Array<string>(NAME_PLACES).fill('');
 
-/** The same few names come again and again, and records keep them: one string serves them all. */
+/**
+ * Decodes a namespace or command name, reusing a cached string if possible. The same few names
+ * recur constantly and records hold on to them, so sharing the string saves memory.
+ */
 function nameAt(bytes: Buffer, from: number, to: number): string {
   if (from >= to || to > bytes.length) return bytes.toString('latin1', from, to);
   const place = (to - from + (bytes[from] as number) * 3 + (bytes[to - 1] as number)) % NAME_PLACES;

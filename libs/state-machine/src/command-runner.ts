@@ -21,7 +21,7 @@ import type { MachineSettings } from './machine-settings.js';
 import type { Execution } from './state/execution.js';
 import type { RecordStore } from './records/record-store.js';
 
-/** A command as it is run: its envelope's business is done. */
+/** A command that is ready to run: its id and deadline have already been checked. */
 interface RunnableCommand {
   readonly namespace: string;
   readonly command: string;
@@ -29,7 +29,10 @@ interface RunnableCommand {
   readonly expect: Value | null;
 }
 
-/** Runs commands against the records: `expect`, decide, evolve, versions; all or nothing. */
+/**
+ * Runs commands against the record store: checks `expect`, calls the kind's decider, applies the
+ * resulting events and assigns versions. Each command is atomic.
+ */
 export class CommandRunner {
   constructor(
     private readonly registry: KindRegistry,
@@ -37,7 +40,7 @@ export class CommandRunner {
     private readonly settings: () => MachineSettings,
   ) {}
 
-  /** A refused command has changed nothing. */
+  /** Runs one command or batch. A rejected command changes nothing. */
   run(command: RunnableCommand, execution: Execution): Outcome {
     if (command.command === BATCH) {
       return this.store.inOneGo(() => this.runBatch(command, execution));
@@ -49,7 +52,10 @@ export class CommandRunner {
       : this.runMany(registered, command, execution);
   }
 
-  /** The record that a command is about, as it stands; undefined where that is not one record. */
+  /**
+   * Returns the current record that a command targets, null if the record does not exist, or
+   * undefined if the command does not target exactly one record.
+   */
   recordOf(
     { namespace, command, data }: Omit<RunnableCommand, 'expect'>,
     level: number,
@@ -60,13 +66,13 @@ export class CommandRunner {
     return this.store.get(registered.kind.kind, namespace, key);
   }
 
-  /** Takes back everything the execution did, as if it had never run. */
+  /** Rolls back every change that the execution made. */
   undo(execution: Execution): void {
     this.store.inOneGo(() => this.undoTo(execution, 0, 0));
     execution.prolonged.length = 0;
   }
 
-  /** Ends a lease of a record; the caller has found that it is over. */
+  /** Expires a record's lease. The caller has already checked that the lease has run out. */
   expire(address: RecordAddress, lease: LeaseOf, record: StoredRecord, execution: Execution): void {
     const event = address.kind.expiryOf(lease, record);
     const refusal = this.applyEvents(address, record, [event], execution);
@@ -97,7 +103,7 @@ export class CommandRunner {
     return accepted(execution, changed, decision.events, after, version);
   }
 
-  /** A command about many records: each decided by itself, the absent ones reported. */
+  /** Runs a multi-record command. Decides each record separately and reports the missing ones. */
   private runMany(
     { kind, definition }: RegisteredCommand,
     command: RunnableCommand,
@@ -180,7 +186,7 @@ export class CommandRunner {
     return this.store.get(parent.kind, namespace, above) !== null;
   }
 
-  /** Does what an accepted decision says. */
+  /** Applies an accepted decision: renews the lease if requested, then applies the events. */
   private follow(
     address: RecordAddress,
     before: StoredRecord | null,
@@ -215,7 +221,10 @@ export class CommandRunner {
     execution.prolonged.push({ type: PROLONGED, ...about, data: {}, before, after });
   }
 
-  /** All events or none: a record that would be too large refuses them all. */
+  /**
+   * Applies events atomically. If one would make the record too large or violate a constraint, all
+   * are rolled back and the rejection is returned.
+   */
   private applyEvents(
     { kind, namespace, key }: RecordAddress,
     before: StoredRecord | null,
@@ -251,7 +260,9 @@ export class CommandRunner {
     return null;
   }
 
-  /** Takes back what the execution did after it had so many changes and steps. */
+  /**
+   * Rolls an execution back to the point at which it had the given numbers of changes and steps.
+   */
   private undoTo({ changes, steps }: Execution, changesMax: number, stepsMax: number): void {
     for (let at = steps.length - 2; at >= stepsMax; at -= 2) {
       this.store.replace(steps[at + 1] as StoredRecord | null, steps[at] as StoredRecord | null);
@@ -276,7 +287,10 @@ function unknown({ command, data }: RunnableCommand, { context }: Execution): Re
     : rejection('UNKNOWN_COMMAND', 'known-command', `${rules} command ${command}`);
 }
 
-/** What a record had already stays allowed: the end of a lease is refused to nobody. */
+/**
+ * Returns true if a change creates a record, changes its value or gives it an owner. Only these
+ * changes are checked against constraints, so a lease expiry is never rejected.
+ */
 const brings = (before: StoredRecord | null, after: StoredRecord): boolean =>
   before === null ||
   before.value !== after.value ||

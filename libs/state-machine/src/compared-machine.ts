@@ -1,17 +1,20 @@
 import type { LogIndex } from '@metad/foundation';
 import type { DigestPayload, StateMark } from './command-codec.js';
 
-/** A state machine whose replicas compare their states at entries that ask for it. */
+/** Base class for state machines whose replicas compare state digests at `digest` entries. */
 export abstract class ComparedMachine {
-  /** This replica's own digest as of the newest such entry; null after an image. */
+  /** This replica's digest at the latest `digest` entry. Null after a snapshot is restored. */
   mark: StateMark | null = null;
-  /** Set when this replica's state was found to differ from the majority's: it has stopped. */
+  /** True if this replica has stopped because its state differs from the majority's. */
   differs = false;
 
   abstract appliedIndex(): LogIndex;
   abstract digest(): string;
 
-  /** Throws, which stops this replica, when a majority had another state than this one. */
+  /**
+   * Records this replica's digest. Throws, which stops the replica, if the previous digest differs
+   * from the one that a majority had at the same index.
+   */
   protected compare({ agreed }: DigestPayload, digest: string): void {
     const { mark } = this;
     if (agreed !== null && agreed.index === mark?.index && agreed.digest !== mark.digest) {
@@ -22,7 +25,7 @@ export abstract class ComparedMachine {
   }
 }
 
-/** This replica's rules, memory or disk gave another result than those of the majority. */
+/** Thrown when a replica's code, memory or disk produced a different state than the majority's. */
 class StateDiffers extends Error {
   override readonly name = 'StateDiffers';
 

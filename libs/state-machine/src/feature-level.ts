@@ -1,50 +1,50 @@
 /**
- * Rules and formats are versioned by one number, the feature level: a place in this table, counted
- * from 1. What a program writes has the format of the level in force, whatever else it knows:
- * entries, images, digests, and what nodes say to each other.
+ * Descriptions of the feature levels that a binary supports, starting at level 1. The feature level
+ * is the single number that versions all rules and formats. A node writes log entries, snapshots,
+ * digests and peer messages in the format of the active level, even if it supports a higher one.
  *
- * - Partition 0 says which level is in force. It is raised once all members know the next one, and
- *   never falls.
- * - Every entry carries the level at which it was proposed. A partition is at the highest level of
- *   its entries up to then, and decides by that: an old log replays under its own rules.
- * - A program that changes a rule or a format adds a line here, does as before below that level
- *   (`DecideContext.level`, `MachineState.level`), and brings golden files of it
- *   (`test/compatibility`).
+ * - Partition 0 stores the active level. The level is raised once all members support the next one,
+ *   and is never lowered.
+ * - Every entry carries the level at which it was proposed. A partition decides by the highest
+ *   level among its entries so far, so an old log replays under its original rules.
+ * - A release that changes a rule or a format adds a level here, keeps the old behaviour below that
+ *   level (`DecideContext.level`, `MachineState.level`), and adds golden files to
+ *   `test/compatibility`.
  */
 export type FeatureLevels = readonly string[];
 
-/** What each level brought, in words for operators. */
+/** Describes for operators what each feature level added. */
 export const FEATURE_LEVELS: FeatureLevels = [
   'the built-in kinds, kinds of applications, batches and leases',
   'undo, clusters that were restored, a note of the newest backup, who sent a command, and quotas',
 ];
 
-/** From this level on a log may hold `SetRecord`. */
+/** First feature level at which the log may contain `SetRecord` commands. */
 export const SET_RECORD_LEVEL = 2;
 
 /**
- * From this level on each namespace has its own command ids, and an account of what is remembered:
- * nobody can use up another's.
+ * First feature level at which each namespace has its own command ids and is assigned a
+ * deduplication queue, so that one namespace cannot use up the ids or the capacity of another.
  */
 export const OWN_IDS_LEVEL = 2;
 
-/** From this level on several changes of a batch that state the same record are one. */
+/** First feature level at which a batch merges repeated writes of one record into one change. */
 export const JOINED_CHANGES_LEVEL = 2;
 
-/** From this level on an entry may tell who was proved to have sent its command. */
+/** First feature level at which a log entry may record the authenticated sender of its command. */
 export const PROVED_COMMAND_LEVEL = 2;
 
-/** From this level on a partition keeps fewer outcomes in full: see `raiseLevel`. */
+/** First feature level at which a partition keeps fewer bytes of full command outcomes. */
 export const SMALLER_OUTCOMES_LEVEL = 2;
 
-/** From this level on partition 0 knows what namespaces may take. */
+/** First feature level at which partition 0 stores namespace quotas. */
 export const QUOTAS_LEVEL = 2;
 
-/** A newer program has written this: the present one must stop rather than misread it. */
+/** Thrown for data that a newer release wrote. The node must stop rather than misread the data. */
 export class UnreadableEntry extends Error {
   override readonly name: string = 'UnreadableEntry';
 
-  /** `program`: the version of one that can read it, where that is known. */
+  /** `program` is the version of a release that can read the data, if one is known. */
   constructor(what: string, program = 'the program of the others (metactl cluster level)') {
     super(
       `this program cannot read ${what}, which a newer one wrote: upgrade this node to ${program}`,
@@ -52,12 +52,12 @@ export class UnreadableEntry extends Error {
   }
 }
 
-/** The cluster is at a feature level above those that the program knows: in all its partitions. */
+/** Thrown when the cluster's feature level is higher than this binary supports. */
 export class UnknownLevel extends UnreadableEntry {
   override readonly name = 'UnknownLevel';
 }
 
-/** Throws `UnknownLevel`. */
+/** Throws `UnknownLevel` if this binary does not support the feature level. */
 export function mustKnow(level: number, levels: FeatureLevels, program?: string): void {
   if (level <= levels.length) return;
   const what = `feature level ${level} (it knows levels up to ${levels.length})`;

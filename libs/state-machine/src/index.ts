@@ -1,3 +1,14 @@
+/**
+ * The replicated state machines: `PartitionMachine` for user partitions and `SystemMachine` for
+ * partition 0. Also exports the log entry codec and the checks that a leader runs before it
+ * proposes.
+ *
+ * Invariants:
+ * - Applying an entry is synchronous and deterministic, so all replicas reach the same state.
+ * - Rules and formats change only with the feature level.
+ * - Rejection messages of user partitions are replicated state, because the deduplication table
+ *   stores them in snapshots. Rewording one makes the replicas of two releases differ.
+ */
 export { PartitionMachine } from './partition-machine.js';
 export type { ComparedMachine } from './compared-machine.js';
 export { encodeCommand, encodeEntry, decodeEntry } from './command-codec.js';

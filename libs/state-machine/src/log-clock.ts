@@ -1,29 +1,32 @@
 import type { LogAge, LogTime, Term } from '@metad/foundation';
 
-/** What a leader reads from its clocks for every entry that it proposes, in whole milliseconds. */
+/** The clock readings, in whole milliseconds, that a leader puts in every entry it proposes. */
 export interface ClockReading {
-  /** Its wall clock. */
+  /** The leader's wall-clock time. */
   readonly time: LogTime;
-  /** Its monotonic clock, from an origin of its own: only readings of one term are compared. */
+  /**
+   * The leader's monotonic clock. Its origin is arbitrary, so only readings of one term compare.
+   */
   readonly monotonic: number;
 }
 
 /**
- * The two times of a partition, as every replica derives them from the entries. `time` is what the
- * newest entry's leader took the wall clock to be: nothing is kept of it for the next entry. `age`
- * is real time: within a term, which one process leads, it rises by what that process's monotonic
- * clock measured between two entries. What passes between two terms is not measured; that makes
- * leases longer, never shorter.
+ * The two clocks of a partition, which every replica derives from the log entries.
+ *
+ * - `time` is the leader's wall-clock time in the latest entry. It does not affect the next entry.
+ * - `age` is elapsed time. Within a term, it advances by the difference between the leader's
+ *   monotonic readings in consecutive entries. Time between terms is not counted, which can
+ *   lengthen a lease but never shortens one.
  */
 export class LogClock {
   time = 0 as LogTime;
   age = 0 as LogAge;
-  /** The newest term that has measured time. */
+  /** The latest term in which an entry carried a clock reading. */
   term = 0 as Term;
-  /** The latest reading of that term's monotonic clock. */
+  /** The highest monotonic clock reading seen in `term`. */
   monotonic = 0;
 
-  /** Takes the reading of an entry; true when it is the first of its term. */
+  /** Advances the clocks to an entry's reading. Returns true for the first reading of a term. */
   observe(term: Term, { time, monotonic }: ClockReading): boolean {
     this.time = time;
     const isFirst = term !== this.term;
@@ -33,7 +36,7 @@ export class LogClock {
     return isFirst;
   }
 
-  /** Age at a later reading of the same term. */
+  /** Returns the partition's age at a later monotonic reading of the same term. */
   ageAt(monotonic: number): LogAge {
     return (this.age + Math.max(0, monotonic - this.monotonic)) as LogAge;
   }

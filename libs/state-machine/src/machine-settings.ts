@@ -2,28 +2,30 @@ import { LIMITS } from '@metad/contract';
 import { SMALLER_OUTCOMES_LEVEL } from './feature-level.js';
 
 /**
- * Limits that decide outcomes at apply. They are part of the replicated state, set by an entry: if
- * each node took them from its own configuration, replicas would disagree.
+ * Limits that affect the outcome of applying a command. They are replicated state and are set by a
+ * log entry, because replicas would disagree if each node read them from its own configuration.
  */
 export interface MachineSettings {
-  /** A retry gets the first outcome until the partition has aged by this much. */
+  /**
+   * How long, in milliseconds of partition age, a retry receives the command's original outcome.
+   */
   readonly deduplicationWindowMs: number;
-  /** Beyond this many remembered commands the oldest are forgotten early. */
+  /** Maximum number of commands in the deduplication table. Beyond it, the oldest are evicted. */
   readonly commandsRememberedMax: number;
   /**
-   * Only so many of them keep their events and record; older ones are remembered in brief: still
-   * never executed twice, with the same version, fence and position, but without events and record.
+   * Maximum number of deduplicated commands that keep their events and record. Older commands keep
+   * only their version, fence and position, and are still never executed twice.
    */
   readonly outcomesInFullMax: number;
-  /** The same by estimated size of what full outcomes hold. */
+  /** Maximum estimated size, in bytes, of the outcomes that keep their events and record. */
   readonly outcomeBytesMax: number;
-  /** A change that would make a record larger is refused. */
+  /** Maximum size of a record in bytes. A change that would exceed it is rejected. */
   readonly recordBytesMax: number;
 }
 
 /**
- * What a partition begins with. Replicas that begin with other values differ: once released, these
- * are changed by an entry only.
+ * Initial settings of every partition. Replicas that start with different values diverge, so
+ * released values must never be edited here. Only a log entry may change them.
  */
 export const DEFAULT_SETTINGS: MachineSettings = {
   deduplicationWindowMs: LIMITS.deduplicationWindowMs,
@@ -33,10 +35,10 @@ export const DEFAULT_SETTINGS: MachineSettings = {
   recordBytesMax: LIMITS.recordBytesMax,
 };
 
-/** The same from level 2 on: eight partitions keep 16 MiB rather than 64. */
+/** Default `outcomeBytesMax` from feature level 2 on: 16 MiB for eight partitions, not 64 MiB. */
 const OUTCOME_BYTES_MAX = 2 * 1024 * 1024;
 
-/** A partition has come to `level`. What an entry has set stays as it is. */
+/** Moves a partition to `level` and adopts that level's defaults. Customised settings are kept. */
 export function raiseLevel(
   state: { level: number; settings: MachineSettings },
   level: number,

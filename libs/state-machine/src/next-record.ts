@@ -9,27 +9,30 @@ import type {
 } from '@metad/eventsourcing';
 import type { KindDefinition } from '@metad/kinds/rules';
 
-/** Which record of which kind. */
+/** Identifies a record by its kind, namespace and key. */
 export interface RecordAddress {
   readonly kind: KindDefinition;
   readonly namespace: string;
   readonly key: string;
 }
 
-/** When something happens: in log time, and in the age that leases are measured by. */
+/** The point at which an entry is applied: its index, log time and partition age (for leases). */
 export interface Moment {
   readonly context: Pick<DecideContext, 'now' | 'index'>;
   readonly age: LogAge;
 }
 
-/** A lease of `ttlMs` that begins now; null where there is no time to live. */
+/** Returns a lease of `ttlMs` that starts now, or null if there is no TTL. */
 function leaseFrom({ context, age }: Moment, ttlMs: number | null): Lease | null {
   if (ttlMs === null) return null;
   const endsAt = (context.now + ttlMs) as LogTime;
   return { ttlMs, end: (age + ttlMs) as LogAge, endsAt, shownEnd: endsAt };
 }
 
-/** The lease begun anew. Its shown end stays until half of the time to live has passed. */
+/**
+ * Returns the lease restarted from now. `shownEnd`, the expiry that projections show, moves only
+ * once half of the TTL has passed.
+ */
 export function renewedLease({ ttlMs, shownEnd }: Lease, moment: Moment): Lease {
   const lease = leaseFrom(moment, ttlMs) as Lease;
   const gained = lease.endsAt - shownEnd;
@@ -37,8 +40,8 @@ export function renewedLease({ ttlMs, shownEnd }: Lease, moment: Moment): Lease 
 }
 
 /**
- * The record after `event`, as the kind declares what the event says of it. Null when the record is
- * gone.
+ * Returns the record that results from applying `event` according to the kind's declaration, or
+ * null if the event removes the record.
  */
 export function nextRecord(
   { kind, namespace, key }: RecordAddress,
@@ -84,7 +87,10 @@ function valueAfter(
   }
 }
 
-/** A grant has the version of its change for its fence, which no later grant can fall below. */
+/**
+ * Returns a record's ownership after an event. A claim or transfer uses the version of its change
+ * as the fencing token, so a later owner always has a higher token.
+ */
 function ownershipAfter(
   { declaration }: KindDefinition,
   before: StoredRecord | null,

@@ -4,22 +4,24 @@ import type { CommandReply, EventBody, RecordBody } from '@metad/contract';
 import { formatIsoTime } from '@metad/eventsourcing';
 import type { RecordChange, Rejection, StoredRecord } from '@metad/eventsourcing';
 
-/** What became of a command when it was applied; the same on every replica. */
+/** The result of applying a command, which is the same on every replica. */
 export type Outcome = Accepted | Refused;
 
 export interface Accepted {
   readonly accepted: true;
-  /** False: the answer is yes and nothing changed (`noop`). */
+  /** False if the command was accepted but changed nothing (`noop`). */
   readonly changed: boolean;
-  /** Of the (last) record that it was about, or of its removal; 0 when there is none. */
+  /**
+   * Version of the last record that the command targeted, or of its removal; 0 if there is none.
+   */
   readonly version: number;
   readonly fence: number | null;
   readonly index: LogIndex;
   readonly time: LogTime;
   readonly events: readonly EventBody[];
-  /** The record afterwards; null when it was removed or the command is about many. */
+  /** The record after the command. Null if it was removed or the command targets many records. */
   readonly record: StoredRecord | null;
-  /** Said of what is remembered in brief only: its events and its record are no longer known. */
+  /** True if the deduplication table no longer has this outcome's events and record. */
   readonly brief?: true;
 }
 
@@ -28,36 +30,36 @@ export interface Refused {
   readonly index: LogIndex;
   readonly time: LogTime;
   readonly rejection: Rejection;
-  /** The record that stands in the way, as it was then; undefined: none is meant. */
+  /** The conflicting record at the time of the rejection. Undefined if no single record applies. */
   readonly record: StoredRecord | null | undefined;
-  /** Said of what is remembered in brief only: message, details and record are not known. */
+  /** True if the deduplication table no longer has this outcome's message, details and record. */
   readonly brief?: true;
 }
 
-/** What `apply` returns to the proposer. `duplicate`: this is the outcome of an earlier entry. */
+/** Result that `apply` returns to the proposer. `duplicate` marks an earlier entry's outcome. */
 export interface ApplyResult {
   readonly duplicate: boolean;
   readonly outcome: Outcome;
 }
 
-/** What a command would do if it were applied now. */
+/** The outcome and changes that a command would have if it were applied now. */
 export interface DryRunResult extends ApplyResult {
   readonly changes: readonly RecordChange[];
-  /** Bytes that the records of the namespace would take more, or fewer. */
+  /** Change in the size of the namespace's records, in bytes. Negative if they would shrink. */
   readonly grownBytes: number;
 }
 
-/** Where the partition's indexes count: what turns an index into a position. */
+/** The incarnation and partition that turn a log index into a position. */
 export interface PositionScope {
   readonly incarnation: string;
   readonly partition: PartitionId;
 }
 
-/** How the reply to an accepted command names what became of it. */
+/** Returns the `outcome` field of the reply to an accepted command. */
 export const replyName = ({ changed }: Accepted, duplicate: boolean): CommandReply['outcome'] =>
   duplicate ? 'duplicate' : changed ? 'applied' : 'noop';
 
-/** The error of a refused command: with the rule's id and, for conflicts, the record. */
+/** Converts a rejection to a `MetadError` with the rule id and, for conflicts, the record. */
 export function toError(refused: Refused, scope: PositionScope): MetadError {
   const { code, rule, message, details } = refused.rejection;
   return new MetadError(code, message, {
@@ -68,7 +70,10 @@ export function toError(refused: Refused, scope: PositionScope): MetadError {
   });
 }
 
-/** Says nothing rather than that there is no record, where that is not known. */
+/**
+ * Returns the error details that describe the conflicting record. If the record is unknown, the
+ * fields are omitted, because null would claim that the record does not exist.
+ */
 function standing({ record, brief }: Refused): object {
   if (brief === true) return { brief };
   if (record === undefined) return {};
@@ -76,7 +81,7 @@ function standing({ record, brief }: Refused): object {
   return { version, record: record === null ? null : toRecordBody(record) };
 }
 
-/** A record as clients see it: beside what the service knows, `data` is what the kind declares. */
+/** Converts a stored record to its API form: metadata, plus the kind's own fields in `data`. */
 export function toRecordBody(record: StoredRecord): RecordBody {
   const { kind, namespace, key, version, createdAt, updatedAt, ownership, lease } = record;
   const times = { createdAt: formatIsoTime(createdAt), updatedAt: formatIsoTime(updatedAt) };

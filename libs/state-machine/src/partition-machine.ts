@@ -46,32 +46,35 @@ import { RememberedCommands } from './deduplication/remembered-commands.js';
 
 interface PartitionMachineOptions {
   readonly partition: PartitionId;
-  /** Kinds that the program brings. */
+  /** The kinds that are compiled into the binary. */
   readonly registry: KindRegistry;
-  /** Receives every entry once, in order, after its effect can be read here. */
+  /** Receives every applied entry once, in log order, after its changes have become readable. */
   readonly sink: (entry: AppliedEntry) => void;
-  /** Drawn by each node for itself, so that clients cannot make command ids or keys collide; no
-   * result depends on it. */
+  /**
+   * Random seed that each node picks for itself, so that clients cannot make command ids or keys
+   * collide. No result depends on the seed.
+   */
   readonly hashSeed?: number;
-  /** Feature levels that the program knows. */
+  /** The feature levels that this binary supports. */
   readonly levels?: FeatureLevels;
 }
 
-/** What the proposer knows already, so that this node need not parse the bytes again. */
+/** The parsed request, which the proposer attaches so that the leader need not parse it again. */
 interface CommandAttachment {
   readonly request: CommandRequest;
 }
 
 /**
- * The state machine of a user partition: every command of every kind runs here, in log order, on
- * every replica alike.
+ * The state machine of a user partition. Every replica applies the commands of all kinds here, in
+ * log order:
  *
- *     entry → decode → clock → seen before? → deadline → expect → decide → evolve → remember
+ *     entry → decode → clock → deduplicate → deadline → expect → decide → evolve → store outcome
  *
- * The result depends on the state and the entry's bytes, term and index only: no clock, no dice, no
- * order of iteration. Refusals are results like any other and are remembered like any other.
+ * The result depends only on the state and on the entry's bytes, term and index. It never depends
+ * on a local clock, randomness or iteration order. Rejections are outcomes too, and are
+ * deduplicated like any other.
  *
- * Missing: moving records between partitions (split and merge).
+ * Moving records between partitions (split and merge) is not implemented.
  */
 export class PartitionMachine extends ComparedMachine implements StateMachine {
   private state: MachineState;
@@ -89,27 +92,27 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     return this.state.index;
   }
 
-  /** Term of the newest entry applied. */
+  /** Returns the term of the last applied entry. */
   appliedTerm(): Term {
     return this.state.term;
   }
 
-  /** Log time of the newest entry that has one. */
+  /** Returns the log time of the last applied entry that has a timestamp. */
   logTime(): LogTime {
     return this.state.clock.time;
   }
 
-  /** What leases, times to live and deduplication run on. */
+  /** Returns the partition's age: the elapsed time that leases, TTLs and deduplication use. */
   age(): LogAge {
     return this.state.clock.age;
   }
 
-  /** The records, for look-ups, iteration, counts and digests. Read only. */
+  /** The record store, for lookups, iteration, counts and digests. Callers must not modify it. */
   get records(): RecordStore {
     return this.state.records;
   }
 
-  /** The kinds that are in force in this partition. */
+  /** The kinds that are active in this partition. */
   get kinds(): AppliedKinds {
     return this.state.kinds;
   }
@@ -118,7 +121,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     return this.state.settings;
   }
 
-  /** Returns an `ApplyResult` for a command, a list of them for renewals, else undefined. */
+  /** Applies an entry. Returns a result for a command, a list for renewals, and else undefined. */
   apply(entry: Entry, attachment: unknown): ApplyResult | readonly ApplyResult[] | undefined {
     const { state } = this;
     invariant(entry.index === state.index + 1, 'entries are applied in order, each once');
@@ -132,7 +135,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
       this.dispatch(NOTHING_DONE);
       return undefined;
     }
-    // Its leader may not know yet that the level was raised while another one led.
+    // Never lower the level: an entry's leader may not know that an earlier leader raised it.
     if (decoded.level > state.level) raiseLevel(state, decoded.level);
     const { clock } = state;
     if (clock.observe(entry.term, decoded)) state.records.leases.grantAll(clock);
@@ -140,7 +143,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     return this.applyDecoded(decoded, attachment);
   }
 
-  /** The record as it is shown, with the times at which its leases really end. */
+  /** Returns a record as clients see it, with the effective expiry times of its leases. */
   lookup(kind: string, namespace: string, key: string): StoredRecord | null {
     const { records, kinds } = this.state;
     const record = records.get(kind, namespace, key);
@@ -148,17 +151,17 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
   }
 
   /**
-   * What became of a command that was sent to `namespace`, while it is remembered; null also of one
-   * that is forgotten.
+   * Returns the outcome of a command that was sent to `namespace`, or null if the command is
+   * unknown or was evicted from the deduplication table.
    */
   outcomeOf(namespace: string, commandId: string): Outcome | null {
     return this.state.remembered.find(commandId, namespace)?.outcome ?? null;
   }
 
   /**
-   * What `request` would do as the next entry of this leader's term, with the stamp `now`. Changes
-   * nothing. The outcome stands at the index that was read: nobody may ever write the next one, and
-   * whoever waited for it would wait in vain.
+   * Computes what `request` would do as the next entry of the current term, stamped with `now`,
+   * without changing the state. The outcome carries the last applied index, because the next index
+   * may never be written and a client that waited for it would hang.
    */
   dryRun(
     namespace: string,
@@ -189,14 +192,18 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     }
   }
 
-  /** True once `term` has measured time: before, the leader proposes an empty expiry. */
+  /**
+   * Returns true once an entry of `term` has carried a clock reading. Until then, the leader
+   * proposes an empty expiry entry to start the lease clock.
+   */
   isLeaseClockStarted(term: Term): boolean {
     return this.state.clock.term === term;
   }
 
   /**
-   * For the leader of `term`: records whose lease is over when its monotonic clock says `now`. Each
-   * comes again after `retryMs` unless an entry has ended its lease by then.
+   * Returns the records whose lease has expired at the monotonic time `now` of the leader of
+   * `term`. Each record is returned again after `retryMs` unless an entry has ended its lease by
+   * then.
    */
   takeDueExpiries(term: Term, now: number, limit: number, retryMs = 1_000): StoredRecord[] {
     const { clock, records } = this.state;
@@ -204,7 +211,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     return records.leases.takeDue(clock.ageAt(now), limit, retryMs);
   }
 
-  /** Of all records, or of one kind's; equal on two replicas that applied the same index. */
+  /** Returns the digest of all records, or of one kind. Replicas at the same index agree on it. */
   digest(kind: string | null = null): string {
     const { records } = this.state;
     return (kind === null ? records.digest() : records.digestOf(kind)).toString();
@@ -304,7 +311,10 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     this.dispatch({ ...NOTHING_DONE, changes: execution.changes });
   }
 
-  /** The leader's view is checked again: the record may have been renewed or changed since. */
+  /**
+   * Expires one lease after checking it again, because the record may have been renewed or changed
+   * since the leader proposed the expiry.
+   */
   private expireOne(expiring: ExpiryPayload['records'][number], execution: Execution): void {
     const { kind, namespace, key, version } = expiring;
     const { records } = this.state;
@@ -321,7 +331,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     }
   }
 
-  /** Executes a command unless it was executed before. */
+  /** Executes a command unless the deduplication table shows that it was, or may have been, run. */
   private once(addressed: AddressedRequest, execution: Execution): ApplyResult {
     const { remembered } = this.state;
     const known = this.known(addressed);
@@ -339,7 +349,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     return this.state.remembered.find(request.commandId, this.isApart() ? namespace : null);
   }
 
-  /** Whether each namespace has its own command ids. */
+  /** Returns true if command ids are scoped per namespace at the current feature level. */
   private isApart(): boolean {
     return this.state.level >= OWN_IDS_LEVEL;
   }
@@ -368,7 +378,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     const { index, term, clock } = this.state;
     const { commandId, command, actor, provedBy, reason, changes, prolonged, rejected } = done;
     const { partition } = this.options;
-    // Not by spreading `done`: that would cost a tenth of what an entry costs.
+    // The fields are copied one by one, because spreading `done` would make an entry 10% slower.
     this.options.sink({
       partition,
       index,

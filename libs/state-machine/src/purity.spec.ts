@@ -3,8 +3,8 @@ import { dirname, join, relative } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import ts from 'typescript';
 
-// Rules run on every replica and must agree to the bit, on any engine, machine and day. This walks
-// the syntax of every decider and of whatever it imports from its own folder.
+// Deciders run on every replica and must give identical results on any engine, machine and day.
+// This test inspects the syntax of every decider and of the files that it imports by relative path.
 const ROOT = join(import.meta.dirname, '../../..');
 const KINDS = join(ROOT, 'libs/kinds/src/rules');
 
@@ -20,7 +20,7 @@ const PROPERTIES = new Set(
     ['sqrt', 'pow', 'exp', 'log', 'sin', 'cos', 'tan', 'cbrt', 'hypot', 'fround'],
   ),
 );
-/** Properties come in the order of the client's bytes: where they are walked, and why it may be. */
+/** Files that may iterate over properties, whose order the client controls, and why it is safe. */
 const WALKS_OVER_PROPERTIES: Readonly<Record<string, string>> = {
   'libs/kinds/src/rules/declared/declared.decider.ts': 'a declaration is the same text everywhere',
   'libs/kinds/src/rules/declared/merge.ts': 'what results has the same content in any order',

@@ -4,21 +4,20 @@ import type { DomainEvent, StoredRecord } from '@metad/eventsourcing';
 import { replyName, toError, toRecordBody } from './outcome.js';
 import type { Accepted, ApplyResult, DryRunResult, PositionScope } from './outcome.js';
 
-/*
- * What every command makes, as JSON: the answer, the event for watchers, what is remembered for a
- * retry. All three hold the event's data and the record; their texts are put together here from one
- * text of the data (`jsonText`), since to write objects out three times costs more than to decide.
- * The order of properties is free. Names of kinds, namespaces and events need no escapes.
- */
+/* Builds the JSON that every command produces: the reply, the event for watchers, and the
+   outcome stored for retries. All three contain the event data and the record. They are
+   concatenated from one cached serialisation of the data (`jsonText`), because serialising three
+   times would cost more than deciding the command. Property order is not significant. Names of
+   kinds, namespaces and events need no escaping. */
 
-// The record whose text was made last: its event and the answer to its command hold the same.
+// Caches the last serialised record, because a command's event and reply contain the same one.
 let lastRecord: StoredRecord | null = null;
 let lastText = '';
 
-/** JSON of `toRecordBody`. */
+/** Returns a record's API form (see `toRecordBody`) as JSON text. */
 export function recordText(record: StoredRecord): string {
   if (record === lastRecord) return lastText;
-  // `join` makes one flat string; `+` would leave a tree that each user has to walk again.
+  // `join` builds a flat string, whereas `+` builds a rope that every reader must traverse again.
   lastText = [headText(record), jsonText(record.value), '}'].join('');
   lastRecord = record;
   return lastText;
@@ -37,7 +36,7 @@ function headText(record: StoredRecord): string {
   return `${text},"data":`;
 }
 
-/** The reply to the client as JSON. */
+/** Returns the reply to an accepted command as JSON text. */
 export function replyText(
   outcome: Accepted,
   duplicate: boolean,
@@ -53,7 +52,7 @@ export function replyText(
   return `{"outcome":"${name}",${what},"events":${eventsText(events)},"record":${after}}`;
 }
 
-/** The reply to the client. Throws the `MetadError` of a refused command. */
+/** Returns the reply to a command. Throws a `MetadError` if the command was rejected. */
 export function toCommandReply(
   { outcome, duplicate }: ApplyResult,
   scope: PositionScope,
@@ -63,7 +62,8 @@ export function toCommandReply(
 }
 
 /**
- * What would happen, with the records before and after; refusals are thrown as for the real one.
+ * Returns the reply to a dry run, including each record before and after its change. Throws
+ * rejections just as a real command does.
  */
 export function dryRunReply(result: DryRunResult, scope: PositionScope): CommandReply {
   const body = (record: (typeof result.changes)[number]['after']) =>
@@ -80,7 +80,7 @@ export function dryRunReply(result: DryRunResult, scope: PositionScope): Command
   return { ...reply, dryRun: true, changes } as CommandReply;
 }
 
-/** JSON of a list of events. */
+/** Returns a list of events as JSON text. */
 export function eventsText(events: readonly DomainEvent[]): string {
   let text = '[';
   for (const { type, data } of events) {

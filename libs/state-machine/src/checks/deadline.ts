@@ -3,9 +3,10 @@ import { parseIsoTime, rejection } from '@metad/eventsourcing';
 import type { Rejection } from '@metad/eventsourcing';
 
 /**
- * Whether a command may still take effect at log time `now`; null when it may. A deadline beyond
- * the deduplication window is refused: within it a retry is surely recognised, after it the
- * deadline is over, so that a command with a deadline is executed at most once for ever.
+ * Returns a rejection if a command's deadline is invalid or has passed at log time `now`, and null
+ * otherwise. A deadline beyond the deduplication window is also rejected. A retry is therefore
+ * either recognised as a duplicate or too late, so a command with a deadline is executed at most
+ * once.
  */
 export function checkDeadline(deadline: string, now: LogTime, windowMs: number): Rejection | null {
   const at = parseIsoTime(deadline);

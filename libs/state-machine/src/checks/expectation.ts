@@ -2,9 +2,9 @@ import { rejection, sameContent } from '@metad/eventsourcing';
 import type { Rejection, StoredRecord, Value } from '@metad/eventsourcing';
 
 /**
- * Whether a command's `expect` holds for the record as it stands; null when it does. All that is
- * named must hold. Fields are compared with the record's value (`fence` with its fence), and one
- * that is expected to be null must be absent.
+ * Checks a command's `expect` conditions against the current record. Returns null if all of them
+ * hold, and a rejection otherwise. Fields are compared with the record's value, and `owner` and
+ * `fence` with its ownership. A field that is expected to be null must be absent.
  */
 export function checkExpectation(expect: Value, record: StoredRecord | null): Rejection | null {
   for (const name in expect) {

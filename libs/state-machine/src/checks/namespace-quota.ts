@@ -1,23 +1,24 @@
 /**
- * What one namespace may take of what all share, so that it cannot harm the others. Below what a
- * node has; partition 0 may say otherwise for some, or for all.
+ * Limits on the shared resources that one namespace may use, so that it cannot harm other
+ * namespaces. The defaults are below a node's own limits. Operators can override them in partition
+ * 0, for single namespaces or for all.
  */
 export interface NamespaceQuota {
-  /** Records of all kinds, in each partition. */
+  /** Maximum number of records of all kinds in each partition. */
   readonly records: number;
-  /** What they take in memory, in each partition. */
+  /** Maximum memory, in bytes, that the namespace's records may use in each partition. */
   readonly recordBytes: number;
-  /** Commands that a node works on at once; one of many bytes counts as several. */
+  /** Maximum number of commands in flight on a node. A large command counts as several. */
   readonly commands: number;
-  /** Commands that a node begins in a second; more wait for their turn. */
+  /** Maximum number of commands that a node starts per second. Further commands wait. */
   readonly commandsPerSecond: number;
-  /** Open watches of a node. */
+  /** Maximum number of open watches on a node. */
   readonly watches: number;
-  /** Watches and catch-ups of a node that read entries of long ago at once. */
+  /** Maximum number of watches and catch-ups that replay old log entries at once on a node. */
   readonly replays: number;
   /**
-   * Lists and searches of a node that hold a connection to its tables at once, and as many watches
-   * that are sent their snapshot.
+   * Maximum number of list and search queries that hold a database connection at once on a node.
+   * The same limit applies to watches that are receiving their initial snapshot.
    */
   readonly lists: number;
 }
@@ -26,7 +27,7 @@ export const DEFAULT_QUOTA: NamespaceQuota = {
   records: 1_000_000,
   recordBytes: 256 * 1024 * 1024,
   commands: 4_096,
-  /** More than a node can do. */
+  /** The default rate is more than a node can process, so it is effectively unlimited. */
   commandsPerSecond: 1_000_000,
   watches: 1_024,
   replays: 1,

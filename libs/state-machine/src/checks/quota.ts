@@ -4,21 +4,21 @@ import type { CheckedCommand } from '@metad/kinds/rules';
 import type { RecordStore } from '../records/record-store.js';
 import type { NamespaceQuota } from './namespace-quota.js';
 
-/** Records of all kinds and namespaces in one partition. */
+/** Maximum number of records in one partition, across all kinds and namespaces. */
 const recordsPerPartitionMax = 4_000_000;
 const retryAfterMs = 5_000;
 
 /**
- * For the leader, before it proposes. What adds nothing is never refused: removals, and changes
- * that make no record larger. Commands in flight are not counted, so a quota can be exceeded by as
- * much as may be in flight. Throws QUOTA_EXCEEDED, naming the limit.
+ * Throws QUOTA_EXCEEDED, naming the limit, if a command would exceed its namespace's record quota.
+ * The leader calls this before it proposes the command. Removals and changes that make no record
+ * larger are never rejected. Commands in flight are not counted, so they can overshoot the quota.
  */
 export function checkQuota(
   records: RecordStore,
   namespace: string,
   command: CheckedCommand,
   quota: NamespaceQuota,
-  /** Bytes that records would take more: asked only once the namespace has all it may. */
+  /** Computes how many bytes the command would add. Called only once the byte quota is used up. */
   grownBytes: () => number,
 ): void {
   if (!command.grows) return;
@@ -48,7 +48,7 @@ function checkCount(
   throw exceeded('recordsPerPartitionMax', max, message);
 }
 
-/** Records that the steps would create and that are not there yet. */
+/** Counts the records that the command's steps would create and that do not exist yet. */
 function countAdded(
   records: RecordStore,
   namespace: string,

@@ -4,7 +4,7 @@ import type { RecordStore } from '../records/record-store.js';
 
 const retryAfterMs = 5_000;
 
-/** Of a node, in bytes: what is free, and the reading that says so. */
+/** A node's free memory in bytes, and the measurement from which it was computed. */
 interface Memory {
   readonly left: number;
   readonly latest: { readonly usedBytes: number };
@@ -12,19 +12,26 @@ interface Memory {
 type Store = Pick<RecordStore, 'shareOf' | 'bytes'>;
 
 /**
- * A namespace without a quota of its own takes no more of a node's memory than it leaves for the
- * others. So there is always room for them, and who is alone may have everything.
+ * Stops a namespace that has no quota of its own from using more of a node's memory than remains
+ * free, so that other namespaces always have room. A namespace that is the only one with records
+ * may use all the memory.
  */
 export class Room {
-  /** What those take that take too much, and null of others: since memory was last measured. */
+  /**
+   * Caches, until memory is measured again, the bytes used by each namespace that exceeds its
+   * share. The value is null for a namespace within its share.
+   */
   private readonly found = new Map<string, number | null>();
   private asOf: object | null = null;
 
   constructor(private readonly stores: () => Iterable<Store>) {}
 
-  /** Before a namespace grows. `grownBytes`: see `checkQuota`. Throws QUOTA_EXCEEDED. */
+  /**
+   * Throws QUOTA_EXCEEDED if the namespace exceeds its share of memory and the command would add
+   * bytes, as computed by `grownBytes`.
+   */
   check(namespace: string, { left, latest }: Memory, grownBytes: () => number): void {
-    if (left >= latest.usedBytes) return; // Nobody can have taken more than is left.
+    if (left >= latest.usedBytes) return; // No namespace can be using more memory than is free.
     if (this.asOf !== latest) this.found.clear();
     this.asOf = latest;
     const known = this.found.get(namespace);

@@ -5,20 +5,25 @@ import { JOINED_CHANGES_LEVEL } from '../feature-level.js';
 import type { RecordStore } from '../records/record-store.js';
 
 /**
- * Work is counted in bytes of the records that a command touches, for each of its steps. So much of
- * it holds a node for about 10 ms, as does an entry with as many renewals; 20 ms are the limit.
+ * Maximum work of one command, measured as the bytes of the records that it touches, summed over
+ * its steps. This much work, or an entry with as much in renewals, blocks a node for about 10 ms,
+ * which is half of the 20 ms allowed.
  */
 export const workMax = 512 * 1024;
 
-/** What a renewal costs beside a change: it only reads the record. */
+/** Cost of a lease renewal relative to a change. A renewal only reads the record. */
 const RENEWAL = 1 / 8;
-/** What another change costs that the batch joins with the one before: nobody else sees it. */
+/**
+ * Relative cost of a change that a batch merges with an earlier change to the same record. A merged
+ * change is cheaper because projections and watchers never see it separately.
+ */
 const JOINED = 1 / 4;
 const JOINED_VERBS: readonly unknown[] = ['put', 'merge', 'patch'];
 
 /**
- * For the leader, before it proposes; `level`: the feature level in force. Returns the work of a
- * command about many records, and 0 for others, whose size is limited already. Throws TOO_LARGE.
+ * Estimates the work of a multi-record command and throws TOO_LARGE if it exceeds the limit.
+ * Returns 0 for single-record commands, whose size is already limited. The leader calls this before
+ * it proposes a command; `level` is the active feature level.
  */
 export function checkWork(
   records: RecordStore,

@@ -1,14 +1,14 @@
 import { invariant } from '@metad/foundation';
 
-/** The four words of a UUID, most significant first; overwritten by the next call. */
+/** The last parsed command id as four 32-bit words, most significant first. */
 export const words = new Uint32Array(4);
 
-// The id in `words`: it is looked for, and then remembered.
+// The command id that was parsed last. Each id is needed twice: for the lookup and the insert.
 let read = '';
 
 /**
- * Reads a UUID's 36 characters, of either case, into `words`: without a string or an object for
- * it, since every command passes here on every replica. The door lets nothing else in.
+ * Parses a 36-character UUID in either case into `commandIdWords`. Allocates nothing, because every
+ * replica calls this for every command. Request validation guarantees that the id is a UUID.
  */
 export function readCommandId(id: string): void {
   if (id === read) return;
@@ -25,7 +25,7 @@ function hex(text: string, from: number, to: number): number {
   let value = 0;
   for (let at = from; at < to; at += 1) {
     const code = text.charCodeAt(at);
-    // '0'…'9', then 'a'…'f' whatever the case.
+    // Converts '0' to '9', and 'a' to 'f' in either case, to the digit's value.
     const digit = code < 58 ? code - 48 : (code | 32) - 87;
     invariant(digit >= 0 && digit < 16, 'a command id is a UUID');
     value = value * 16 + digit;
@@ -33,12 +33,14 @@ function hex(text: string, from: number, to: number): number {
   return value;
 }
 
-/** When a UUID of version 7 was made, in milliseconds since the epoch; null for other versions. */
+/**
+ * Returns the timestamp of a UUIDv7 in milliseconds since the epoch, or null for other versions.
+ */
 export function timeOfCommandId(id: string): number | null {
   readCommandId(id);
   return timeOfWords(words[0] as number, words[1] as number);
 }
 
-/** The same of the first two words. */
+/** Returns the timestamp in the first two 32-bit words of a UUIDv7, or null for other versions. */
 export const timeOfWords = (first: number, second: number): number | null =>
   ((second >>> 12) & 0xf) === 7 ? first * 0x1_0000 + (second >>> 16) : null;

@@ -13,37 +13,38 @@ import {
 import { outcomeText, readOutcome } from './outcome-text.js';
 import { SHARED, type ForgottenCommands } from './forgotten-commands.js';
 
-/** What a queue holds at one moment: it stays so until the image is released. */
+/** Point-in-time view of a deduplication queue. The view stays valid until it is released. */
 export interface QueueImage {
   readonly count: number;
-  /** How many of the newest are kept in full. */
+  /** Number of newest commands whose full outcome is kept. */
   readonly full: number;
   readonly reasons: readonly Reason[];
-  /** A row of `ROW_BYTES` for each, oldest first. */
+  /** Yields the fixed-size row of each command, oldest first. */
   rows(): Generator<Buffer>;
-  /** A line for each that is kept in full, oldest first: `O`, its estimated size, a space, JSON. */
+  /** Yields one line per full outcome, oldest first: `O`, the estimated size, a space and JSON. */
   outcomes(): Generator<Buffer>;
   release(): void;
 }
 
 /**
- * Remembered commands in the order of their coming, found by their ids.
+ * FIFO queue of applied commands, indexed by command id. Newer commands keep their full outcome,
+ * and older ones only a brief outcome without events, record or message.
  *
- *     oldest … first ──── in brief ──── brief ──── in full ──── next
+ *     oldest … first ──── brief outcomes ──── brief ──── full outcomes ──── next
  *
- * In brief a command costs 72 bytes in pages, which are used again when their commands are
- * forgotten, and 12 or more in the index; what is kept in full beside it is text in chunks, which
- * are used again as well. None of it is an object for the garbage collector to visit.
+ * A command with a brief outcome costs 72 bytes in a page and at least 12 in the index. A full
+ * outcome adds a line of text in a chunk. Pages and chunks are reused, and none of this data is
+ * visible to the garbage collector.
  */
 export class CommandQueue {
   private readonly rows: CommandRows;
   private readonly index = new RowIndex();
   private readonly texts = new TextQueue();
-  // Commands are numbered from the first that was ever remembered; number & ROW_MASK is the row.
+  // Commands are numbered in order of insertion. A command's row is its number & ROW_MASK.
   private first = 0;
   private brief = 0;
   private next = 0;
-  /** Estimated size of all outcomes in full. */
+  /** Estimated total size of all full outcomes, in bytes. */
   bytes = 0;
 
   constructor(hashSeed: number) {
@@ -54,14 +55,14 @@ export class CommandQueue {
     return this.next - this.first;
   }
 
-  /** How many of the newest are kept in full. */
+  /** Number of newest commands whose full outcome is kept. */
   get full(): number {
     return this.next - this.brief;
   }
 
   /**
-   * `namespace`: the number of the one that the command was sent to; null for any. What several
-   * share is told in brief: no client's data are in it.
+   * Looks up a command by id and namespace number; null matches any namespace. Namespaces that
+   * share one number get only the brief outcome, which cannot leak another client's data.
    */
   find(commandId: string, namespace: number | null): RememberedCommand | null {
     const { rows, index } = this;
@@ -82,7 +83,7 @@ export class CommandQueue {
     return { ...known, bytes: Number(line.slice(1, space)), outcome };
   }
 
-  /** `age`: that of the partition now. */
+  /** Appends an applied command. `age` is the partition's current age. */
   add(command: RememberedCommand, namespace: number, age: LogAge): void {
     const row = this.next & ROW_MASK;
     readCommandId(command.commandId);
@@ -93,12 +94,12 @@ export class CommandQueue {
     this.rows.setText(row, this.texts.push(`O${command.bytes} ${outcomeText(command.outcome)}\n`));
   }
 
-  /** Whether the oldest came when the partition's age was `age`, or before. */
+  /** Returns true if the oldest command was added at or before the given partition age. */
   isSince(age: number): boolean {
     return this.first < this.next && this.rows.ageOf(this.first & ROW_MASK) <= age;
   }
 
-  /** The oldest is forgotten. */
+  /** Evicts the oldest command and records its id's timestamp among the evicted ids. */
   drop(forgotten: ForgottenCommands): void {
     if (this.brief === this.first) this.shorten();
     const row = this.first & ROW_MASK;
@@ -109,14 +110,14 @@ export class CommandQueue {
     this.rows.dropBefore(this.first & ROW_MASK);
   }
 
-  /** The oldest that is kept in full is from now on kept in brief. */
+  /** Reduces the oldest full outcome to a brief one. */
   shorten(): void {
     this.bytes -= this.texts.numberAt(this.textOf(this.brief));
     this.brief += 1;
     this.texts.letGoBefore(this.brief < this.next ? this.textOf(this.brief) : null);
   }
 
-  /** Holds pages and chunks, and copies nothing before it is read. */
+  /** Takes a snapshot of the queue. Pins its pages and chunks, and copies them only when read. */
   image(): QueueImage {
     const [row, count] = [this.first & ROW_MASK, this.size];
     const pages = this.rows.hold(row, count);
@@ -137,13 +138,13 @@ export class CommandQueue {
     };
   }
 
-  /** The first step into an empty table. */
+  /** Restores the rejection reasons from a snapshot. Must be called first, on an empty queue. */
   restoreReasons(reasons: readonly Reason[]): void {
     invariant(this.next === 0, 'an image is restored into an empty table');
     this.rows.reasons = [...reasons];
   }
 
-  /** Adds whole rows of an image; each command is kept in brief. */
+  /** Appends command rows from a snapshot. Each command starts with only its brief outcome. */
   restoreRows(rows: Buffer): void {
     for (let at = 0; at < rows.length; at += ROW_BYTES) {
       const row = this.next & ROW_MASK;
@@ -154,7 +155,10 @@ export class CommandQueue {
     this.brief = this.next;
   }
 
-  /** The newest commands, which have their rows, are kept in full: a line each, oldest first. */
+  /**
+   * Restores the full outcomes of the newest commands from one line each, oldest first. The rows of
+   * these commands must already be restored.
+   */
   restoreOutcomes(lines: readonly string[]): void {
     invariant(lines.length <= this.size, 'what is kept in full is among what is remembered');
     this.brief = this.next - lines.length;

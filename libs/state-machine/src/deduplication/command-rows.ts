@@ -5,7 +5,10 @@ import { timeOfWords } from './command-id.js';
 import { PageQueue, PAGE_ROWS } from '../off-heap/page-queue.js';
 import type { Chunk, HeldChunks } from '../off-heap/chunks.js';
 
-/** Bytes of one row, in memory and in an image, little endian: id, hash, numbers, flags. */
+/**
+ * Size of one deduplication row in memory and in snapshots. A row holds the command id, the content
+ * hash, five numbers, flags and the namespace number, all little endian.
+ */
 export const ROW_BYTES = 16 + 8 + 40 + 4;
 const HASH = 16;
 const INDEX = 24;
@@ -15,9 +18,9 @@ const FENCE = 48;
 const AGE = 56;
 const FLAGS = 64;
 const NAMESPACE = 66;
-/** A page begins with the place of a text for each of its rows. */
+/** Bytes per row in the page header, which stores the location of each row's outcome text. */
 const HEAD_BYTES = 4;
-/** Bytes copied out of an image at a time, about. */
+/** Maximum number of rows copied out of a snapshot at a time. */
 const CHUNK_ROWS = 4_096;
 
 const ACCEPTED = 1;
@@ -26,44 +29,46 @@ const REASON_SHIFT = 2;
 const REASONS_MAX = 1 << 14;
 const NO_FENCE = -1;
 
-/** A command that has been applied: what it said, in short, and what became of it. */
+/** Deduplication entry of an applied command: its id, a hash of its content, and its outcome. */
 export interface RememberedCommand {
   readonly commandId: string;
-  /** Hash of what a retry must repeat: namespace, command, data, `expect`. */
+  /** High word of the hash of the namespace, command, data and `expect`. A retry must match it. */
   readonly high: number;
   readonly low: number;
-  /** Estimated size of what a full outcome keeps in memory; 0 in brief. */
+  /** Estimated memory use of the full outcome, in bytes. 0 for a brief outcome. */
   readonly bytes: number;
   readonly outcome: Outcome;
 }
 
-/** Why a command was refused, as far as it is kept in brief. */
+/** Error code and rule id of a rejection. A brief outcome keeps nothing else of the rejection. */
 export type Reason = readonly [code: ErrorCode, rule: string];
 
 /**
- * What is kept of every remembered command, one row each, as an image has it: the garbage collector
- * sees a handful of objects for hundreds of commands. Beside it stands where the text of the
- * outcome lies.
+ * Stores one fixed-size row per deduplicated command, in the same format as snapshots, plus the
+ * location of the outcome's text. Rows are packed into pages, so the garbage collector sees only a
+ * few objects for hundreds of commands.
  */
 export class CommandRows {
-  /** Codes and rules that refusals have named; there are as many as the program has rules. */
+  /**
+   * Distinct pairs of error code and rule id seen in rejections. Bounded by the number of rules.
+   */
   reasons: Reason[] = [];
   private readonly pages = new PageQueue(HEAD_BYTES + ROW_BYTES);
 
   /**
-   * Ids come from clients, who must not be able to choose them so that they collide: `seed` is
-   * drawn by each node for itself. It has no influence on what is found, only on how soon.
+   * Each node picks its own random hash `seed`, so that clients cannot choose command ids that
+   * collide. The seed affects the speed of lookups but never their results.
    */
   constructor(private readonly seed: number) {}
 
-  /** Lets the pages go whose rows are all before `row`. */
+  /** Releases the pages whose rows all precede `row`. */
   dropBefore(row: number): void {
     this.pages.dropBefore(row);
   }
 
   /**
-   * Fills the first row of all, or the next after the last. Of the outcome it says what is left in
-   * brief: no events, no record, no message. `age`: that of the partition.
+   * Writes a command's brief outcome (no events, record or message) to `row`, which must be the
+   * first row or follow the last one. `age` is the partition's current age.
    */
   put(
     row: number,
@@ -87,11 +92,11 @@ export class CommandRows {
     view.setUint16(at + NAMESPACE, namespace, true);
   }
 
-  /** `namespace`: see `put`; null for any. */
+  /** Returns true if the row has this command id and namespace number (null matches any). */
   holds(row: number, id: Uint32Array, namespace: number | null): boolean {
     const { view } = this.pages.pageOf(row);
     const at = offsetOf(row);
-    // Ids that were made one after another differ in their last word.
+    // Compare the last word first, because consecutively generated ids differ there.
     return (
       view.getUint32(at + 12, true) === id[3] &&
       view.getUint32(at, true) === id[0] &&
@@ -101,7 +106,7 @@ export class CommandRows {
     );
   }
 
-  /** Of the id of a row's command. */
+  /** Returns the hash of the command id stored in a row. */
   hashOf(row: number): number {
     const { view } = this.pages.pageOf(row);
     const at = offsetOf(row);
@@ -119,7 +124,7 @@ export class CommandRows {
     return hash ^ (hash >>> 16);
   }
 
-  /** Where the text of the outcome lies, if it is kept in full. */
+  /** Returns the location of a row's outcome text. Valid only while the full outcome is kept. */
   textOf(row: number): number {
     return this.pages.pageOf(row).words[row & (PAGE_ROWS - 1)] as number;
   }
@@ -136,21 +141,21 @@ export class CommandRows {
     return this.pages.pageOf(row).view.getUint16(offsetOf(row) + NAMESPACE, true);
   }
 
-  /** When the command's id was made, if the id says so: see `timeOfWords`. */
+  /** Returns the timestamp in a row's command id, or null if the id is not a UUIDv7. */
   madeAtOf(row: number): number | null {
     const { view } = this.pages.pageOf(row);
     const at = offsetOf(row);
     return timeOfWords(view.getUint32(at, true), view.getUint32(at + 4, true));
   }
 
-  /** The hash of what the command said. */
+  /** Returns the hash of the content of a row's command. */
   contentOf(row: number): Pick<RememberedCommand, 'high' | 'low'> {
     const { view } = this.pages.pageOf(row);
     const at = offsetOf(row) + HASH;
     return { high: view.getInt32(at, true), low: view.getInt32(at + 4, true) };
   }
 
-  /** The outcome in brief. */
+  /** Returns the brief outcome stored in a row, which has no events or record. */
   outcomeOf(row: number): Outcome {
     const { view } = this.pages.pageOf(row);
     const at = offsetOf(row);
@@ -175,12 +180,14 @@ export class CommandRows {
     };
   }
 
-  /** The pages with `count` rows from `row` on: see `copiesOf`. */
+  /**
+   * Pins the pages that contain `count` rows starting at `row`, so that `copyRows` can read them.
+   */
   hold(row: number, count: number): HeldChunks {
     return this.pages.hold(row, count);
   }
 
-  /** Takes a row as an image has it. */
+  /** Copies one row from snapshot bytes into its page. */
   putBytes(row: number, bytes: Buffer, at: number): void {
     this.pages.extendTo(row);
     bytes.copy(this.pages.pageOf(row).bytes, offsetOf(row), at, at + ROW_BYTES);
@@ -197,13 +204,13 @@ export class CommandRows {
   }
 }
 
-/** The id of a row, read at once. */
+/** Scratch buffer for the command id of one row. */
 const idWords = new Uint32Array(4);
 
 const offsetOf = (row: number): number =>
   PAGE_ROWS * HEAD_BYTES + (row & (PAGE_ROWS - 1)) * ROW_BYTES;
 
-/** Copies of `count` rows, one after another; the first page holds row `first`. */
+/** Yields copies of `count` consecutive rows, starting at row `first` in the first pinned page. */
 export function* copiesOf({ chunks }: HeldChunks, first: number, count: number): Generator<Buffer> {
   const begin = first & (PAGE_ROWS - 1);
   const end = begin + count;

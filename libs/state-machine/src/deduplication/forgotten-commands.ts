@@ -1,38 +1,39 @@
-/** Namespaces told apart; those that come later share one account. */
+/** Maximum number of namespaces that get their own number. Later namespaces share one. */
 const NAMESPACES_MAX = 4_096;
-/** Number of that account. */
+/** The number shared by all namespaces that appear after `NAMESPACES_MAX` is reached. */
 export const SHARED = 0;
-/** Runs of ids kept for each namespace; beyond it the two that are nearest become one. */
+/** Maximum number of time ranges per namespace. Beyond it, the two closest ranges are merged. */
 const RUNS_MAX = 8;
-/** Ids made so soon after one another belong to one run. */
+/** Command ids whose timestamps are at most this far apart belong to the same time range. */
 const RUN_GAP_MS = 60_000;
 
-/** First and last moment of each run, ascending. */
+/** Time ranges as a flat list of start and end timestamps, in ascending order. */
 type Runs = number[];
 
-/** As an image holds it. */
+/** The time ranges of evicted command ids, as stored in a snapshot. */
 export interface ForgottenImage {
   readonly namespaces: readonly string[];
-  /** By number. */
+  /** Time ranges of evicted command ids, indexed by namespace number. */
   readonly runs: readonly (readonly number[])[];
 }
 
 /**
- * When the command ids were made that are no longer remembered, by namespace: an id of version 7
- * says so itself. It is compared with other ids alone, so that no server's clock takes part. Kept
- * as a few runs of time, not as one limit: a single client whose clock is a year ahead would
- * otherwise have all new commands of its namespace refused for a year.
+ * Tracks, per namespace, the timestamps of the UUIDv7 command ids that were evicted from the
+ * deduplication table. Timestamps are compared only with those of other ids, so no server clock is
+ * involved. They are kept as a few time ranges rather than one upper bound. Otherwise a single
+ * client whose clock is a year ahead would get all new commands in its namespace rejected for a
+ * year.
  */
 export class ForgottenCommands {
   private readonly numbers = new Map<string, number>();
   private runs: Runs[] = [[]];
 
-  /** The same as `numberOf` for a namespace that has one. */
+  /** Returns a namespace's number, or the shared number if it has none. Never assigns a number. */
   knownNumberOf(namespace: string): number {
     return this.numbers.get(namespace) ?? SHARED;
   }
 
-  /** What stands for a namespace in the rows of its commands. */
+  /** Returns the number that represents a namespace in command rows, assigning one if needed. */
   numberOf(namespace: string): number {
     const known = this.numbers.get(namespace);
     if (known !== undefined) return known;
@@ -42,7 +43,7 @@ export class ForgottenCommands {
     return this.runs.length - 1;
   }
 
-  /** An id of this namespace, made at `madeAt`, is forgotten. */
+  /** Records that a command id with timestamp `madeAt` was evicted from the numbered namespace. */
   add(number: number, madeAt: number): void {
     const runs = this.runs[number] as Runs;
     let at = 0;
@@ -56,7 +57,7 @@ export class ForgottenCommands {
     if (runs.length > RUNS_MAX * 2) joinNearest(runs);
   }
 
-  /** Whether an id made at `madeAt` may be among those that are forgotten. */
+  /** Returns true if a command id with timestamp `madeAt` may have been evicted. */
   mayHold(namespace: string, madeAt: number): boolean {
     const runs = this.runs[this.knownNumberOf(namespace)] as Runs;
     for (let at = 0; at < runs.length; at += 2) {

@@ -3,13 +3,12 @@ import { invariant } from '@metad/foundation';
 import type { Accepted, Outcome } from '../outcome.js';
 import { eventsText } from '../record-text.js';
 
-/*
- * What a remembered outcome has beside its row, as JSON: events or rejection, and the record. Of
- * the record only what does not follow from the row (`Outcome` in brief) and the events: nearly
- * always its value is the very data of the last event, and it was changed by this very entry.
- */
+/* Encodes as JSON the part of a full outcome that is not in its deduplication row: the events or
+   the rejection, and the record. Record fields that can be derived from the row or the events
+   are omitted. Almost always, the record's value is the last event's data and its index is the
+   entry's. */
 
-/** Names that a record in a text may lack. */
+/** A record as stored in an outcome's JSON, where fields that can be derived are omitted. */
 type KeptRecord = Pick<StoredRecord, 'kind' | 'namespace' | 'key' | 'createdAt'> &
   Partial<StoredRecord>;
 
@@ -40,7 +39,7 @@ function keptText(record: StoredRecord, outcome: Outcome): string {
   return `${text}}`;
 }
 
-/** The outcome of which `brief` is in the row, and the rest in what `outcomeText` wrote. */
+/** Rebuilds a full outcome from the brief outcome and the JSON that `encodeOutcome` wrote. */
 export function readOutcome(text: string, brief: Outcome): Outcome {
   const { events = [], rejection, record } = JSON.parse(text) as Kept;
   const outcome: Outcome = brief.accepted

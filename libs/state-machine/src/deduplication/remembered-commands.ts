@@ -4,23 +4,30 @@ import { CommandQueue, type QueueImage } from './command-queue.js';
 import type { RememberedCommand } from './command-rows.js';
 import { ForgottenCommands, SHARED } from './forgotten-commands.js';
 
-/** Beside that of the namespaces that are not told apart, and of what came before level 2. */
+/**
+ * Number of queues that namespaces are spread over. An additional queue, number 0, holds commands
+ * from before feature level 2 and from namespaces that have no number of their own.
+ */
 const ACCOUNTS = 15;
 
-/** Forgotten by one entry for their age; the others by those after it: there may be a day's. */
+/**
+ * Maximum number of expired commands that one log entry evicts. A whole day's commands may expire
+ * at once, so later entries evict the rest.
+ */
 const OLD_MAX = 10_000;
 
-/** By account. */
+/** Snapshot of the deduplication table, with one element per queue. */
 export type RememberedImage = readonly QueueImage[];
 
 /**
- * The outcomes of recent commands by their ids: what makes a retry safe. Part of the replicated
- * state: all replicas remember, shorten and forget the same commands at the same entry.
+ * The deduplication table, which makes retries safe by storing the outcomes of recent commands by
+ * command id. The table is replicated state: all replicas add, shorten and evict the same commands
+ * at the same log entry.
  *
- * A command is forgotten when the partition has aged by the window since; earlier only if there
- * are too many: then the oldest of the account that has the most. Namespaces spread over the
- * accounts, so that one with many commands does not make the others' forgotten. `forgotten` tells
- * which ids may have been here.
+ * A command is evicted once the deduplication window has passed. If the table is full, the oldest
+ * command of the longest queue is evicted early. Namespaces are spread over the queues, so that a
+ * busy namespace does not evict the commands of the others. `forgotten` tracks which ids may have
+ * been evicted.
  */
 export class RememberedCommands {
   private readonly queues: CommandQueue[];
@@ -35,8 +42,9 @@ export class RememberedCommands {
   }
 
   /**
-   * `namespace`: the one that the command was sent to; null for any, which looks into the first
-   * account alone: below level 2 there is no other, and an id is used once by all of them.
+   * Looks up a command by its id and namespace. A null `namespace` matches any namespace and
+   * searches only queue 0, because below feature level 2 all namespaces share that queue and one id
+   * space.
    */
   find(commandId: string, namespace: string | null): RememberedCommand | null {
     const [common] = this.queues as [CommandQueue];
@@ -46,15 +54,16 @@ export class RememberedCommands {
     return own?.find(commandId, number) ?? common.find(commandId, number);
   }
 
-  /** `isApart`: from level 2 on. */
+  /** Adds an applied command. `idsPerNamespace` is true from feature level 2 on. */
   add(command: RememberedCommand, namespace: string, age: LogAge, isApart: boolean): void {
     const number = this.forgotten.numberOf(namespace);
     this.queueOf(isApart ? accountOf(number) : 0).add(command, number, age);
   }
 
   /**
-   * Forgets and shortens what is too old or too much at age `now`: once for every entry. `isApart`:
-   * see `add`.
+   * Evicts the commands that have expired at partition age `now`, and evicts or shortens others to
+   * meet the size limits. Called once per log entry. `idsPerNamespace` is true from feature level 2
+   * on.
    */
   forget(now: LogAge, settings: MachineSettings, isApart: boolean): void {
     const { forgotten } = this;
@@ -68,12 +77,12 @@ export class RememberedCommands {
     while (this.sumOf(bytesOf) > settings.outcomeBytesMax) this.most(bytesOf).shorten();
   }
 
-  /** Holds pages and chunks, and copies nothing before it is read. */
+  /** Takes a snapshot of every queue. Pins pages and chunks, and copies them only when read. */
   image(): RememberedImage {
     return this.queues.map((queue) => queue.image());
   }
 
-  /** An empty one, to be filled from an image. */
+  /** Returns the queue with the given number, creating it if it does not exist yet. */
   queueOf(account: number): CommandQueue {
     while (this.queues.length <= account) this.queues.push(new CommandQueue(this.hashSeed));
     return this.queues[account] as CommandQueue;

@@ -13,7 +13,7 @@ import { timeOfCommandId } from './command-id.js';
 import type { ForgottenCommands } from './forgotten-commands.js';
 import type { RememberedCommand } from './command-rows.js';
 
-/** A request under the namespace and command name of its entry. */
+/** A command request together with the namespace and command name from its log entry. */
 export interface AddressedRequest {
   readonly namespace: string;
   readonly command: string;
@@ -21,12 +21,13 @@ export interface AddressedRequest {
 }
 
 /**
- * What a retry must repeat: namespace, command, data and `expect`, in any order of properties. The
- * deadline, `meta` and `dryRun` may differ.
+ * Hashes the parts of a request that a retry must repeat: namespace, command, data and `expect`.
+ * Property order is ignored. The deadline, `meta` and `dryRun` may differ between retries.
  */
 function contentOf({ namespace, command, request }: AddressedRequest): ContentHash {
   const { data, expect } = request;
-  // To the hash null is as good as absent; to a command it means "remove", or "expect none".
+  // The content hash treats null as absent, but in a command null means "remove" or "expect none",
+  // so the paths of null values are hashed too.
   const nulls =
     holdsNull(data) || holdsNull(expect)
       ? [...nullsIn(data, 'data'), ...nullsIn(expect, 'expect')].sort()
@@ -47,10 +48,16 @@ function* nullsIn(value: unknown, path: string): Generator<string> {
   for (const [name, part] of Object.entries(value)) yield* nullsIn(part, `${path}/${name}`);
 }
 
-/** The one record that a command is about; null if there is none, undefined if it has many. */
+/**
+ * Returns the record that a command targets, null if the record does not exist, or undefined if the
+ * command targets several records.
+ */
 type FindRecord = (addressed: AddressedRequest) => StoredRecord | null | undefined;
 
-/** The answer to a command whose id has been seen: its outcome, or a refusal of the id. */
+/**
+ * Answers a command whose id is already in the deduplication table. Returns the original outcome if
+ * the content matches, and COMMAND_ID_REUSED otherwise.
+ */
 export function repeat(
   known: RememberedCommand,
   addressed: AddressedRequest,
@@ -62,7 +69,7 @@ export function repeat(
   const message = 'this commandId was used for another command; make a new one for each command';
   const cause = rejection('COMMAND_ID_REUSED', 'command-id-once', message);
   const { index, time } = outcome;
-  // The record as it stands, not as it was at `index`: what the caller decides anew from.
+  // Return the current record, not the one at `index`, so that the caller can decide again.
   const record = recordOf(addressed);
   return {
     duplicate: false,
@@ -71,10 +78,10 @@ export function repeat(
 }
 
 /**
- * An id of version 7 tells when it was made. If ids of that time have been forgotten, the command
- * may have been applied and this be its second time. Its outcome cannot be told any more, so that
- * is the answer; nothing happens, and nothing is remembered. Ids of other versions tell nothing:
- * for them the promise ends when they are forgotten.
+ * Returns OUTCOME_UNKNOWN if a command's UUIDv7 id has a timestamp in a range that was evicted from
+ * the deduplication table, and null otherwise. Such a command may already have been applied, so it
+ * is neither executed nor stored. Other UUID versions have no timestamp, so they are deduplicated
+ * only until they are evicted.
  */
 export function checkForgotten(
   { namespace, request: { commandId } }: AddressedRequest,
@@ -97,7 +104,7 @@ export function checkForgotten(
   };
 }
 
-/** Estimated bytes that one remembered command costs beside what its outcome refers to. */
+/** Estimated fixed size of a deduplication entry, in bytes, excluding its data and records. */
 const FIXED_BYTES = 400;
 
 export function remember(

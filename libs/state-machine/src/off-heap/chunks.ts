@@ -1,23 +1,23 @@
-/** The size of chunks whose content has no size of its own; the first ones are smaller. */
+/** Default size of an off-heap chunk. The first chunks of a store are smaller. */
 export const CHUNK_BYTES = 64 * 1024;
 const CHUNK_BYTES_MIN = 1_024;
-/** Chunks kept for what is written next: as many as leave before others come. */
+/** Maximum number of released chunks kept for reuse. Few are released between two allocations. */
 const SPARE_MAX = 2;
 
 /**
- * Memory that the garbage collector does not visit. It is shared memory, though nobody shares it,
- * because V8 does not count that towards the bytes outside of its heap that provoke collections: no
- * collection could free it.
+ * A block of memory that the garbage collector does not scan. It uses a `SharedArrayBuffer`,
+ * although no other thread shares it, because V8 does not count shared memory towards the external
+ * memory that triggers collections. No collection could free this memory anyway.
  */
 export class Chunk {
   readonly bytes: Buffer;
   readonly view: DataView;
   readonly words: Uint32Array;
-  /** So much of it is written, where one run of bytes follows another. */
+  /** Number of bytes written so far, for chunks that are filled sequentially. */
   end = 0;
-  /** Bytes that are still wanted, where somebody counts them. */
+  /** Number of bytes still in use. Only the record heap maintains this count. */
   live = 0;
-  /** Who writes, and images that have not been released. */
+  /** Reference count: one for the chunk's writer, plus one for each unreleased snapshot. */
   holders = 1;
 
   constructor(size: number) {
@@ -28,13 +28,13 @@ export class Chunk {
   }
 }
 
-/** Chunks that stay as they are until they are released. */
+/** Pinned chunks, which are not reused until `release` is called. */
 export interface HeldChunks {
   readonly chunks: readonly (Chunk | null)[];
   release(): void;
 }
 
-/** Gives chunks, and takes those of full size back to be used again. */
+/** Allocates off-heap chunks and reuses released chunks of the standard size. */
 export class ChunkPool {
   private readonly spare: Chunk[] = [];
 
@@ -44,7 +44,7 @@ export class ChunkPool {
     return (size === this.size && this.spare.pop()) || new Chunk(size);
   }
 
-  /** One with room for `needed` bytes, to follow `before`. */
+  /** Returns a chunk of at least `needed` bytes. Sizes double from `before` up to the standard. */
   next(before: Chunk | null, needed: number): Chunk {
     const usual = before ? Math.min(before.bytes.length * 2, this.size) : CHUNK_BYTES_MIN;
     return this.take(Math.max(usual, needed));

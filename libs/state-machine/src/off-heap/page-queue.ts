@@ -3,33 +3,33 @@ import { ChunkPool } from './chunks.js';
 import type { Chunk, HeldChunks } from './chunks.js';
 
 const ROW_BITS = 9;
-/** Rows in a page. */
+/** Number of rows in a page. */
 export const PAGE_ROWS = 1 << ROW_BITS;
-/** Rows are numbered modulo this; far fewer are ever held at once. */
+/** Mask at which row numbers wrap around. Far fewer rows are ever stored at once. */
 export const ROW_MASK = 0x7fff_ffff;
 const PAGE_MASK = ROW_MASK >>> ROW_BITS;
 
 /**
- * Rows of one size in pages: they are added at one end and leave at the other, a page at a time. A
- * page is neither moved nor made larger, and is used again when its rows have left, so that in the
- * steady state nothing is allocated here, and nothing dies.
+ * FIFO queue of fixed-size rows, stored in off-heap pages and released one page at a time. Pages
+ * are never moved or resized and are reused once empty, so in the steady state the queue allocates
+ * nothing and creates no garbage.
  */
 export class PageQueue {
   private readonly pages: Chunk[] = [];
   private readonly pool: ChunkPool;
-  /** Number of `pages[0]`. */
+  /** Page number of the first page in the queue. */
   private first = 0;
 
   constructor(rowBytes: number) {
     this.pool = new ChunkPool(PAGE_ROWS * rowBytes);
   }
 
-  /** The page of a row. */
+  /** Returns the page that contains a row. */
   pageOf(row: number): Chunk {
     return this.pages[this.nthOf(row)] as Chunk;
   }
 
-  /** Makes room for a row: the first of all, or the next after the last. */
+  /** Allocates a page for `row` if needed. The row must be the first one or follow the last one. */
   extendTo(row: number): void {
     if (this.pages.length === 0) this.first = row >>> ROW_BITS;
     const at = this.nthOf(row);
@@ -38,7 +38,7 @@ export class PageQueue {
     this.pages.push(this.pool.take());
   }
 
-  /** Lets the pages go whose rows are all before `row`. */
+  /** Releases the pages whose rows all precede `row`. */
   dropBefore(row: number): void {
     const count = this.nthOf(row);
     if (count === 0) return;
@@ -46,7 +46,7 @@ export class PageQueue {
     this.first = row >>> ROW_BITS;
   }
 
-  /** The pages with `count` rows from `row` on. */
+  /** Pins and returns the pages that contain `count` rows starting at `row`. */
   hold(row: number, count: number): HeldChunks {
     const end = count === 0 ? this.nthOf(row) : this.nthOf(row + count - 1) + 1;
     return this.pool.hold(this.pages.slice(this.nthOf(row), end));

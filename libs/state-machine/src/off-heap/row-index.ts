@@ -1,32 +1,31 @@
 import { Chunk } from './chunks.js';
 
 const BUCKETS_MIN = 16;
-/** In a bucket or a link: row + 1 is held, or nothing. */
+/** Marks an empty bucket or the end of a chain. Any other link is a row number plus 1. */
 export const NONE = 0;
 
-/** Kept of a row: the next one in its bucket, and its hash. */
+/** Number of 32-bit words stored per row: the link to the next row in its bucket, and its hash. */
 const ROW_WORDS = 2;
 const HASH = 1;
 
 const NO_WORDS = new Uint32Array(0);
 
 /**
- * A hash table of row numbers, linked within their bucket. It grows by one bucket for each row,
- * splitting one of those before it (linear hashing), so that no command waits until all others have
- * been placed anew, and no object is made for a row. All of it lies in two runs of words, so that a
- * look-up touches few cache lines; when they are full they are copied, a million rows in a few
- * milliseconds.
+ * Off-heap hash table of row numbers, with chaining. The table uses linear hashing: it grows by
+ * splitting one bucket per added row, so no command waits for a full rehash. It allocates no object
+ * per row. All data is in two word arrays, so a lookup touches few cache lines. Full arrays are
+ * copied, which takes a few milliseconds for a million rows.
  *
- * Rows that are held at once must differ modulo any power of two that is not below their number: as
- * they do when they leave in the order of their coming, or their numbers are given again.
+ * Rows stored at the same time must be distinct modulo every power of two that is at least the
+ * number of rows. This holds if rows are removed in FIFO order or if freed row numbers are reused.
  */
 export class RowIndex {
-  /** By bucket. */
+  /** Link to the first row of each bucket. */
   private heads: Uint32Array = NO_WORDS;
-  /** By row, modulo the number of rows for which there is room. */
+  /** The next link and the hash of each row, indexed by row number modulo the capacity. */
   private links: Uint32Array = NO_WORDS;
   private buckets = BUCKETS_MIN;
-  /** 2ⁿ − 1 for the largest power of two that is not above the number of buckets. */
+  /** One less than the largest power of two that does not exceed the number of buckets. */
   private mask = BUCKETS_MIN - 1;
   private count = 0;
 
@@ -34,17 +33,17 @@ export class RowIndex {
     return this.count;
   }
 
-  /** The first row with this hash: row + 1, or `NONE`. */
+  /** Returns a link (row number + 1) to the first row with this hash, or `NO_ROW`. */
   first(hash: number): number {
     return this.count === 0 ? NONE : this.withHash(hash, this.head(this.bucketOf(hash)));
   }
 
-  /** The next row with the same hash. */
+  /** Returns a link to the next row with the same hash as `link`, or `NO_ROW`. */
   after(link: number): number {
     return this.withHash(this.hashOf(link), this.next(link));
   }
 
-  /** Enters a row that is not in the table yet, with a hash of 32 bits. */
+  /** Inserts a row with a 32-bit hash. The row must not be in the table yet. */
   add(row: number, hash: number): void {
     if (this.count === this.heads.length) this.grow();
     if (this.count === this.buckets) this.addBucket();
@@ -70,7 +69,7 @@ export class RowIndex {
     this.setNext(link, after);
   }
 
-  /** Splits the bucket whose turn it is: some of its rows belong into the new one. */
+  /** Adds a bucket by splitting the next bucket in turn and moving some of its rows. */
   private addBucket(): void {
     const { mask } = this;
     const added = this.buckets;
@@ -92,7 +91,7 @@ export class RowIndex {
     if (this.buckets === (mask + 1) * 2) this.mask = mask * 2 + 1;
   }
 
-  /** Makes room for twice as many. A row may belong into either half: both have all of them. */
+  /** Doubles the capacity. A row's slot may be in either half, so both halves get a full copy. */
   private grow(): void {
     const { heads, links } = this;
     const room = Math.max(heads.length * 2, BUCKETS_MIN);

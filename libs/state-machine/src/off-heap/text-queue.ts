@@ -2,35 +2,34 @@ import { invariant } from '@metad/foundation';
 import { ChunkPool } from './chunks.js';
 import type { Chunk } from './chunks.js';
 
-/** A place is the number of a chunk, modulo 2¹⁶, and an offset in it. */
+/** A line's location is a 16-bit chunk number (modulo 2¹⁶) followed by a 16-bit offset. */
 const OFFSET_BITS = 16;
 const OFFSET_MASK = 0xffff;
 const [NEWLINE, SPACE, ZERO] = [0x0a, 0x20, 0x30];
 
-/** Lines that stay as they are until the image is released. */
+/** Snapshot of the lines in a text queue. The bytes stay valid until `release` is called. */
 interface LinesImage {
   readonly written: readonly Buffer[];
   release(): void;
 }
 
 /**
- * Lines in the order of their coming, as bytes in a few large chunks: the oldest leave first, a
- * chunk at a time. What would be a handful of objects for each line is nothing to the garbage
- * collector here. What is written in a chunk stays until the whole chunk has left and no image
- * holds it; then it is used again.
+ * FIFO queue of text lines, stored as bytes in a few large off-heap chunks so that the lines add no
+ * work for the garbage collector. The oldest lines are released one chunk at a time. A chunk is
+ * reused only after all its lines are released and no snapshot pins it.
  *
- * Each line is a letter, a number, a space, and text.
+ * Each line consists of a letter, a number, a space and text.
  */
 export class TextQueue {
-  /** Chunk `first` and those after it. */
+  /** The chunks in use, starting with chunk number `first`. */
   private readonly chunks: Chunk[] = [];
   private readonly pool = new ChunkPool();
   private first = 0;
 
-  /** Returns the place of the line, which ends with a newline. */
+  /** Appends a line, which must end with a newline, and returns its location. */
   push(line: string): number {
     let chunk = this.chunks[this.chunks.length - 1] ?? null;
-    // UTF-8 has at most three bytes for a unit of UTF-16: to count them all would cost a pass.
+    // A UTF-16 code unit needs at most three UTF-8 bytes. This bound avoids a pass to count them.
     if (chunk === null || chunk.end + line.length * 3 > chunk.bytes.length) {
       const length = Buffer.byteLength(line);
       if (chunk === null || chunk.end + length > chunk.bytes.length) {
@@ -43,14 +42,14 @@ export class TextQueue {
     return (((this.first + this.chunks.length - 1) << OFFSET_BITS) | offset) >>> 0;
   }
 
-  /** The line at a place, without its end. */
+  /** Returns the line at a location, without its newline. */
   lineAt(place: number): string {
     const { bytes } = this.chunkOf(place);
     const from = place & OFFSET_MASK;
     return bytes.toString('utf8', from, bytes.indexOf(NEWLINE, from));
   }
 
-  /** The number at the beginning of the line. */
+  /** Parses the number that follows the first letter of the line at a location. */
   numberAt(place: number): number {
     const { bytes } = this.chunkOf(place);
     let number = 0;
@@ -60,7 +59,10 @@ export class TextQueue {
     return number;
   }
 
-  /** Lets the lines before `place` go, all where null; the newest chunk stays: it may have room. */
+  /**
+   * Releases the lines before `place`, or all lines if it is null. The newest chunk is kept,
+   * because it may still have free space.
+   */
   letGoBefore(place: number | null): void {
     const count = place === null ? this.chunks.length - 1 : this.nthOf(place);
     if (count <= 0) return;
@@ -68,7 +70,7 @@ export class TextQueue {
     this.first += count;
   }
 
-  /** The line at `place` and all that have come after it. */
+  /** Takes a snapshot of the line at `place` and all later lines. */
   imageFrom(place: number): LinesImage {
     const chunks = this.chunks.slice(this.nthOf(place));
     const written = chunks.map(({ bytes, end }, nth) =>

@@ -4,26 +4,27 @@ import type { Lease, Ownership, StoredRecord } from '@metad/eventsourcing';
 import type { RecordRows } from './record-rows.js';
 
 /**
- * When times to live end, in the age of the partition.
+ * Tracks when leases expire, measured in partition age.
  *
- * A lease is measured by one leader's clock alone: with the first entry of a new term every lease
- * has its full time again (`grantAll`), so that no change of leader ends one early. That grant is
- * arithmetic, not a walk over the records: a lease ends at the later of what its record says and
- * the moment of the grant plus its time.
+ * A lease is measured by a single leader's clock. The first entry of a new term restores every
+ * lease to its full TTL (`grantAll`), so a leader change never ends a lease early. That grant does
+ * not visit the records: a lease ends at the later of the end stored in its record and the time of
+ * the grant plus its TTL.
  *
- * The schedule is a heap of rows by a time that is at most too early: a renewal does not touch it,
- * and a row found too early goes back in with its real time. Only the leader takes from it; what
- * the others gather is bounded by sweeping when more than half may be stale.
+ * The schedule is a min-heap of rows, ordered by a time that is never later than the real expiry. A
+ * renewal does not touch the heap; a row that comes up too early is reinserted with its real time.
+ * Only the leader removes due rows, so the heap is also swept whenever more than half of it may be
+ * stale.
  */
 export class LeaseSchedule {
-  /** When all leases were last given their full time. */
+  /** The time at which all leases were last restored to their full TTL. */
   granted: Grant = { age: 0 as LogAge, time: 0 as LogTime };
   private heap: Due[] = [];
   private sweepAt = SWEEP_MIN;
 
   /**
-   * `read`: the record of a row. `leasesOf`: its leases alone, none when the record is gone.
-   * `bytesOf`: its size.
+   * `read` returns the record in a row, `leasesOf` its leases (none if the record was removed), and
+   * `bytesOf` its size.
    */
   constructor(
     private readonly rows: RecordRows,
@@ -32,34 +33,34 @@ export class LeaseSchedule {
     private readonly bytesOf: (row: number) => number,
   ) {}
 
-  /** Rows held, stale ones included. */
+  /** Number of rows in the lease schedule, including stale ones. */
   get size(): number {
     return this.heap.length;
   }
 
-  /** False when no lease can end: the leader need not measure. */
+  /** False if no lease is scheduled, in which case the leader need not check for expiries. */
   get hasLeases(): boolean {
     return this.heap.length > 0;
   }
 
-  /** Another leader measures from now on: every lease has its full time again. */
+  /** Restores every lease to its full TTL. Called when a new leader starts measuring time. */
   grantAll({ age, time }: Grant): void {
     this.granted = { age, time };
   }
 
-  /** Age at which a lease really ends, of which the record says this. */
+  /** Returns the partition age at which a lease expires, allowing for the last leader change. */
   endOf({ end, ttlMs }: Lease): LogAge {
     const granted = this.granted.age + ttlMs;
     return (granted > end ? granted : end) as LogAge;
   }
 
-  /** Who owns a record at an age: nobody once the time to live is over. */
+  /** Returns a record's ownership at a partition age, or null if it has none or it has expired. */
   ownershipAt(age: LogAge, { ownership }: StoredRecord): Ownership | null {
     if (ownership === null || ownership.lease === null) return ownership;
     return this.endOf(ownership.lease) <= age ? null : ownership;
   }
 
-  /** The record as people are shown it: with the times at which its leases really end. */
+  /** Returns the record with the effective expiry times of its leases, as clients should see it. */
   shown(record: StoredRecord): StoredRecord {
     const lease = record.lease && this.shownLease(record.lease);
     const owned = record.ownership?.lease && this.shownLease(record.ownership.lease);
@@ -70,19 +71,19 @@ export class LeaseSchedule {
     return { ...record, lease, ownership };
   }
 
-  /** The record of this row has a lease, which does not end before `at`. */
+  /** Schedules an expiry check for a row whose lease ends no earlier than `at`. */
   add(row: number, at: LogAge): void {
     const scheduledAt = this.rows.scheduledAtOf(row);
     if (scheduledAt !== null && scheduledAt <= at) return;
-    // An older, later entry of this row is recognised by its time.
+    // The row's previous heap entry becomes stale, because its time no longer matches the row's.
     this.rows.setScheduledAt(row, at);
     this.push({ at, row });
     if (this.heap.length > this.sweepAt) this.sweep();
   }
 
   /**
-   * Records whose lease has ended at age `now`, at most `limit`, and fewer when they are large.
-   * Each comes again after `retryMs` unless an entry has ended its lease by then.
+   * Returns up to `limit` records whose lease has expired at age `now`, or fewer if they are large.
+   * Each record is returned again after `retryMs` unless an entry has ended its lease by then.
    */
   takeDue(now: LogAge, limit: number, retryMs: number): StoredRecord[] {
     invariant(retryMs > 0, 'what is due comes again later, not at once');
@@ -112,13 +113,13 @@ export class LeaseSchedule {
 
   private shownLease(lease: Lease): Lease {
     const { age, time } = this.granted;
-    // Equal where no time was measured between the entry that began the lease and the grant.
+    // The two sides are equal if no time was measured between the lease's start and the grant.
     if (age + lease.ttlMs < lease.end) return lease;
     const endsAt = (time + lease.ttlMs) as LogTime;
     return endsAt === lease.endsAt ? lease : { ...lease, endsAt };
   }
 
-  /** When the first lease of the row's record ends; null when it has none. */
+  /** Returns the earliest expiry among the leases of a row's record, or null if it has no lease. */
   private endOfRow(row: number): LogAge | null {
     let first: LogAge | null = null;
     for (const lease of this.leasesOf(row)) {
@@ -128,7 +129,7 @@ export class LeaseSchedule {
     return first;
   }
 
-  /** Drops what is stale; costs no more than the additions since the last time. */
+  /** Removes stale heap entries. The cost is proportional to the additions since the last sweep. */
   private sweep(): void {
     const kept: Due[] = [];
     for (const due of this.heap) {
@@ -181,18 +182,18 @@ export class LeaseSchedule {
   }
 }
 
-/** A moment in both times of the partition. */
+/** A point in time, given both as partition age and as log time. */
 interface Grant {
   readonly age: LogAge;
   readonly time: LogTime;
 }
 
 interface Due {
-  /** Not later than the end of the row's lease. */
+  /** Partition age at which to check the row. Never later than the end of the row's lease. */
   at: LogAge;
   readonly row: number;
 }
 
 const SWEEP_MIN = 1_024;
-/** Once the records that are due have so many bytes, the others wait for the next time. */
+/** Size limit for one batch of expired records. The remaining records wait for the next batch. */
 const DUE_BYTES_MAX = 1024 * 1024;

@@ -2,9 +2,9 @@ import type { KindDefinition, OffendingRecord } from '@metad/kinds/rules';
 import type { RecordStore } from './record-store.js';
 
 /**
- * Goes through the records of a kind that is changing: each that stands in the way of what the kind
- * is to become, and null for each that does not. Whoever asks may rest between two: whatever
- * changes meanwhile has to fit already.
+ * Checks the records of a kind against its pending declaration or removal. Yields a violation for
+ * each record that blocks the change, and null for every other record. The caller may pause between
+ * records, because records written meanwhile must already satisfy the pending declaration.
  */
 export function* misfitsOf(
   store: RecordStore,

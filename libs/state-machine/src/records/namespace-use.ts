@@ -1,16 +1,16 @@
 import type { NamespaceShare } from './record-names.js';
 import type { RecordStore } from './record-store.js';
 
-/** What a namespace has in all partitions of a node. */
+/** Number and size of a namespace's records, summed over all partitions of a node. */
 export interface NamespaceUse extends NamespaceShare {
   readonly namespace: string;
-  /** The most that it has in one partition, which is what its quota limits. */
+  /** The namespace's highest usage in any one partition, which is the figure that quotas limit. */
   readonly most: NamespaceShare;
 }
 
 const NOTHING: NamespaceShare = { records: 0, bytes: 0 };
 
-/** Of every namespace with records, and of those `named`; who takes most memory first. */
+/** Returns the usage of every namespace that has records or is in `named`, largest first. */
 export function namespaceUses(
   stores: Iterable<Pick<RecordStore, 'shares'>>,
   named: Iterable<string> = [],
@@ -31,7 +31,7 @@ export function namespaceUses(
   return [...uses.values()].sort((a, b) => b.bytes - a.bytes);
 }
 
-/** The first `shownMax`, and the sum of the others as `_other`: what metrics can bear. */
+/** Keeps the first `shownMax` namespaces and sums the rest as `_other`, to bound metric labels. */
 export function boundedUses(
   uses: readonly NamespaceUse[],
   shownMax = 50,

@@ -5,36 +5,35 @@ import type { RecordName } from './record-names.js';
 import type { RecordRows } from './record-rows.js';
 import { endAt } from './stored-record.js';
 
-/** So much may be dead in addition to half of what lives. */
+/** Dead bytes that are tolerated without compaction, in addition to half of the live bytes. */
 const DEAD_BYTES_FREE = CHUNK_BYTES;
 
 /**
- * The bytes of records, outside of the garbage collector's sight. Records are written one after
- * another into chunks and never changed, so that an image holds chunks and copies nothing. A
- * record that another one has replaced is dead where it lies; when more is dead than half of
- * what lives, the chunk with the least life in it is emptied: its living records are copied to
- * the end, and it is used again once no image holds it. So at most a third of the memory is dead,
- * and a change moves at most a few chunks.
+ * Off-heap storage for the bytes of records. Records are appended to chunks and not overwritten, so
+ * a snapshot only pins chunks and copies nothing. A replaced record stays in its chunk as dead
+ * bytes. When dead bytes exceed half of the live bytes, the chunk with the lowest live fraction is
+ * compacted: its live records are appended again, and the chunk is reused once no snapshot pins it.
+ * As a result, at most a third of the memory is dead, and one change moves at most a few chunks.
  */
 export class RecordHeap {
   private chunks: (Chunk | null)[] = [];
-  /** Numbers of chunks that are gone. */
+  /** Numbers of removed chunks, available for reuse. */
   private readonly gaps: number[] = [];
   private readonly pool = new ChunkPool();
   private newest = -1;
   private liveBytes = 0;
   private writtenBytes = 0;
-  /** How many have been taken. */
+  /** Number of snapshots taken so far. */
   private images = 0;
 
   constructor(private readonly rows: RecordRows) {}
 
-  /** Bytes of what rows point at, and of what they no longer do. */
+  /** Total size of current (live) records and of replaced or removed (dead) records, in bytes. */
   get bytes(): { readonly live: number; readonly dead: number } {
     return { live: this.liveBytes, dead: this.writtenBytes - this.liveBytes };
   }
 
-  /** A chunk with room for a record of at most `bytesMax`: write it at `startIn`. */
+  /** Returns a chunk with room for `bytesMax` bytes. Write the record at `startIn(chunk)`. */
   roomFor(bytesMax: number): Chunk {
     const needed = bytesMax + PREFIX_BYTES;
     const newest = this.chunks[this.newest];
@@ -42,12 +41,12 @@ export class RecordHeap {
     return this.newChunk(needed);
   }
 
-  /** Where in the chunk that `roomFor` gave the record begins. */
+  /** Returns the offset at which to write a record in the chunk that `roomFor` returned. */
   startIn(chunk: Chunk): number {
     return chunk.end + PREFIX_BYTES;
   }
 
-  /** The record that was written there is the row's from now on. Returns the bytes it takes. */
+  /** Assigns the record that was just written to `row`. Returns the record's size in bytes. */
   commit(row: number): number {
     const chunk = this.chunks[this.newest] as Chunk;
     const { view, end } = chunk;
@@ -63,8 +62,8 @@ export class RecordHeap {
   }
 
   /**
-   * The row's record is dead: before another one is written, or the row released. Returns the bytes
-   * that it took.
+   * Marks a row's record as dead and returns its size in bytes. Call this before committing a new
+   * record to the row or releasing the row.
    */
   drop(row: number): number {
     const number = this.rows.chunkOf(row);
@@ -77,12 +76,12 @@ export class RecordHeap {
     return bytes;
   }
 
-  /** Makes room again; called when a change is complete, so that no row is without its record. */
+  /** Compacts the heap if needed. Call this only between changes, when every row has its record. */
   tidy(): void {
     while (this.writtenBytes - this.liveBytes > DEAD_BYTES_FREE + this.liveBytes / 2) {
       const number = this.leastAlive();
       if (number >= 0) this.empty(number);
-      // What is dead lies in the newest: then that one is closed.
+      // All dead bytes are in the newest chunk, so start a new chunk to let that one be compacted.
       else this.newChunk(0);
     }
   }
@@ -93,12 +92,12 @@ export class RecordHeap {
     return chunk;
   }
 
-  /** Sees to it that no image has the row's record where it lies from now on. */
+  /** Moves a row's record if a snapshot pins its chunk, so that it can be modified in place. */
   detach(row: number): void {
     if (this.chunk(this.rows.chunkOf(row)).holders > 1) this.move(row);
   }
 
-  /** Of `count` records that bear these names. */
+  /** Takes a snapshot of the `count` records whose kind and namespace are in `names`. */
   image(names: readonly (RecordName | null)[], count: number): RecordImage {
     this.images += 1;
     return new RecordImage(this.pool.hold(this.chunks), this.images, names, count);
@@ -119,7 +118,10 @@ export class RecordHeap {
     return chunk;
   }
 
-  /** The chunk with the least life in it, but for the newest; -1 when all others only live. */
+  /**
+   * Returns the chunk with the lowest live fraction, ignoring the newest chunk, or -1 if none of
+   * the others has dead bytes.
+   */
   private leastAlive(): number {
     let [least, share] = [-1, 1];
     for (const [number, chunk] of this.chunks.entries()) {
@@ -130,7 +132,7 @@ export class RecordHeap {
     return least;
   }
 
-  /** Moves what lives in a chunk, which is gone then. */
+  /** Moves all live records out of a chunk, which removes the chunk. */
   private empty(number: number): void {
     const chunk = this.chunk(number);
     const { view } = chunk;
@@ -141,7 +143,7 @@ export class RecordHeap {
     }
   }
 
-  /** Copies the row's record to the end. */
+  /** Copies a row's record to the end of the heap and marks the old copy as dead. */
   private move(row: number): void {
     const { bytes, view } = this.chunk(this.rows.chunkOf(row));
     const start = this.rows.offsetOf(row);

@@ -3,41 +3,47 @@ import type { Chunk, HeldChunks } from '../off-heap/chunks.js';
 import type { RecordName } from './record-names.js';
 import { endAt, nameAt, readRecord } from './stored-record.js';
 
-/** Bytes in one block of an image, about. */
+/** Approximate size of one block of records in a snapshot, in bytes. */
 const BLOCK_BYTES = 256 * 1024;
 export const BLOCK_HEAD_BYTES = 8;
 
-/** Before each record in the heap: its row, and when it died (4 each). */
+/**
+ * Size of the prefix of each record in the heap: the row number (4 bytes) and the number of the
+ * first snapshot that excludes the record, or 0 while it is live (4 bytes).
+ */
 export const PREFIX_BYTES = 8;
 export const DIED = 4;
 
 /**
- * Records of a partition at one moment. Their bytes never change, and each says by which image it
- * was replaced or removed: so nothing is done for a record when the image is taken.
+ * Point-in-time view of a partition's records. Taking the snapshot needs no work per record,
+ * because pinned record bytes never change and each replaced or removed record is marked with the
+ * number of the first snapshot that excludes it.
  */
 export class RecordImage {
-  /** Where each chunk ended. */
+  /** End offset of each chunk at the time of the snapshot. */
   private readonly ends: readonly number[];
 
   constructor(
     private readonly held: HeldChunks,
-    /** Images are counted: what died after this one was taken bears a higher number. */
+    /** Sequence number of this snapshot. Records that die later are marked with a higher one. */
     private readonly number: number,
-    /** By number; null for one that no record of this image bears. */
+    /** Kind and namespace pairs by number. Null for a pair with no records in this snapshot. */
     readonly names: readonly (RecordName | null)[],
     readonly count: number,
   ) {
     this.ends = held.chunks.map((chunk) => (chunk === null ? 0 : chunk.end));
   }
 
-  /** In no particular order; each is made when it is asked for. */
+  /** Yields the snapshot's records in no particular order, decoding each on demand. */
   *records(): Generator<StoredRecord> {
     for (const [chunk, at] of this.places()) {
       yield readRecord(chunk, at, this.names[nameAt(chunk.view, at)] as RecordName);
     }
   }
 
-  /** Blocks of bytes, each with how many records and bytes follow, and then those records. */
+  /**
+   * Yields the records in binary blocks. Each block starts with its record count and byte length.
+   */
   *blocks(): Generator<Buffer> {
     let [records, bytes]: [Buffer[], number] = [[], 0];
     for (const [chunk, at] of this.places()) {
@@ -51,7 +57,7 @@ export class RecordImage {
     if (bytes > 0) yield blockOf(records, bytes);
   }
 
-  /** The image is not read after this. */
+  /** Unpins the snapshot's chunks. The snapshot must not be read afterwards. */
   release(): void {
     this.held.release();
   }
@@ -78,7 +84,7 @@ function blockOf(records: readonly Buffer[], bytes: number): Buffer {
   return Buffer.concat([head, ...records]);
 }
 
-/** How many records a block holds, and how many bytes follow its head. */
+/** Reads a block header: the number of records in the block and the number of bytes that follow. */
 export const readBlockHead = (
   head: Buffer,
 ): { readonly count: number; readonly bytes: number } => ({
@@ -86,7 +92,7 @@ export const readBlockHead = (
   bytes: head.readUInt32LE(4),
 });
 
-/** The records of a block, without its head. */
+/** Decodes the records of a snapshot block. `bytes` excludes the block header. */
 export function* readBlock(
   bytes: Buffer,
   names: readonly (RecordName | null)[],

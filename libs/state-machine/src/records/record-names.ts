@@ -1,31 +1,34 @@
 import { invariant } from '@metad/foundation';
 
-/** A kind and a namespace: what many records have in common. */
+/** A pair of kind and namespace. Many records share one pair, so records store only its number. */
 export interface RecordName {
   readonly kind: string;
   readonly namespace: string;
 }
 
-/** What one namespace has of a partition, in records of all kinds. */
+/** Number and size of one namespace's records, of all kinds, in one partition. */
 export interface NamespaceShare {
   readonly records: number;
-  /** Bytes that they take in memory. */
+  /** Memory used by the namespace's records, in bytes. */
   readonly bytes: number;
 }
 
 const NOTHING: NamespaceShare = { records: 0, bytes: 0 };
 
-/** Numbers for the names that records bear now; the number of one that is gone is given again. */
+/**
+ * Assigns a number to each pair of kind and namespace that has records, and tracks usage per
+ * namespace. The number of a pair whose last record was removed is reused.
+ */
 export class RecordNames {
   private readonly numbers = new Map<string, Map<string, number>>();
   private readonly names: (RecordName | null)[] = [];
   private readonly counts: number[] = [];
-  /** By number: names of one namespace have the same. */
+  /** Usage counters by pair number. All pairs of one namespace share the same counter object. */
   private readonly shares: { records: number; bytes: number }[] = [];
   private readonly byNamespace = new Map<string, { records: number; bytes: number }>();
   private readonly gaps: number[] = [];
 
-  /** The number of a name; -1 when no record bears it. */
+  /** Returns the number of a kind and namespace pair, or -1 if the pair has no records. */
   find(kind: string, namespace: string): number {
     return this.numbers.get(kind)?.get(namespace) ?? -1;
   }
@@ -40,17 +43,17 @@ export class RecordNames {
     return this.byNamespace.get(namespace) ?? NOTHING;
   }
 
-  /** Of every namespace that has records. */
+  /** Usage of every namespace that has records. */
   get namespaces(): ReadonlyMap<string, NamespaceShare> {
     return this.byNamespace;
   }
 
-  /** Records of this name take so many bytes more. */
+  /** Adds `bytes`, which may be negative, to the usage of the numbered pair's namespace. */
   grow(number: number, bytes: number): void {
     (this.shares[number] as { bytes: number }).bytes += bytes;
   }
 
-  /** One more record bears this name, whose number is returned. */
+  /** Counts one more record of this kind and namespace, and returns the pair's number. */
   add(kind: string, namespace: string): number {
     let namespaces = this.numbers.get(kind);
     if (namespaces === undefined) {
@@ -72,7 +75,7 @@ export class RecordNames {
     return number;
   }
 
-  /** One record fewer bears it. */
+  /** Counts one record fewer for a kind and namespace pair, and frees its number at zero. */
   remove(number: number): void {
     const left = (this.counts[number] as number) - 1;
     this.counts[number] = left;
@@ -86,7 +89,10 @@ export class RecordNames {
     this.gaps.push(number);
   }
 
-  /** Those of one kind and one namespace, of all where null; by number, and null for the others. */
+  /**
+   * Returns the pairs that match a kind and a namespace (null matches all), indexed by number.
+   * Pairs that do not match are null.
+   */
   select(kind: string | null, namespace: string | null): readonly (RecordName | null)[] {
     return this.names.map((name) => {
       const isWanted =
@@ -95,7 +101,7 @@ export class RecordNames {
     });
   }
 
-  /** How many records bear one of these names. */
+  /** Returns the total number of records in the given kind and namespace pairs. */
   countAll(names: readonly (RecordName | null)[]): number {
     return names.reduce(
       (sum, name, at) => sum + (name === null ? 0 : (this.counts[at] as number)),

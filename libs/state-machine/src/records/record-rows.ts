@@ -1,35 +1,34 @@
 import type { LogAge } from '@metad/foundation';
 import { Chunk } from '../off-heap/chunks.js';
 
-/** Words of 32 bits in a row. */
+/** Number of 32-bit words in a row. */
 const ROW_WORDS = 7;
 const NAME = 0;
 const CHUNK = 1;
 const OFFSET = 2;
 const HIGH = 3;
 const LOW = 4;
-/** Two words. */
+/** Word offset of the row's next lease check, a 64-bit float that takes two words. */
 const SCHEDULED_AT = 5;
 
 const ROW_BITS = 8;
 const PAGE_ROWS = 1 << ROW_BITS;
-/** Sentinel for "no time". */
+/** Sentinel for a row that has no lease check scheduled. */
 const NEVER = -1;
-/** Instead of a chunk: nobody has this row. */
+/** Sentinel chunk number that marks a row as unused. */
 const FREE = 0xffff_ffff;
 
 /**
- * What is kept of each record beside its bytes, in one row for as long as the record exists; a
- * row whose record was removed is given to another. Like the rows of commands (`PageQueue`)
- * they lie in pages of memory that the garbage collector does not visit.
+ * Fixed-size metadata rows, one per record, stored in off-heap pages. A record keeps its row for as
+ * long as it exists, and the row is reused after the record is removed.
  */
 export class RecordRows {
   private readonly pages: Chunk[] = [];
   private given = 0;
-  /** Row + 1 of the row that is given out next; free rows are linked by their offsets. */
+  /** Head of the free list, as row number + 1. Free rows are linked through their offset field. */
   private free = 0;
 
-  /** A row for a new record. */
+  /** Allocates a row for a new record. */
   take(name: number): number {
     const row = this.free === 0 ? this.given++ : this.free - 1;
     if (this.free !== 0) this.free = this.offsetOf(row);
@@ -41,7 +40,7 @@ export class RecordRows {
     return row;
   }
 
-  /** The record of this row is gone. */
+  /** Returns the row of a removed record to the free list. */
   release(row: number): void {
     this.setPlace(row, FREE, this.free);
     this.free = row + 1;
@@ -55,7 +54,7 @@ export class RecordRows {
     return this.get(row, NAME);
   }
 
-  /** Where the record's bytes lie. */
+  /** Returns the number of the chunk that holds the bytes of a row's record. */
   chunkOf(row: number): number {
     return this.get(row, CHUNK);
   }
@@ -69,7 +68,7 @@ export class RecordRows {
     this.set(row, OFFSET, offset);
   }
 
-  /** The hash of the record's content, as digests sum it up. */
+  /** Returns the content hash of a row's record. State digests are sums of these hashes. */
   digestOf(row: number): { readonly high: number; readonly low: number } {
     return { high: this.get(row, HIGH) | 0, low: this.get(row, LOW) | 0 };
   }
@@ -79,7 +78,7 @@ export class RecordRows {
     this.set(row, LOW, low);
   }
 
-  /** Age at which the lease schedule will look at this row; null when it does not hold it. */
+  /** Returns the partition age of the row's next lease check, or null if none is scheduled. */
   scheduledAtOf(row: number): LogAge | null {
     const time = this.page(row).view.getFloat64(at(row, SCHEDULED_AT) * 4, true);
     return time === NEVER ? null : (time as LogAge);

@@ -18,12 +18,13 @@ import { RecordRows } from './record-rows.js';
 import { endAt, hasKey, leasesAt, readRecord, writeLeases, writeRecord } from './stored-record.js';
 
 /**
- * All records of one partition, with what the rules count about them.
+ * Stores all records of one partition, with the digests, dependent counts and unique indexes that
+ * the rules need.
  *
  *     kind, namespace, key → index → row → bytes in a chunk
  *
- * Records are bytes until somebody asks for one: a million of them are a few thousand objects to
- * the garbage collector, and an image of them is known by where their bytes lie.
+ * Records stay encoded until they are read. A million records are therefore only a few thousand
+ * objects to the garbage collector, and a snapshot needs only to pin their chunks.
  */
 export class RecordStore {
   readonly leases: LeaseSchedule;
@@ -32,15 +33,15 @@ export class RecordStore {
   private readonly index = new RowIndex();
   private readonly names = new RecordNames();
   private readonly kinds = new Map<string, RecordsOfKind>();
-  /** As it stands: most records that are written or read are asked for once more at once. */
+  /** Caches the last record that was read or written, because it is usually read again at once. */
   private recent: StoredRecord | null = null;
   private recentRow = -1;
-  /** Bytes of all records that were replaced or removed since the start. */
+  /** Total size, in bytes, of all records replaced or removed since the store was created. */
   dropped = 0;
-  /** By row: records that are written when what changes them is complete, see `inOneGo`. */
+  /** Records whose write is deferred until `withDeferredWrites` ends, by row. */
   private late: Map<number, LateRecord> | null = null;
 
-  /** `seed`: keys come from clients, who must not be able to choose them so that they collide. */
+  /** `seed` randomises the key hash, so that clients cannot choose keys that collide. */
   constructor(
     registry: KindRegistry,
     private readonly seed = 0,
@@ -68,29 +69,31 @@ export class RecordStore {
     return this.keepRecent(row, this.read(row));
   }
 
-  /** Bytes that the record takes; 0 when there is none. */
+  /** Returns a record's size in bytes, or 0 if the record does not exist. */
   sizeOf(kind: string, namespace: string, key: string): number {
     const row = this.find(kind, namespace, key);
     return row < 0 ? 0 : this.bytesOfRow(row);
   }
 
-  /** What one namespace has here: what a quota limits. */
+  /** Returns the number and size of a namespace's records in this partition, which quotas limit. */
   shareOf(namespace: string): NamespaceShare {
     return this.names.shareOf(namespace);
   }
 
-  /** Of every namespace that has records here. */
+  /** Usage of every namespace that has records in this partition. */
   get shares(): ReadonlyMap<string, NamespaceShare> {
     return this.names.namespaces;
   }
 
-  /** Records of all kinds whose parent this one is, or would be: it need not exist. */
+  /**
+   * Counts the records of all kinds that name this record as their parent, even if it is absent.
+   */
   dependentsOf(kind: string, namespace: string, key: string): number {
     const { dependents } = this.ofKind(kind);
     return dependents.size === 0 ? 0 : (dependents.get(dependentsKey(namespace, key)) ?? 0);
   }
 
-  /** From now on these are the kinds. One that is gone has no records any more. */
+  /** Replaces the set of kinds. A kind that is removed must have no records left. */
   take(registry: KindRegistry): void {
     for (const { kind } of this.kinds.values()) {
       if (registry.kind(kind.kind) !== null) continue;
@@ -114,7 +117,7 @@ export class RecordStore {
     }
   }
 
-  /** Why there cannot be such a record beside the others. */
+  /** Returns a rejection if the record violates its kind's constraints, and null otherwise. */
   refusalOf(record: StoredRecord, isNew: boolean): Rejection | null {
     const { kind, unique } = this.ofKind(record.kind);
     const misfit = kind.misfitOf?.(record, isNew) ?? null;
@@ -126,7 +129,7 @@ export class RecordStore {
     return kind.next ? this.orphanhood(kind.next, record) : null;
   }
 
-  /** There was no need for a parent, and now there is. */
+  /** Rejects a record that lacks the parent which the pending declaration requires. */
   private orphanhood({ declaration }: KindDefinition, record: StoredRecord): Rejection | null {
     const { parent } = declaration;
     if (parent?.required !== true) return null;
@@ -135,7 +138,7 @@ export class RecordStore {
     return rejection('RULE_VIOLATED', 'parent-exists', `there is no ${parent.kind} ${key}`);
   }
 
-  /** Writes each record that `change` changes once, however many steps it takes before it ends. */
+  /** Runs `change` and encodes each record that it updates only once, at the end. */
   inOneGo<Result>(change: () => Result): Result {
     if (this.late !== null) return change();
     const late = new Map<number, LateRecord>();
@@ -151,7 +154,7 @@ export class RecordStore {
     }
   }
 
-  /** Puts `after` where `before` stands now; either may be null, but not both. */
+  /** Replaces the record `before` with `after`. One of them may be null, to insert or to delete. */
   replace(before: StoredRecord | null, after: StoredRecord | null, hash?: ContentHash): void {
     const record = (before ?? after) as StoredRecord;
     const row = this.rowOf(record);
@@ -163,7 +166,7 @@ export class RecordStore {
     if (after === null) this.countDependent(before as StoredRecord, -1);
   }
 
-  /** Puts `after` in place of a record that differs from it in the ends of leases alone. */
+  /** Replaces a record with a version that differs only in the expiry times of its leases. */
   renew(before: StoredRecord, after: StoredRecord): void {
     const row = this.rowOf(before);
     invariant(row >= 0, 'only a record that is there is renewed');
@@ -179,7 +182,7 @@ export class RecordStore {
     this.schedule(row, after);
   }
 
-  /** Bytes that the records take, and bytes that wait to be used again. */
+  /** Bytes used by current records (`live`) and bytes waiting to be reclaimed (`dead`). */
   get bytes(): { readonly live: number; readonly dead: number } {
     return this.heap.bytes;
   }
@@ -194,13 +197,13 @@ export class RecordStore {
     return sum;
   }
 
-  /** Records of one kind and one namespace, of all where null, as they are now. */
+  /** Takes a snapshot of the records of one kind and one namespace. Null selects all. */
   image(kind: string | null = null, namespace: string | null = null): RecordImage {
     const names = this.names.select(kind, namespace);
     return this.heap.image(names, this.names.countAll(names));
   }
 
-  /** The records of an image that is taken now, whenever they are asked for. */
+  /** Iterates over the records as they are at the time of this call, even if they change later. */
   records(kind: string | null = null, namespace: string | null = null): Iterable<StoredRecord> {
     return releasing(this.image(kind, namespace));
   }
@@ -211,7 +214,7 @@ export class RecordStore {
     return record;
   }
 
-  /** The row of a record that was given out, or would have this name. */
+  /** Returns the row that holds the record with this kind, namespace and key, or -1. */
   private rowOf(record: StoredRecord): number {
     if (record === this.recent) return this.recentRow;
     return this.find(record.kind, record.namespace, record.key);
@@ -243,14 +246,14 @@ export class RecordStore {
     return endAt(this.heap.chunk(this.rows.chunkOf(row)).view, at) - at;
   }
 
-  /** None when the record is gone. */
+  /** Returns the leases of a row's record, or an empty list if the record was removed. */
   private leasesOf(row: number): readonly (Lease | null)[] {
     const { rows } = this;
     if (!rows.isTaken(row)) return [];
     return leasesAt(this.heap.chunk(rows.chunkOf(row)).view, rows.offsetOf(row));
   }
 
-  /** Returns the row. */
+  /** Writes a record to row `known`, or to a new row if `known` is -1. Returns the row. */
   private put(known: number, record: StoredRecord, hash: ContentHash): number {
     if (known >= 0) {
       if (this.late === null) this.write(known, record, hash);
@@ -264,7 +267,7 @@ export class RecordStore {
     return row;
   }
 
-  /** In place of what the row had. */
+  /** Replaces the record in an existing row and updates the kind's digest. */
   private write(row: number, record: StoredRecord, hash: ContentHash): void {
     this.digestOf(record.kind).subtract(this.rows.digestOf(row));
     this.drop(row);
@@ -329,9 +332,9 @@ interface LateRecord {
 interface RecordsOfKind {
   readonly kind: KindDefinition;
   readonly digest: Digest;
-  /** How many records have a parent of this kind, by its namespace and key. */
+  /** Number of child records of each record of this kind, by the parent's namespace and key. */
   readonly dependents: Map<string, number>;
-  /** Of the kind as it is, and as it is to become. */
+  /** Unique indexes of the kind's current declaration and of its pending declaration. */
   readonly unique: readonly UniqueValues[];
 }
 
@@ -348,7 +351,7 @@ function* releasing(image: RecordImage): Generator<StoredRecord> {
   }
 }
 
-/** Namespaces hold no slash, so this names one parent only. */
+/** Builds the map key of a parent record. It is unambiguous because namespaces contain no slash. */
 const dependentsKey = (namespace: string, key: string): string => `${namespace}/${key}`;
 
 function hashOf(seed: number, name: number, key: string): number {

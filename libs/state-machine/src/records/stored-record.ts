@@ -4,17 +4,15 @@ import type { Lease, StoredRecord, Value } from '@metad/eventsourcing';
 import type { RecordHeap } from './record-heap.js';
 import type { RecordName } from './record-names.js';
 
-/*
- * A record as bytes, in the heap and in an image, little endian:
- *
- *     number of its kind and namespace · bytes after the leases · 1 if it has leases (4 each)
- *     its lease and that of its ownership, if it has any: end · time of the end · shown end · time
- *     to live (8 each)
- *     version · fence · index · created · updated (8 each) · bytes of the key, bytes of the owner,
- *     flags (2 each) · key · owner · value as JSON
- *
- * Renewals write the leases again, and nothing else is ever changed.
- */
+/* Binary format of a record in the heap and in snapshots (little endian, sizes in bytes):
+   
+       header   kind and namespace number · length after the leases · 1 if it has leases (4 each)
+       leases   if any, for the record and for its ownership: end · endsAt · shownEnd · TTL (8 each)
+       numbers  version · fence · index · created · updated (8 each)
+       lengths  key length · owner length · flags (2 each)
+       strings  key · owner · value as JSON
+   
+   A renewal overwrites the leases in place. No other part of a record is ever modified. */
 const LENGTH = 4;
 const HAS_LEASES = 8;
 const HEAD_BYTES = 12;
@@ -33,23 +31,23 @@ const OWNER_BYTES = 42;
 const FLAGS = 44;
 const FIXED_BYTES = 46;
 
-/** Sentinels for a lease that is not there, and for a record that nobody owns. */
+/** Sentinels for an absent lease and for a record without an owner. */
 const NO_END = -1;
 const NO_FENCE = -1;
 const PLAIN_KEY = 1;
 const PLAIN_VALUE = 2;
-/** Up to so many units of text, its greatest possible size is near enough. */
+/** Strings up to this length reserve their worst-case UTF-8 size instead of being measured. */
 const SHORT = 1_024;
 
-/** Bytes and the same bytes: of a chunk, or of an image. */
+/** A `Buffer` and a `DataView` over the same bytes of a heap chunk or a snapshot block. */
 interface RecordBytes {
   readonly bytes: Buffer;
   readonly view: DataView;
 }
 
 /**
- * Writes the record, which is the row's from then on; `name` is the number of its name. Returns the
- * bytes that it takes.
+ * Encodes a record into the heap, assigns it to `row`, and returns its size in bytes. `name` is the
+ * number of the record's kind and namespace pair.
  */
 export function writeRecord(
   heap: RecordHeap,
@@ -86,7 +84,7 @@ export function writeRecord(
   return heap.commit(row);
 }
 
-/** Writes the leases of a record that differs in their ends alone from the one that lies there. */
+/** Overwrites the leases of the record encoded at `start`. Only their expiry times may differ. */
 export function writeLeases(
   view: DataView,
   start: number,
@@ -104,7 +102,7 @@ function writeLease(view: DataView, at: number, lease: Lease | null): void {
   view.setFloat64(at + TTL_MS, lease.ttlMs, true);
 }
 
-/** The lease of the record, and that of its ownership. */
+/** Decodes the record's own lease and its ownership lease from the record at `start`. */
 export function leasesAt(view: DataView, start: number): [Lease | null, Lease | null] {
   if (view.getUint32(start + HAS_LEASES, true) === 0) return [null, null];
   const at = start + HEAD_BYTES;
@@ -122,10 +120,10 @@ function leaseAt(view: DataView, at: number): Lease | null {
   };
 }
 
-/** Number of the record's name. */
+/** Returns the number of the kind and namespace pair of the record encoded at `start`. */
 export const nameAt = (view: DataView, start: number): number => view.getUint32(start, true);
 
-/** Where the bytes of a record end. */
+/** Returns the offset just past the record encoded at `start`. */
 export const endAt = (view: DataView, start: number): number =>
   versionAt(view, start) + view.getUint32(start + LENGTH, true);
 
@@ -162,7 +160,7 @@ export function readRecord(
   };
 }
 
-/** Whether a record with this key lies there. */
+/** Returns true if the record encoded at `start` has this key. */
 export function hasKey({ bytes, view }: RecordBytes, start: number, key: string): boolean {
   const at = versionAt(view, start);
   const keyBytes = view.getUint16(at + KEY_BYTES, true);
@@ -177,7 +175,10 @@ export function hasKey({ bytes, view }: RecordBytes, start: number, key: string)
   return true;
 }
 
-/** Returns how many bytes were written. Most keys are short and ASCII: a loop beats a call. */
+/**
+ * Writes a key as UTF-8 and returns its byte length. Most keys are short and ASCII, and for those a
+ * loop is faster than `Buffer.write`.
+ */
 function writeKey(bytes: Buffer, key: string, at: number): number {
   for (let unit = 0; unit < key.length; unit += 1) {
     const code = key.charCodeAt(unit);
@@ -187,7 +188,7 @@ function writeKey(bytes: Buffer, key: string, at: number): number {
   return key.length;
 }
 
-/** UTF-8 has at most three bytes for a unit of UTF-16. */
+/** Returns an upper bound on a string's UTF-8 size: at most three bytes per UTF-16 code unit. */
 const bytesMaxOf = (text: string): number =>
   text.length <= SHORT ? text.length * 3 : Buffer.byteLength(text);
 

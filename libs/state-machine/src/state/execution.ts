@@ -1,34 +1,34 @@
 import type { LogAge } from '@metad/foundation';
 import type { DecideContext, RecordChange, StoredRecord } from '@metad/eventsourcing';
 
-/** What one entry did so far, and how to take it back. */
+/** Records the changes that one log entry has made so far, so that they can be rolled back. */
 export class Execution {
   readonly changes: RecordChange[] = [];
   /** Size of the record after each change. */
   private readonly sizes: number[] = [];
-  /** Pairs of a record before and after, renewals included, in order. */
+  /** Undo log: alternating before and after states of records, in order, including renewals. */
   readonly steps: (StoredRecord | null)[] = [];
-  /** Records whose leases tables are to show a later end of. */
+  /** Lease renewals whose new expiry time must be written to the projection tables. */
   readonly prolonged: RecordChange[] = [];
-  /** Size of the records that the outcome keeps alive. */
+  /** Total size, in bytes, of the records that the command's outcome refers to. */
   recordBytes = 0;
-  /** Changes that had a version of their own, and are part of a later one now. */
+  /** Number of changes that consumed a version but were then merged into another change. */
   private joined = 0;
 
   constructor(
     readonly context: DecideContext,
-    /** Age of the partition: what leases are measured by. */
+    /** The partition's age, which is the clock that leases use. */
     readonly age: LogAge,
     /** Version of the partition's newest change before this execution. */
     private readonly versionBefore: number,
   ) {}
 
-  /** Version of its newest change: every change counts one on, whatever its record. */
+  /** Version of the latest change. Every change to any record increments the version by one. */
   get version(): number {
     return this.versionBefore + this.changes.length + this.joined;
   }
 
-  /** `bytes`: size of the record that the change made. */
+  /** Records a change. `bytes` is the size of the record after the change. */
   add(change: RecordChange, bytes: number): void {
     this.sizes[this.changes.length] = bytes;
     this.changes.push(change);
@@ -37,14 +37,14 @@ export class Execution {
   }
 
   /**
-   * The end of a batch. Changes that state a whole record, with nothing else about it between them,
-   * become one: from the record as it was to what the last of them says. It stands in the place of
-   * the first, so that a record is there before those that belong to it.
+   * Merges, at the end of a batch, consecutive changes that each overwrite the same whole record.
+   * The merged change goes from the original record to the last value. It takes the position of the
+   * first change, so that a parent record still appears before its children.
    */
   join(isWhole: (change: RecordChange) => boolean): void {
     const { changes, sizes } = this;
     const kept: RecordChange[] = [];
-    /** By record: where its newest change is kept, and which it was, if that stated all of it. */
+    /** For each record whose latest change overwrote it: its position in `kept` and `changes`. */
     const stated = new Map<string, { readonly place: number; at: number }>();
     for (const [at, change] of changes.entries()) {
       const name = `${change.kind}/${change.namespace}/${change.key}`;

@@ -2,7 +2,7 @@ import { invariant } from '@metad/foundation';
 
 const NEWLINE = 0x0a;
 
-/** Reads lines and runs of bytes from chunks that were cut anywhere. */
+/** Reads lines and byte ranges from a snapshot stream whose chunks may be split anywhere. */
 export class ImageReader {
   private readonly chunks: AsyncIterator<Uint8Array>;
   private held: Buffer = Buffer.alloc(0);
@@ -11,7 +11,7 @@ export class ImageReader {
     this.chunks = chunks[Symbol.asyncIterator]();
   }
 
-  /** The next line without its end. */
+  /** Returns the next line without its newline. */
   async line(): Promise<string> {
     let end = this.held.indexOf(NEWLINE);
     while (end < 0) {

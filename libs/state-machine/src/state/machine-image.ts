@@ -20,20 +20,20 @@ import type { RecordName } from '../records/record-names.js';
 import type { RememberedImage } from '../deduplication/remembered-commands.js';
 
 /**
- * The image of a partition's state: lines of JSON with runs of bytes among them, in chunks of about
- * 256 KiB that need not end with a line.
+ * Snapshot format of a user partition: JSON lines mixed with binary data, sent in chunks of about
+ * 256 KiB that may end in the middle of a line.
  *
- *     header · N how many records, and their names by number, then blocks of records
- *     (`record-image.ts`) · for each account of commands: C how many, then that many rows of 68
- *     bytes, oldest first · O size and text of each outcome that is kept in full, oldest first ·
- *     E footer
+ *     header  one JSON line
+ *     N       record count and numbered kind and namespace pairs, followed by blocks of records
+ *     C       per deduplication queue: command count, followed by 68-byte rows, oldest first
+ *     O       per full outcome of that queue: estimated size and JSON, oldest first
+ *     E       footer
  *
- * It has the format of the feature level at which the partition is, and so has the digest: programs
- * of two releases make the same of the same state.
+ * The snapshot and the digest use the format of the partition's feature level, so two releases
+ * produce the same output for the same state.
  *
- * Nothing that it is made of is ever written again, so the image is consistent by knowing where
- * everything lies as of the capture, while apply goes on. The footer repeats counts and digest:
- * what is restored has been proved to be what was captured.
+ * The captured data is never overwritten, so the snapshot stays consistent while later entries are
+ * applied. The footer repeats the counts and the digest, which a restore verifies.
  */
 const ROWS_PER_CHUNK = 4_096;
 
@@ -43,7 +43,7 @@ interface Header {
   readonly term: Term;
   readonly version: number;
   readonly clock: Pick<LogClock, 'time' | 'age' | 'term' | 'monotonic'>;
-  /** When all leases were last given their full time. */
+  /** The time at which all leases were last restored to their full TTL. */
   readonly granted: LeaseSchedule['granted'];
   readonly forgotten: ForgottenImage;
   readonly settings: MachineSettings;
@@ -64,7 +64,7 @@ const headerOf = ({ records, remembered, clock, kinds, ...state }: MachineState)
   forgotten: remembered.forgotten.image(),
 });
 
-/** Of all that replicas must have in common, but for what the outcomes of commands said. */
+/** Returns the digest of all replicated state except the contents of stored command outcomes. */
 export function stateDigest(state: MachineState): string {
   const { records, remembered } = state;
   const digest = records.digest();
@@ -85,7 +85,7 @@ export function captureState(state: MachineState): StateImage {
   let isReleased = false;
   return {
     index: state.index,
-    // A record or an outcome in full has about as many bytes as an entry, a row a quarter.
+    // A record or a full outcome is about as large as a log entry, and a row a quarter of that.
     entriesWorth: held.remembered.reduce(
       (sum, { count, full }) => sum + full + (count >> 2),
       held.records.count,
@@ -135,20 +135,23 @@ async function* chunksOf({
 
 interface NamesLine {
   readonly count: number;
-  /** By number; null for one that no record bears. */
+  /** Kind and namespace pairs by number. Null for a number that no record uses. */
   readonly names: readonly (RecordName | null)[];
 }
 
 interface CommandsLine {
   readonly count: number;
-  /** How many of the newest are kept in full. */
+  /** Number of newest commands whose full outcome is kept. */
   readonly full: number;
   readonly reasons: readonly Reason[];
-  /** Absent for the first, which is there always. */
+  /** Number of the deduplication queue. Absent for queue 0, which is always written. */
   readonly account?: number;
 }
 
-/** Fills an empty state. Throws when the image is damaged, incomplete or of a newer program. */
+/**
+ * Restores a snapshot into an empty state. Throws if the snapshot is damaged, incomplete or from a
+ * newer release.
+ */
 export async function restoreState(
   state: MachineState,
   meta: SnapshotMeta,
@@ -223,7 +226,7 @@ async function readBlocks(
   invariant(records.size === count, 'an image holds as many records as it says');
 }
 
-/** What a line says behind the letter that it begins with. */
+/** Parses the JSON of a snapshot line after checking the letter that tags the line. */
 function contentOf<Content>(letter: string, line: string): Content {
   invariant(line.startsWith(letter), 'the parts of an image follow each other in their order');
   return JSON.parse(line.slice(1)) as Content;

@@ -5,27 +5,27 @@ import type { MachineSettings } from '../machine-settings.js';
 import type { RecordStore } from '../records/record-store.js';
 import type { RememberedCommands } from '../deduplication/remembered-commands.js';
 
-/** Everything that a partition's replicas must have in common, and its image holds. */
+/** The replicated state of a user partition, which is also the content of its snapshots. */
 export interface MachineState {
-  /** Of the newest entry applied. */
+  /** Index of the last applied entry. */
   index: LogIndex;
   term: Term;
-  /** The highest feature level of its entries: see `feature-level.ts`. */
+  /** The highest feature level among the applied entries. See `feature-level.ts`. */
   level: number;
   /**
-   * Of the newest change of any record: each counts one on, so that no record ever has the same
-   * version twice, also when it is removed and created again.
+   * Version of the latest change to any record. Every change increments it, so a record never has
+   * the same version twice, even if it is removed and created again.
    */
   version: number;
   readonly clock: LogClock;
   settings: MachineSettings;
-  /** In force from the entry on that brought them. */
+  /** The active kinds. A change takes effect at the log entry that carries it. */
   kinds: AppliedKinds;
   readonly records: RecordStore;
   readonly remembered: RememberedCommands;
 }
 
-/** Takes up what a step in the kinds (`KindsChange`, as JSON) brings. */
+/** Applies a `KindsChange`, given as JSON, to the partition's kinds and record store. */
 export function takeUp(state: MachineState, step: string): void {
   state.kinds = state.kinds.after(step);
   state.records.take(state.kinds.registry);

@@ -1,26 +1,28 @@
 import { sameContent } from '@metad/eventsourcing';
 import type { SystemState } from './system-state.js';
 
-/** What a node's program has otherwise than `metad` itself, by kind; see `ProgramKinds`. */
+/** Fingerprints, by kind name, of the kinds in which a node's binary differs from stock metad. */
 export type RulesFingerprint = Readonly<Record<string, string>>;
 
-/** By which rules the cluster decides. */
+/** The rules that the cluster uses to decide commands, and the members whose rules differ. */
 export interface AgreedRules {
   readonly agreed: RulesFingerprint;
-  /** Members whose programs have others, by name: they decide nothing. */
+  /** Fingerprints of the members whose rules differ, by node name. These members decide nothing. */
   readonly others: Readonly<Record<string, RulesFingerprint>>;
 }
 
-/** A cluster begins with the built-in kinds alone. */
+/** The default active rules: only the built-in kinds, on every member. */
 export const BUILT_IN_RULES: AgreedRules = { agreed: {}, others: {} };
 
-/** Of a cluster whose first program has these; nothing where they are the usual ones. */
+/**
+ * Returns a new cluster's `rules` field for a binary's fingerprint, or no field for stock metad.
+ */
 export const agreedFrom = (own: RulesFingerprint = {}): Pick<SystemState, 'rules'> =>
   Object.keys(own).length === 0 ? {} : { rules: { agreed: own, others: {} } };
 
 /**
- * What the cluster agrees on once `node` has said which rules it has: those that more than half of
- * its members have, and until there are such, those from before.
+ * Returns the active rules after `node` has reported its fingerprint. The reported rules become
+ * active once more than half of the members have them. Until then, the previous rules stay active.
  */
 export function agreeOnRules(
   { members, rules = BUILT_IN_RULES }: Pick<SystemState, 'members' | 'rules'>,

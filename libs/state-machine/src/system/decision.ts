@@ -1,6 +1,6 @@
 import type { SystemCommand, SystemResult, SystemState } from './system-state.js';
 
-/** The state after a system command, or why it is refused. */
+/** The result of deciding a system command: either the new state or a rejection. */
 export type SystemDecision =
   | { readonly state: SystemState; readonly refusal: null }
   | { readonly state: null; readonly refusal: SystemResult & { accepted: false } };

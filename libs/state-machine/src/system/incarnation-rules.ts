@@ -2,13 +2,13 @@ import { becomes, refuse, type CommandOf, type SystemDecision } from './decision
 import { agreedFrom } from './agreed-rules.js';
 import type { Member, SystemState } from './system-state.js';
 
-/** A disk that has missed more restores than this no longer recognizes the cluster. */
+/** Number of former incarnations kept. A disk from an older one does not recognise the cluster. */
 const formerMax = 64;
 
 /**
- * The history goes on from here in another way than it once did: a backup was restored, or the
- * majority was given up. The disks that hold all there is are the only ones that count; every other
- * one is forgotten, and its node may come back with an empty one.
+ * Starts a new incarnation of the cluster after a restore or a forced recovery from a lost
+ * majority. Only the disks listed in the command, which hold all the data, remain members. Every
+ * other disk is retired, and its node may rejoin with an empty disk.
  */
 export function beginIncarnation(
   state: SystemState,
@@ -23,7 +23,8 @@ export function beginIncarnation(
     return refuse('level-never-falls', `the feature level is ${state.featureLevel} already`);
   }
   const names = [...new Set([...Object.keys(disks), ...expected])].sort();
-  // Under another name it is a copy: what belongs to the original, its tables say, stays its own.
+  // A new cluster id makes this cluster a copy, which must not claim the original's history or its
+  // projection tables.
   const isCopy = clusterId !== state.clusterId;
   const former = [...(state.former ?? []), from].slice(-formerMax);
   return becomes({
@@ -40,7 +41,7 @@ export function beginIncarnation(
   });
 }
 
-/** By node, the disk that it had last, unless that one stays. */
+/** Returns the retired disks by node name: each node's last disk, unless it is in `staying`. */
 function forgottenBy(
   { members, forgotten }: SystemState,
   staying: readonly string[],

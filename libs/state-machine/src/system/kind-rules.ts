@@ -15,23 +15,23 @@ import {
 
 const kindsMax = 200;
 
-/** What can be done with the kinds that applications bring. */
+/** A command that creates, changes or removes a dynamic kind. */
 export type KindCommand =
   | { readonly type: 'ApplyKind'; readonly written: Written }
   | { readonly type: 'RemoveKind'; readonly kind: string; readonly withRecords: boolean }
   | {
-      /** Every partition has said whether its records allow what the kind is to become. */
+      /** Ends a pending kind change once every partition has checked its records against it. */
       readonly type: 'SettleKind';
       readonly kind: string;
-      /** In which the change began. */
+      /** Generation of the kinds in which the pending change began. */
       readonly generation: number;
-      /** Null: it comes about. */
+      /** The reason why the change is rejected, or null if the change takes effect. */
       readonly refused: RefusedChange | null;
     };
 
 /**
- * The kinds after a command about them; the same object where it changes nothing. Throws why it is
- * refused. Pure.
+ * Returns the dynamic kinds after a kind command, or the same object if nothing changes. Throws if
+ * the command is rejected. Has no side effects.
  */
 export function decideKinds(state: AppliedKinds, command: KindCommand): KindsState {
   switch (command.type) {
@@ -74,7 +74,7 @@ function applyKind(state: AppliedKinds, { written }: CommandOf<'ApplyKind'>): Ki
     : becomes(state, { kind, written, since, generation });
 }
 
-/** What belongs to records that end by themselves would stay. */
+/** Rejects a TTL on a parent kind, because expiring a parent would orphan its child records. */
 function endingFaults(
   { kind, ttl }: KindDeclaration,
   others: readonly KindDeclaration[],
@@ -108,7 +108,7 @@ function removeKind(
   return becomes(state, withRecords ? { ...going, withRecords } : going);
 }
 
-/** Ends a change that was prepared: of the generation in which it began, and no other. */
+/** Commits or rejects a kind's pending change, but only if it began in the given generation. */
 function settleKind(
   state: KindsState,
   { kind, generation: begun, refused }: CommandOf<'SettleKind'>,

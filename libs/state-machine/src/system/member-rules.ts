@@ -2,10 +2,10 @@ import { agreeOnRules } from './agreed-rules.js';
 import { becomes, refuse, type CommandOf, type SystemDecision } from './decision.js';
 import type { Member, SystemState } from './system-state.js';
 
-// Nodes come and go in steps, each of which may be proposed again by a leader that does not know of
-// the first time. A name has one disk at a time, and a disk that was forgotten never speaks again.
+// Nodes join and leave in steps. Each step is idempotent, because a new leader may propose it
+// again. A node name has one disk at a time, and a retired disk is never accepted again.
 
-/** Its replicas count, or will. */
+/** Returns true if the member has joined and is not leaving, so that it should hold replicas. */
 export const isPresent = ({ disk, leaving }: Member): boolean =>
   disk !== null && leaving === undefined;
 
@@ -103,7 +103,7 @@ function withMember(state: SystemState, member: Member): SystemState {
   return { ...state, members: [...members, member].sort((a, b) => (a.node < b.node ? -1 : 1)) };
 }
 
-/** Without the wishes that name the node: they can no longer be met. */
+/** Removes the pinned voter sets that include the node, because they can no longer be satisfied. */
 function unpinned(state: SystemState, node: string): SystemState {
   const { pinned } = state;
   if (pinned === undefined) return state;

@@ -3,7 +3,7 @@ import type { ConfState } from '@metad/raft';
 import { wantedReplicas } from './placement.js';
 import type { Member, SystemState } from './system-state.js';
 
-/** Of one partition: who votes, who learns, and who has yet to be given a vote. */
+/** The voters and learners of one partition, and the nodes that have yet to become voters. */
 export type Standing = Readonly<Record<'votes' | 'learns' | 'toVote', readonly NodeName[]>>;
 
 export function standingIn(state: SystemState, of: PartitionId, now: ConfState | null): Standing {
@@ -12,7 +12,7 @@ export function standingIn(state: SystemState, of: PartitionId, now: ConfState |
   return { votes, learns, toVote };
 }
 
-/** A member as operators see it, with the number of partitions in which it does what. */
+/** Describes a member for operators, with the number of partitions in which it has each role. */
 export function describeMember(
   { node, disk, zone, leaving }: Member,
   standings: readonly Standing[],
@@ -34,8 +34,8 @@ export function describeMember(
 }
 
 /**
- * Whether too few are alive of those who should vote, or of those who do: without a majority of
- * these, nobody can be given their votes.
+ * Returns true if a partition lacks a live majority among its desired voters or among its current
+ * voters. Without a majority of the current voters, their votes cannot be reassigned.
  */
 export function lacksMajority(
   state: SystemState,

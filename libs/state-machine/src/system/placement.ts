@@ -4,7 +4,7 @@ import type { Beginning, Disks, WantedReplicas } from '@metad/raft';
 import { isPresent } from './member-rules.js';
 import type { SystemState } from './system-state.js';
 
-/** Who held a partition when the cluster began: where its log goes on from, on every node. */
+/** Returns a partition's replicas at bootstrap, the configuration from which every log starts. */
 export function firstReplicas(
   { disks }: Pick<Beginning, 'disks'>,
   of: PartitionId,
@@ -13,7 +13,7 @@ export function firstReplicas(
   return divided(places, chooseVoters(of, places));
 }
 
-/** Who should hold a partition. Its own log says who does. */
+/** Returns the desired replicas of a partition. The partition's own log has the actual ones. */
 export function wantedReplicas({ members, pinned }: SystemState, of: PartitionId): WantedReplicas {
   const places = members
     .filter(isPresent)
@@ -26,6 +26,8 @@ function divided(places: readonly Place[], voters: readonly NodeName[]): WantedR
   return { voters, learners: names.filter((name) => !voters.includes(name)) };
 }
 
-/** Whose votes and acknowledgements count, also while they are being taken out. */
+/**
+ * Returns, by node, the disks whose votes and acknowledgements count, including leaving members.
+ */
 export const disksOf = ({ members }: Pick<SystemState, 'members'>): Disks =>
   Object.fromEntries(members.flatMap(({ node, disk }) => (disk === null ? [] : [[node, disk]])));

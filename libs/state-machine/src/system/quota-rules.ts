@@ -3,16 +3,16 @@ import { QUOTAS_LEVEL } from '../feature-level.js';
 import { becomes, refuse, type CommandOf, type SystemDecision } from './decision.js';
 import type { SystemState } from './system-state.js';
 
-/** Of which something is stated, the entry for all of them included. */
+/** Maximum number of namespaces with a quota override, including the `*` entry. */
 const namespacesMax = 1_000;
 
-/** Instead of a namespace: what holds for each that has nothing of its own. */
+/** Wildcard namespace whose quota is the default for every namespace. */
 export const EVERY_NAMESPACE = '*';
 
-/** What an operator has said, by namespace; what it leaves out is as for every namespace. */
+/** Quota overrides set by operators, by namespace. Omitted fields use the default quota. */
 export type StatedQuotas = Readonly<Record<string, Partial<NamespaceQuota>>>;
 
-/** Fields that are left out stay as they are; null takes back all that was stated. */
+/** Updates a namespace's quota override. Omitted fields are kept; null removes the override. */
 export function setQuota(state: SystemState, command: CommandOf<'SetQuota'>): SystemDecision {
   const { namespace, quota } = command;
   if (state.featureLevel < QUOTAS_LEVEL) {
@@ -30,7 +30,7 @@ export function setQuota(state: SystemState, command: CommandOf<'SetQuota'>): Sy
   return becomes({ ...others, ...(stated.size > 0 && { quotas: Object.fromEntries(stated) }) });
 }
 
-/** What holds for every namespace, and for each with something of its own. */
+/** Returns the default quota and the effective quota of each namespace that has an override. */
 export function quotasIn({ quotas = {} }: Pick<SystemState, 'quotas'>): {
   readonly usual: NamespaceQuota;
   readonly own: ReadonlyMap<string, NamespaceQuota>;

@@ -10,8 +10,8 @@ import { decideSystem } from './system-rules.js';
 import type { SystemCommand, SystemResult, SystemState } from './system-state.js';
 
 /**
- * The state machine of partition 0. Its state is small and changes rarely, so it is one immutable
- * object, replaced by every command that changes it; the image is its JSON.
+ * The state machine of partition 0. The state is small and rarely changes, so it is one immutable
+ * object that each change replaces. A snapshot is that object as JSON.
  */
 export class SystemMachine extends ComparedMachine implements StateMachine {
   readonly isUrgent = true;
@@ -19,23 +19,23 @@ export class SystemMachine extends ComparedMachine implements StateMachine {
   private time = 0 as LogTime;
   private current: SystemState | null = null;
 
-  /** `onChange` is called after every change, also when an image took the state's place. */
+  /** `onChange` is called after every state change, including the restore of a snapshot. */
   constructor(
     private readonly onChange: (state: SystemState) => void,
-    /** Feature levels that the program knows. */
+    /** The feature levels that this binary supports. */
     readonly levels = FEATURE_LEVELS,
   ) {
     super();
   }
 
-  /** Another one that goes on from here by itself. */
+  /** Returns an independent copy of this state machine, without the `onChange` listener. */
   copy(): SystemMachine {
     const copy = new SystemMachine(() => undefined, this.levels);
     [copy.index, copy.time, copy.current] = [this.index, this.time, this.current];
     return copy;
   }
 
-  /** Null until the cluster's beginning is applied here. */
+  /** Returns the system state, or null until this replica has applied the cluster's bootstrap. */
   state(): SystemState | null {
     return this.current;
   }
@@ -48,14 +48,14 @@ export class SystemMachine extends ComparedMachine implements StateMachine {
     return this.time;
   }
 
-  /** Equal on two replicas that applied the same index. */
+  /** Returns the digest of the system state. Replicas at the same index agree on it. */
   digest(): string {
     const digest = new Digest();
     digest.add(hashContent(this.current));
     return digest.toString();
   }
 
-  /** Returns a `SystemResult` for a command, else undefined. */
+  /** Applies an entry. Returns a `SystemResult` for a system command, and otherwise undefined. */
   apply(entry: Entry, _attachment: unknown): SystemResult | undefined {
     invariant(entry.index === this.index + 1, 'entries are applied in order, each once');
     if (entry.kind !== 'command') {
@@ -112,7 +112,7 @@ export class SystemMachine extends ComparedMachine implements StateMachine {
 }
 
 interface SystemImage {
-  /** In force when it was made: it has the format of that level. */
+  /** Feature level that was active when the snapshot was taken, which determines its format. */
   readonly level: number;
   readonly index: LogIndex;
   readonly time: LogTime;

@@ -13,7 +13,7 @@ import {
 import { setQuota } from './quota-rules.js';
 import type { Member, SystemCommand, SystemState } from './system-state.js';
 
-/** Pure. */
+/** Returns the system state after a command, or a rejection. Has no side effects. */
 export function decideSystem(state: SystemState | null, command: SystemCommand): SystemDecision {
   if (command.type === 'InitCluster') return initCluster(state, command);
   if (state === null) return refuse('cluster-exists', 'this cluster has not begun yet');
@@ -43,7 +43,7 @@ export function decideSystem(state: SystemState | null, command: SystemCommand):
   }
 }
 
-/** Two changes made from the same kinds cannot both win. */
+/** Applies a change to the kinds only at the expected generation, so one of two rivals fails. */
 function changeKinds(state: SystemState, command: CommandOf<'ChangeKinds'>): SystemDecision {
   const { from, step } = command;
   const { generation } = state.kinds;
@@ -73,10 +73,13 @@ function raiseLevel(
   return becomes({ ...state, featureLevel: level, levelKnownBy: knownBy });
 }
 
-/** The feature level from which on partition 0 knows of backups. */
+/** First feature level at which partition 0 records backups. */
 export const BACKUPS_LEVEL = 2;
 
-/** When the newest backup ends; 0: there is none; null: nobody can know, at this level. */
+/**
+ * Returns the time up to which the newest backup is complete, 0 if there is no backup, or null if
+ * the feature level does not record backups.
+ */
 export const newestBackup = (
   state: Pick<SystemState, 'featureLevel' | 'backedUpUntil'> | null,
 ): number | null =>

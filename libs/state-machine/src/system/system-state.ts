@@ -4,55 +4,57 @@ import type { NamespaceQuota } from '../checks/namespace-quota.js';
 import type { AgreedRules, RulesFingerprint } from './agreed-rules.js';
 import type { StatedQuotas } from './quota-rules.js';
 
-/** What partition 0 replicates: what every node must agree on before anything else. Plain JSON. */
+/** The cluster-wide state that partition 0 replicates to every node. It is plain JSON. */
 export interface SystemState {
   readonly clusterId: string;
-  /** Names this cluster's history; changed by a restore or a forced recovery. */
+  /** Identifies this cluster's history. A restore or a forced recovery changes the identifier. */
   readonly incarnation: string;
-  /** Incarnations that this one goes back to, the newest last. Absent while there are none. */
+  /** The cluster's earlier incarnations, newest last. Absent if there are none. */
   readonly former?: readonly string[];
-  /** Gates new rules and entry formats: see `feature-level.ts`. */
+  /** The active feature level, which enables new rules and formats. See `feature-level.ts`. */
   readonly featureLevel: number;
-  /** A program that knows it; absent at the level that the cluster began with. */
+  /** Version of a release that supports `featureLevel`. Absent until the level is first raised. */
   readonly levelKnownBy?: string;
-  /** The same for ever: the log of each partition goes on from there. */
+  /** The bootstrap configuration, from which the log of each partition starts. */
   readonly began: Beginning;
-  /** Sorted by name. */
+  /** The cluster's members, sorted by node name. */
   readonly members: readonly Member[];
-  /** By node: the disk that it had last and has no more. It never speaks again. */
+  /** The last retired disk of each node. A retired disk is never accepted again. */
   readonly forgotten?: Disks;
-  /** By partition: who shall vote in it, where an operator has said so. */
+  /** The voters that an operator has pinned, by partition. */
   readonly pinned?: Readonly<Record<string, readonly string[]>>;
   /**
-   * Of the newest backup: all that was committed up to then is in it; milliseconds since 1970. From
-   * `BACKUPS_LEVEL` on; absent while there is none of this incarnation.
+   * Time, in milliseconds since the epoch, up to which the newest backup contains every commit.
+   * Absent below `BACKUPS_LEVEL` and while this incarnation has no backup.
    */
   readonly backedUpUntil?: number;
-  /** What operators have stated, from feature level 2 on; absent while that is nothing. */
+  /** Quota overrides set by operators, from feature level 2 on. Absent if there are none. */
   readonly quotas?: StatedQuotas;
-  /** What applications have applied; each user partition takes it up through its own log. */
+  /** The dynamic kinds. Each user partition adopts changes to them through its own log. */
   readonly kinds: KindsState;
-  /** Absent while all members have the built-in kinds and no others. */
+  /** The cluster's active rules. Absent while all members have only the built-in kinds. */
   readonly rules?: AgreedRules;
 }
 
 /** A node that belongs to the cluster: it has a replica of every partition. */
 export interface Member {
   readonly node: string;
-  /** The only one that speaks for the name. Null until the node has come, with an empty one. */
+  /**
+   * Id of the only disk accepted for this node name. Null until the node joins with an empty disk.
+   */
   readonly disk: string | null;
-  /** What fails together with it, as the node says. */
+  /** The failure domain that the node has reported. */
   readonly zone?: string;
-  /** It is being taken out of all partitions: for good, or to come back with an empty disk. */
+  /** Set while the member is removed from all partitions, permanently or to replace its disk. */
   readonly leaving?: 'forGood' | 'toReturn';
 }
 
-/** Commands of partition 0. Each may be proposed twice: the second changes nothing. */
+/** Commands of partition 0. Each is idempotent: proposing it a second time changes nothing. */
 export type SystemCommand =
   | {
-      /** The leader has decided what becomes of the kinds: its program knows what they mean. */
+      /** Stores a change to the dynamic kinds. The leader has already validated the change. */
       readonly type: 'ChangeKinds';
-      /** Generation of the kinds that the step begins at. */
+      /** Generation of the kinds on which the change is based. */
       readonly from: number;
       readonly step: KindsChange;
     }
@@ -61,20 +63,20 @@ export type SystemCommand =
       readonly clusterId: string;
       readonly incarnation: string;
       readonly began: Beginning;
-      /** 1 when absent. */
+      /** Initial feature level of the cluster. Defaults to 1. */
       readonly featureLevel?: number;
-      /** What the nodes' programs have beside the built-in kinds; nothing when absent. */
+      /** Fingerprints of the custom kinds in the nodes' binaries. Absent if there are none. */
       readonly rules?: RulesFingerprint;
     }
-  /** A node of this name may come. */
+  /** Allows a node with this name to join the cluster. */
   | { readonly type: 'ExpectMember'; readonly node: string }
-  /** It has come, with an empty disk. */
+  /** Admits an expected node that has joined with an empty disk. */
   | { readonly type: 'AdmitDisk'; readonly node: string; readonly disk: string }
-  /** Its replicas are taken away. */
+  /** Starts removing a member's replicas from all partitions. */
   | { readonly type: 'DismissMember'; readonly node: string; readonly returns: boolean }
-  /** No partition counts on it any more: its disk speaks for nobody from now on. */
+  /** Retires a leaving member's disk once no partition depends on it. */
   | { readonly type: 'ForgetDisk'; readonly node: string; readonly disk: string }
-  /** Who shall vote in a partition; null: as many as usual, spread over the zones. */
+  /** Pins a partition's voters. Null restores the default number, spread over the zones. */
   | {
       readonly type: 'PinVoters';
       readonly partition: number;
@@ -83,19 +85,19 @@ export type SystemCommand =
   | {
       readonly type: 'RaiseFeatureLevel';
       readonly level: number;
-      /** A program that knows it: what a node needs whose own does not. */
+      /** Version of a release that supports the level, to which older nodes must be upgraded. */
       readonly knownBy: string;
     }
-  /** A node says which rules its program has, and where it stands. */
+  /** Records the rules fingerprint and the zone that a node reports. */
   | {
       readonly type: 'SetRules';
       readonly node: string;
       readonly rules: RulesFingerprint;
       readonly zone?: string;
     }
-  /** A backup was made, or gone on with. */
+  /** Records that a backup was created or extended up to the time `until`. */
   | { readonly type: 'NoteBackup'; readonly until: number }
-  /** What a namespace may take, or every one (`EVERY_NAMESPACE`); null: nothing special. */
+  /** Sets the quota of one namespace, or of all (`EVERY_NAMESPACE`). Null removes the override. */
   | {
       readonly type: 'SetQuota';
       readonly namespace: string;
@@ -106,14 +108,14 @@ export type SystemCommand =
       /** The incarnation that ends. */
       readonly from: string;
       readonly incarnation: string;
-      /** Another one than before makes it a copy, which has no part in the original's past. */
+      /** Cluster id of the new incarnation. A changed id makes a copy that shares no history. */
       readonly clusterId: string;
-      /** Of the nodes that hold all there is. */
+      /** Disks of the nodes that hold all the data of the new incarnation. */
       readonly disks: Disks;
-      /** Nodes that may come, each with an empty disk. */
+      /** Nodes that may join later, each with an empty disk. */
       readonly expected: readonly string[];
       readonly featureLevel: number;
-      /** The newest that some partition has taken up, where partition 0 does not know them. */
+      /** The newest kinds that any partition has applied, if partition 0 does not have them. */
       readonly kinds?: KindsState;
       readonly rules?: RulesFingerprint;
     };

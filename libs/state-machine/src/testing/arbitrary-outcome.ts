@@ -19,7 +19,7 @@ const lease: fc.Arbitrary<Lease> = fc.record({
   shownEnd: time,
 });
 
-/** Records, also with values and keys that no client could send. */
+/** Generates random records, including values and keys that no client could send. */
 export const records: fc.Arbitrary<StoredRecord> = fc.record({
   kind: fc.constantFrom(...KINDS.kinds.map(({ kind }) => kind)),
   namespace: fc.constantFrom('prod', 'a_b-C'),
@@ -35,7 +35,7 @@ export const records: fc.Arbitrary<StoredRecord> = fc.record({
   index,
 });
 
-/** Half of them hold the event's data as their record's value, as most do. */
+/** Generates random accepted outcomes. In half, the record's value is the last event's data. */
 export const outcomes: fc.Arbitrary<Accepted> = fc
   .record({
     changed: fc.boolean(),

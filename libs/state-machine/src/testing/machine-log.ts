@@ -11,7 +11,7 @@ import { PartitionMachine } from '../partition-machine.js';
 import { misfitsOf } from '../records/misfits.js';
 import { decideKinds, type KindCommand } from '../system/kind-rules.js';
 
-/** A command as a test states it: the rest of the envelope is filled in. */
+/** Optional envelope fields of a test command. Omitted fields get defaults. */
 export interface Sent extends Partial<Omit<CommandRequest, 'data'>> {
   readonly namespace?: string;
   readonly level?: number;
@@ -19,8 +19,8 @@ export interface Sent extends Partial<Omit<CommandRequest, 'data'>> {
 }
 
 /**
- * One machine under a log that the test writes: commits entries as a leader would, and keeps them,
- * so that any other machine can be fed the same log.
+ * Test harness that drives one state machine. It commits entries as a leader would and keeps them,
+ * so that other state machines can replay the same log.
  */
 export class MachineLog {
   readonly entries: Entry[] = [];
@@ -28,7 +28,7 @@ export class MachineLog {
   readonly machine: PartitionMachine;
   /** The leader's monotonic clock, in milliseconds. */
   now = 1_000_000;
-  /** How far its wall clock is from that. */
+  /** Offset of the leader's wall clock from its monotonic clock, in milliseconds. */
   wallOffset = 0;
   term: Term = term(1);
   private nextId = 1;
@@ -48,7 +48,7 @@ export class MachineLog {
     return this.commit(bytes) as ApplyResult;
   }
 
-  /** Proposes the end of every lease that is over, as the leader does on its beat. */
+  /** Commits the expiry of every lease that is due, as the leader does periodically. */
   expire(): number {
     const due = this.machine.takeDueExpiries(this.term, this.now, 1_000, 1);
     const records = due.map(({ kind, namespace, key, version }) => {
@@ -71,8 +71,8 @@ export class MachineLog {
   }
 
   /**
-   * Changes the applied kinds as partition 0 would, and has this partition take them up. Throws why
-   * the command is refused. A change that has to be prepared is settled by `settleKinds`.
+   * Decides a kind command as partition 0 would and applies the result to this partition. Throws if
+   * the command is rejected. Call `settleKinds` to finish a change that stays pending.
    */
   kinds(command: KindCommand): void {
     const after = decideKinds(this.machine.kinds, command);
@@ -80,7 +80,7 @@ export class MachineLog {
     this.commit(encodeEntry('kinds', this.stamp(), step));
   }
 
-  /** Ends the changes that are prepared: they come about where no record stands in the way. */
+  /** Finishes the pending kind changes. Each takes effect unless an existing record violates it. */
   settleKinds(): void {
     for (const { kind, next, generation } of this.machine.kinds.applied) {
       const definition = this.machine.kinds.registry.kind(kind);
@@ -94,13 +94,13 @@ export class MachineLog {
     }
   }
 
-  /** Another node leads: its term begins with a no-op. */
+  /** Simulates a leader change: starts a new term with a no-op entry. */
   elect(): void {
     this.term = term(this.term + 1);
     this.append({ kind: 'noop', data: new Uint8Array() });
   }
 
-  /** What the leader's clocks say now. */
+  /** Returns an entry stamp with the leader's current clock readings. */
   stamp(level = 1): EntryStamp {
     return { time: logTime(this.now + this.wallOffset), monotonic: this.now, level };
   }
@@ -109,20 +109,20 @@ export class MachineLog {
     return this.append({ kind: 'command', data });
   }
 
-  /** Of version 4, which does not tell when it was made. */
+  /** Returns a new command id. It is a UUIDv4, so it carries no timestamp. */
   freshId(): string {
     const id = (this.nextId++).toString(16).padStart(12, '0');
     return `00000000-0000-4000-8000-${id}`;
   }
 
-  /** A machine that has applied this log up to `until`. */
+  /** Returns a new state machine that has applied this log up to index `until`. */
   replay(until: LogIndex = logIndex(this.entries.length)): PartitionMachine {
     const machine = this.newMachine(() => undefined);
     for (const entry of this.entries.slice(0, until)) machine.apply(entry, undefined);
     return machine;
   }
 
-  /** A machine restored from an image of `source`. */
+  /** Returns a new state machine restored from a snapshot of `source`. */
   async restored(source: PartitionMachine = this.machine): Promise<PartitionMachine> {
     const machine = this.newMachine(() => undefined);
     const image = source.capture();

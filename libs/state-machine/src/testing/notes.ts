@@ -14,7 +14,7 @@ const note = defineKind({
   events: { NoteTaken: 'rule' },
 });
 
-/** A rule that becomes stricter with level 2: names are no longer than three characters. */
+/** A decider that becomes stricter at feature level 2, where ids have at most three characters. */
 const stricter: Decider = {
   decide(_state, command, { level }) {
     const data = command.data as { readonly id: string };
@@ -24,7 +24,7 @@ const stricter: Decider = {
   evolve: (_value, { data }) => data,
 };
 
-/** The kinds of a release that knows the next feature level. */
+/** The kinds of a simulated next release, which supports one more feature level. */
 export const NEXT_KINDS = new KindRegistry([
   kindOf(note, {
     commands: [
@@ -44,7 +44,7 @@ export const NEXT_KINDS = new KindRegistry([
   }),
 ]);
 
-/** The levels that it knows. */
+/** The feature levels that the simulated next release supports. */
 export const NEXT_LEVELS = ['notes', 'short notes'];
-/** Those that the release before knows. */
+/** The feature levels that the simulated previous release supports. */
 export const LAST_LEVELS = ['notes'];

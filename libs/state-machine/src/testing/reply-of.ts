@@ -5,16 +5,16 @@ import type { ApplyResult } from '../outcome.js';
 
 const SCOPE = { incarnation: 'c7f3', partition: partitionId(1) };
 
-/** What the client of an accepted command sees; throws what it sees otherwise. */
+/** Returns the reply that a client receives. Throws the client's error for a rejected command. */
 export const replyOf = (result: ApplyResult): CommandReply => toCommandReply(result, SCOPE);
 
-/** The same as the text that is sent. */
+/** Returns the reply to an accepted command as the JSON text that is sent to the client. */
 export function textOf({ outcome, duplicate }: ApplyResult): string {
   if (!outcome.accepted) throw new Error(`was refused: ${JSON.stringify(outcome)}`);
   return replyText(outcome, duplicate, SCOPE);
 }
 
-/** The error that the client of a refused command sees. */
+/** Returns the error that a client receives for a rejected command. */
 export function errorOf(result: ApplyResult): MetadError {
   try {
     replyOf(result);
