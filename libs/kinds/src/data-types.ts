@@ -27,7 +27,7 @@ type FieldsOf<K extends KindDeclaration> = K['fields'];
 type Optional<K extends KindDeclaration> = {
   [N in keyof FieldsOf<K>]: FieldsOf<K>[N] extends { readonly optional: true } ? N : never;
 }[keyof FieldsOf<K>];
-/** Names of fields that a record has even if no command has named them. */
+/** Names of the fields that default to an empty value: labels and lists. */
 type Defaulted<K extends KindDeclaration> = {
   [N in keyof FieldsOf<K>]: FieldsOf<K>[N] extends { readonly type: 'labels' | 'list' } ? N : never;
 }[keyof FieldsOf<K>];
@@ -41,7 +41,7 @@ type TtlOf<K extends KindDeclaration> = K extends { readonly ttl: true }
     ? Partial<Ttl>
     : unknown;
 
-/** The fields that name a record. */
+/** Type of the key fields of a record of kind `K`. */
 export type KeyOf<K extends KindDeclaration> = {
   readonly [N in K['key'][number]]: N extends NumberedOf<K> ? number : string;
 };
@@ -49,14 +49,14 @@ type NumberedOf<K extends KindDeclaration> = K extends { readonly numbered: infe
   ? keyof N
   : never;
 
-/** The data of a record. */
+/** Type of the data in a record of kind `K`. */
 export type RecordDataOf<K extends KindDeclaration> = Flat<
   KeyOf<K> & {
     readonly [N in Exclude<keyof FieldsOf<K>, Optional<K>>]: ValueOf<FieldsOf<K>[N]>;
   } & { readonly [N in Optional<K>]?: ValueOf<FieldsOf<K>[N]> } & TtlOf<K>
 >;
 
-/** The data of the command that states a record. */
+/** Type of the data of a `put` command, which replaces a whole record. */
 export type PutDataOf<K extends KindDeclaration> = Flat<
   KeyOf<K> & {
     readonly [N in Exclude<keyof FieldsOf<K>, Optional<K> | Defaulted<K>>]: ValueOf<FieldsOf<K>[N]>;
@@ -67,19 +67,21 @@ export type PutDataOf<K extends KindDeclaration> = Flat<
 
 type Patch<T> = T extends Labels ? { readonly [N in keyof T]: T[N] | null } : T;
 
-/** The same for one that changes only what it names: null removes. */
+/** Type of the data of a `merge` command, which changes only the given fields. Null removes one. */
 type MergeDataOf<K extends KindDeclaration> = Flat<
   Omit<PutDataOf<K>, Optional<K> | Defaulted<K>> & {
     readonly [N in Optional<K> | Defaulted<K>]?: Patch<ValueOf<FieldsOf<K>[N]>> | null;
   }
 >;
 
-/** The same for a record that exists. */
+/**
+ * Type of the data of a `patch` command, which updates an existing record and needs only its key.
+ */
 type PatchDataOf<K extends KindDeclaration> = Flat<
   KeyOf<K> & Partial<Omit<MergeDataOf<K>, K['key'][number]>>
 >;
 
-/** A time to live that is left out stays as it is; null makes the ownership endless. */
+/** Optional TTL of an ownership. If omitted, the TTL is unchanged; null means it never expires. */
 interface MayEnd {
   readonly ttlMs?: number | null;
 }
@@ -95,7 +97,7 @@ interface Verbs<K extends KindDeclaration> {
   rule: never;
 }
 
-/** The data of each command that is declared, by name. */
+/** Maps the name of each declared command of a kind to the type of its data. */
 export type CommandsOf<K extends KindDeclaration> = {
   [C in keyof K['commands'] as K['commands'][C] extends 'rule' ? never : C]: Flat<
     Verbs<K>[K['commands'][C] & CommandVerb]
@@ -106,7 +108,7 @@ interface Owned {
   readonly owner: string;
 }
 
-/** What an event carries, by what it says of the record. */
+/** Maps each event effect to the type of the data that such an event carries. */
 interface Effects<K extends KindDeclaration> {
   put: RecordDataOf<K>;
   delete: KeyOf<K>;
@@ -119,14 +121,14 @@ interface Effects<K extends KindDeclaration> {
   rule: never;
 }
 
-/** The data of each event that is declared, by name. */
+/** Maps the name of each declared event of a kind to the type of its data. */
 export type EventsOf<K extends KindDeclaration> = {
   [E in keyof K['events'] as K['events'][E] extends 'rule' ? never : E]: Flat<
     Effects<K>[K['events'][E] & EventEffect]
   >;
 };
 
-/** Labels and lists are searched by one of them: `label`, `tag`. */
+/** Drops a trailing `s`, because filters on labels and lists are singular: `label`, `tag`. */
 type Singular<N> = N extends `${infer One}s` ? One : N;
 type AllButLast<T extends readonly string[]> = T extends readonly [
   ...infer Rest extends string[],
@@ -144,7 +146,7 @@ type Together<K extends KindDeclaration> = K extends {
   : never;
 type ByOwner<K extends KindDeclaration> = K extends { readonly owner: true } ? 'owner' : never;
 
-/** The parameters by which records are listed. */
+/** Type of the filter parameters of a kind's list query. */
 export type FiltersOf<K extends KindDeclaration> = {
   readonly [
     N in

@@ -1,16 +1,16 @@
 /**
- * One field of a kind's records. `index` makes it a filter of lists and of watches, with an index
- * in SQL; `about` says what it holds where its name does not.
+ * Declares one field of a kind's records. `index` creates an SQL index and lets lists and watches
+ * filter by the field. `about` is an optional description.
  */
 export type FieldDeclaration = { readonly index?: true; readonly about?: string } & (
   | ((MayLack | OneOf | Within) & { readonly optional?: true })
-  /** Names and values; a record always has them, if only `{}`. */
+  /** A map of label names to values. Always present in a record, and empty by default. */
   | { readonly type: 'labels' }
-  /** Distinct values, at most so many; a record always has them, if only `[]`. */
+  /** A list of up to `max` distinct values. Always present in a record, and empty by default. */
   | { readonly type: 'list'; readonly of?: 'text' | 'id' | 'integer'; readonly max: number }
 );
 
-/** `id` is a text without slashes, `time` one as `2026-12-21T05:00:00.000Z`. */
+/** Field types without options. An `id` has no slashes; a `time` is `2026-12-21T05:00:00.000Z`. */
 interface MayLack {
   readonly type: 'text' | 'id' | 'boolean' | 'time' | 'json';
 }
@@ -24,15 +24,15 @@ interface Within {
 interface OneOf {
   readonly type: 'enum';
   readonly values: readonly [string, ...string[]];
-  /** Which of them a new record may have; any, unless it is said. */
+  /** Enum values that a new record may have. By default, all values are allowed. */
   readonly initial?: readonly string[];
-  /** What each may become; anything, unless it is said. */
+  /** Allowed transitions from each enum value. By default, all transitions are allowed. */
   readonly moves?: Readonly<Record<string, readonly string[]>>;
 }
 
 export type FieldType = FieldDeclaration['type'];
 
-/** A whole number in a key. */
+/** Declaration of a key field that is an integer. */
 export interface NumberedField {
   readonly type: 'integer';
   readonly min: number;
@@ -40,69 +40,73 @@ export interface NumberedField {
 }
 
 /**
- * What a command does to a record:
+ * The operation that a command performs on a record:
  *
- * - `merge` creates it, or changes only what the command names, where null removes a field or label
- *   (RFC 7396); `patch` does the same to one that exists, and needs no more than its key; `put`
- *   states it as a whole; `delete` removes it;
- * - `claim`, `transfer` and `release` are about its owner;
- * - `rule` is written in code, with the form of its data.
+ * - `merge` creates the record or changes only the given fields. Null removes a field or label (RFC
+ *   7396).
+ * - `patch` does the same for an existing record, and requires only the key.
+ * - `put` replaces the whole record, and `delete` removes it.
+ * - `claim`, `transfer` and `release` change the record's owner.
+ * - `rule` is implemented in code, which also defines the schema of the command's data.
  */
 export type CommandVerb =
   'merge' | 'patch' | 'put' | 'delete' | 'claim' | 'transfer' | 'release' | 'rule';
 
 /**
- * What an event says of a record: `put` carries all of its data, `delete` and `expire` mean that
- * it is gone, `renew` an ownership with another time to live, `lapse` one whose time is over. What
- * `rule` events do is written in code.
+ * The effect of an event on a record. `put` carries all of the record's data. `delete` and `expire`
+ * remove the record. `claim`, `transfer` and `release` change the owner, `renew` changes the
+ * ownership's TTL, and `lapse` ends an expired ownership. The effect of a `rule` event is
+ * implemented in code.
  */
 export type EventEffect =
   'put' | 'delete' | 'expire' | 'claim' | 'renew' | 'transfer' | 'release' | 'lapse' | 'rule';
 
 /**
- * A kind of record, as data. Everything that can follow from it does: checks, routing, types,
- * tables with their indexes, look-ups, lists, and what people see in metactl and the dashboard.
+ * Declares a kind of record as data. Validation, routing, types, tables and indexes, lookups,
+ * lists, and the presentation in metactl and the dashboard are all derived from the declaration.
  */
 export interface KindDeclaration {
   readonly kind: string;
-  /** What lists of it are named after; with an `s` behind the kind where it is left out. */
+  /** Plural name, used to name the kind's list query. Defaults to the kind's name plus `s`. */
   readonly plural?: string;
-  /** One sentence, shown wherever the kind is. */
+  /** One-sentence description that is displayed with the kind. */
   readonly about: string;
   /** Names of the fields that make up the record's key, joined by slashes. */
   readonly key: readonly [string, ...string[]];
-  /** Those of them that are whole numbers, from 0 on; the others are ids. */
+  /** The key fields that are non-negative integers. All other key fields are ids. */
   readonly numbered?: Readonly<Record<string, NumberedField>>;
-  /** Is hashed to find the partition. `{namespace}` and `{field}` stand for values. */
+  /**
+   * Template that is hashed to pick the partition. `{namespace}` and `{field}` are placeholders.
+   */
   readonly partitionKey: string;
   readonly fields: Readonly<Record<string, FieldDeclaration>>;
   readonly commands: Readonly<Record<string, CommandVerb>>;
   readonly events: Readonly<Record<string, EventEffect>>;
-  /** Records can be owned, with a fence and a time to live, and are listed by owner. */
+  /** True if records can have an owner, with a fencing token and a TTL, and be listed by owner. */
   readonly owner?: true;
-  /** Every record has a time to live of its own, `ttlMs`, or may have one. */
+  /** Whether every record must (`true`) or may (`'optional'`) have its own TTL in `ttlMs`. */
   readonly ttl?: true | 'optional';
   /**
-   * The kind of record that one belongs to; `by` are the fields that make up the parent's key.
-   * `required`: there is none without its parent.
+   * The parent kind. `by` lists the fields that form the parent's key. If `required` is set, a
+   * record cannot be created without its parent.
    */
   readonly parent?: {
     readonly kind: string;
     readonly by: readonly [string, ...string[]];
     readonly required?: true;
   };
-  /** Fields that records are searched by together, beside those with an index of their own. */
+  /** Multi-column indexes, in addition to the indexes on single fields. */
   readonly indexes?: readonly (readonly string[])[];
-  /** Fields in which no two records of a partition are alike, where they have them. */
+  /** Unique constraints among records with the same partition key. Absent values never conflict. */
   readonly unique?: readonly (readonly string[])[];
-  /** Look-ups in code that need one record: `ResolveShard`. */
+  /** Names of single-record lookup queries that are implemented in code, such as `ResolveShard`. */
   readonly lookUps?: readonly string[];
 }
 
-/** Keeps the exact text of a declaration, from which types are derived. */
+/** Declares a kind, keeping the literal types from which record and command types are derived. */
 export const defineKind = <const K extends KindDeclaration>(kind: K): K => kind;
 
-/** A record has it in any case, with this value where no command named it. */
+/** Returns the empty default value of a labels or list field, or null for other field types. */
 export const defaultOf = (field: FieldDeclaration): object | null => {
   if (field.type === 'labels') return {};
   return field.type === 'list' ? [] : null;
@@ -113,7 +117,7 @@ export const isOptional = (field: FieldDeclaration): boolean =>
 
 const ID: FieldDeclaration = { type: 'id' };
 
-/** What a field of the key holds. */
+/** Returns the declaration of a key field, which is either an integer or an id. */
 export const keyFieldOf = (
   { numbered }: Pick<KindDeclaration, 'numbered'>,
   name: string,

@@ -1,10 +1,15 @@
+/**
+ * Kinds of records, and everything that is derived from their declarations. This entry point has
+ * the declarations, types and presentation helpers that clients and browsers also use. Command
+ * rules, queries, projections and custom kinds have their own entry points.
+ */
 import { instance } from './instance.js';
 import { resource } from './resource.js';
 import { ROUTE_COLUMNS, routingTable } from './routing-table.js';
 import { SHARD_COLUMNS, shardMap } from './shard-map.js';
 import { tenant } from './tenant.js';
 
-/** The kinds that every cluster has. */
+/** Declarations of the built-in kinds, which every cluster has by default. */
 export const DECLARATIONS = [tenant, resource, instance, shardMap, routingTable] as const;
 
 export { tenant, resource, instance, shardMap, routingTable, SHARD_COLUMNS, ROUTE_COLUMNS };

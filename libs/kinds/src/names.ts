@@ -2,7 +2,7 @@ import type { KindDeclaration } from './declaration.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** `gpu-pool` → `GpuPool`. */
+/** Converts a kind name to PascalCase: `gpu-pool` becomes `GpuPool`. */
 export const pascal = (kind: string): string =>
   kind.replace(/(^|-)([a-z])/g, (_all, _dash, letter: string) => letter.toUpperCase());
 
@@ -11,7 +11,7 @@ interface Named {
   readonly plural?: string | undefined;
 }
 
-/** The queries that every kind has, by the names that clients use. */
+/** Returns the names of a kind's get and list queries, such as `GetTenant` and `ListTenants`. */
 export const queryNames = ({
   kind,
   plural = `${kind}s`,
@@ -21,8 +21,8 @@ export const queryNames = ({
 });
 
 /**
- * What is hashed to find the partition of records that have these data; null where the partition
- * depends on more than that. `namespace` is null for all of them.
+ * Returns the key that is hashed to find the partition of records with these field values, or null
+ * if a required value is missing. A null `namespace` means all namespaces.
  */
 export function partitionKeyOf(
   { partitionKey }: KindDeclaration,
@@ -39,14 +39,14 @@ export function partitionKeyOf(
   return key;
 }
 
-/** The key of a record, as its data name it. */
+/** Returns a record's key: the values of its key fields, joined with slashes. */
 export function recordKeyOf({ key }: KindDeclaration, data: Data): string {
   let id = `${data[key[0]] as string}`;
   for (let at = 1; at < key.length; at += 1) id += `/${data[key[at] as string] as string}`;
   return id;
 }
 
-/** The fields of the key that an id is made of; null for what no record of the kind can have. */
+/** Splits a record id into its key fields. Returns null if the id is not valid for the kind. */
 export function keyFieldsOf({ key, numbered = {} }: KindDeclaration, id: string): Data | null {
   const parts = id.split('/');
   if (parts.length !== key.length || parts.includes('')) return null;
@@ -57,31 +57,31 @@ export function keyFieldsOf({ key, numbered = {} }: KindDeclaration, id: string)
   return fields.some(([, part]) => part === null) ? null : Object.fromEntries(fields);
 }
 
-/** Null where the text is not how the number is written in ids. */
+/** Parses an integer key field. Returns null unless the text is in canonical decimal form. */
 const numberOf = (text: string): number | null =>
   /^(0|[1-9]\d{0,15})$/.test(text) ? Number(text) : null;
 
-/** The parameter that filters by a field: of labels and lists it names one. */
+/** Returns the name of a field's filter parameter, which is singular for labels and lists. */
 export function filterNameOf({ fields }: Pick<KindDeclaration, 'fields'>, field: string): string {
   const type = fields[field]?.type;
   return type === 'labels' || type === 'list' ? field.replace(/s$/, '') : field;
 }
 
-/** Fields with an index of their own: those that a key begins with, and those that are said to. */
+/** Returns the fields with their own index: leading key fields, `index` fields and the owner. */
 export const indexedFields = ({ key, fields, owner }: KindDeclaration): readonly string[] => [
   ...key.slice(0, -1),
   ...Object.keys(fields).filter((name) => fields[name]?.index === true),
   ...(owner === true ? ['owner'] : []),
 ];
 
-/** Fields that lists can be ordered by: an index has their values in order. */
+/** Returns the fields that lists can be sorted by, which are those with an ordered index. */
 export const orderedFields = (kind: KindDeclaration): readonly string[] =>
   indexedFields(kind).filter((name) => {
     const type = kind.fields[name]?.type ?? 'id';
     return ['id', 'text', 'enum', 'integer'].includes(type);
   });
 
-/** Fields that lists can be filtered by: also those that are indexed together. */
+/** Returns the fields that lists can be filtered by, including those in multi-column indexes. */
 export const filteredFields = (kind: KindDeclaration): readonly string[] => [
   ...new Set([...indexedFields(kind), ...(kind.indexes ?? []).flat()]),
 ];

@@ -3,7 +3,7 @@ import { filterNameOf } from './names.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** What a record must have to be tested: clients have no other part of the state machine's. */
+/** The parts of a record that a filter reads. Clients do not have the full stored record. */
 interface TestedRecord {
   readonly value: Data;
   readonly ownership: { readonly owner: string } | null;
@@ -11,8 +11,8 @@ interface TestedRecord {
 export type RecordTest = (record: TestedRecord) => boolean;
 
 /**
- * Tells which records pass a filter, whose names are those of the list's parameters: all
- * fields must have the value named, labels and lists must hold it.
+ * Builds a predicate for records from a filter whose names are the kind's list parameters. Scalar
+ * fields must equal the given value, and labels and lists must contain it.
  */
 export function filterTest(kind: KindDeclaration, filter: Data): RecordTest {
   const tests = Object.entries(filter).map(([name, wanted]) => fieldTest(kind, name, wanted));
@@ -37,13 +37,15 @@ function fieldTest(kind: KindDeclaration, name: string, wanted: unknown): (data:
   }
 }
 
-/** Numbers and truths may be wanted as texts. */
+/** Compares a field with a filter value, which may give a number or a boolean as a string. */
 const isMeant = (value: unknown, wanted: unknown): boolean =>
   value === wanted ||
   (typeof value === 'number' && value === Number(wanted)) ||
   (typeof value === 'boolean' && String(value) === wanted);
 
-/** `"app=web"` is `{app: 'web'}`; `"app"`, the label with any value, is `{app: null}`. */
+/**
+ * Parses a label filter: `"app=web"` gives `{app: 'web'}`; `"app"` (any value) gives `{app: null}`.
+ */
 export function wantedLabels(wanted: string | Data): Data {
   if (typeof wanted !== 'string') return wanted;
   const split = wanted.indexOf('=');

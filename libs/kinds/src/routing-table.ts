@@ -1,7 +1,7 @@
 import type { ViewColumn } from './presentation/columns.js';
 import { defineKind } from './declaration.js';
 
-/** Its routes are what matters: rules, rows and look-ups are written in code. */
+/** Declares the `routing-table` kind. Its rules, table rows and lookups are implemented in code. */
 export const routingTable = defineKind({
   kind: 'routing-table',
   about: 'Which backend takes which requests',
@@ -13,19 +13,23 @@ export const routingTable = defineKind({
   lookUps: ['ResolveRoute'],
 });
 
-/** All that is given must hold; an empty match holds for every request. */
+/**
+ * Conditions that a request must all meet to match a route. An empty match accepts every request.
+ */
 export interface RouteMatch extends Readonly<Record<string, unknown>> {
-  /** Exact name, or `*.example.org` for every name below it. Lower case. */
+  /** Exact host name in lower case, or `*.example.org` for all of its subdomains. */
   readonly host?: string;
-  /** Begins with `/`; compared by whole segments: `/a` holds for `/a` and `/a/b`, not `/ab`. */
+  /** Path prefix, matched by whole segments: `/a` matches `/a` and `/a/b`, but not `/ab`. */
   readonly pathPrefix?: string;
-  /** Exact values by header name in lower case. */
+  /** Exact header values that a request must have, keyed by lower-case header name. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
 export interface RouteTarget extends Readonly<Record<string, unknown>> {
   readonly backend: string;
-  /** Share of the route's requests: weight ÷ sum of weights. 0 … 10,000, not all 0. */
+  /**
+   * Relative share of the route's requests, from 0 to 10,000. Some target must have more than 0.
+   */
   readonly weight: number;
 }
 
@@ -33,29 +37,29 @@ export interface Route extends Readonly<Record<string, unknown>> {
   readonly routeId: string;
   readonly match: RouteMatch;
   readonly targets: readonly RouteTarget[];
-  /** Higher wins among routes whose matches are equally specific; 0 unless given. */
+  /** Tie-breaker between equally specific routes, where the higher value wins. Defaults to 0. */
   readonly priority: number;
 }
 
-/** The routes of one table. */
+/** Data of a routing table record: the table's name and its routes. */
 export interface RoutingTableData extends Readonly<Record<string, unknown>> {
   readonly table: string;
-  /** In order of `routeId` (UTF-16 code units). */
+  /** The table's routes, sorted by `routeId` in UTF-16 code unit order. */
   readonly routes: readonly Route[];
 }
 
-/** What its events carry, by name. */
+/** Maps the name of each routing table event to the type of its data. */
 export interface RoutingTableEvents {
-  /** The route stands in the table as given; it may have replaced one. */
+  /** A route was added to the table, or replaced the route with the same id. */
   RoutePut: Route & { readonly table: string };
-  /** The route is gone, and with the last one the table. */
+  /** A route was removed. Removing the last route also removes the table. */
   RouteRemoved: Readonly<Record<string, unknown>> & {
     readonly table: string;
     readonly routeId: string;
   };
 }
 
-/** The view `route`: routes of all tables, one row each. The first three tell rows apart. */
+/** Columns of the `route` view, which has one row per route. The first three form the key. */
 export const ROUTE_COLUMNS = [
   { name: 'namespace', type: 'text' },
   { name: 'table_name', type: 'text' },

@@ -1,7 +1,7 @@
 import type { ViewColumn } from './presentation/columns.js';
 import { defineKind } from './declaration.js';
 
-/** Its shards are what matters: rules, rows and look-ups are written in code. */
+/** Declares the `shard-map` kind. Its rules, table rows and lookups are implemented in code. */
 export const shardMap = defineKind({
   kind: 'shard-map',
   about: 'How keyspaces are divided among nodes',
@@ -26,8 +26,9 @@ export const shardMap = defineKind({
 });
 
 /**
- * Holds start ≤ key < end. In a hash keyspace the bounds are integers in 0 … 2³²; in a range
- * keyspace they are strings compared by UTF-8 bytes, and an empty one means none.
+ * A shard, which holds the keys with start ≤ key < end. In a hash keyspace the bounds are integers
+ * from 0 to 2³². In a range keyspace they are strings compared by UTF-8 bytes, and an empty string
+ * means unbounded.
  */
 export interface Shard extends Readonly<Record<string, unknown>> {
   readonly shardId: string;
@@ -37,11 +38,11 @@ export interface Shard extends Readonly<Record<string, unknown>> {
   readonly replicas: readonly string[];
 }
 
-/** A division of a keyspace without gap or overlap. */
+/** Data of a shard map record, which divides a keyspace into shards without gaps or overlaps. */
 export interface ShardMapData extends Readonly<Record<string, unknown>> {
   readonly map: string;
   readonly keyspace: 'hash' | 'range';
-  /** In order of `start`. */
+  /** The map's shards, sorted by `start`. */
   readonly shards: readonly Shard[];
 }
 
@@ -49,19 +50,19 @@ interface OfMap extends Readonly<Record<string, unknown>> {
   readonly map: string;
 }
 
-/** What its events carry, by name. */
+/** Maps the name of each shard map event to the type of its data. */
 export interface ShardMapEvents {
   ShardMapCreated: ShardMapData;
-  /** A shard handed the keys from `at` on to a new one. */
+  /** A shard was split, and a new shard took over the keys from `at` upwards. */
   ShardSplit: OfMap & {
     readonly shardId: string;
-    /** Last bound of the shard that was split and first of the new one. */
+    /** The split point, which is the new end of the old shard and the start of the new shard. */
     readonly at: number | string;
     readonly newShardId: string;
     readonly node: string;
     readonly replicas: readonly string[];
   };
-  /** A shard took over all keys of its neighbour, which is gone. */
+  /** The shard `into` took over all keys of its neighbour `from`, which was removed. */
   ShardsMerged: OfMap & { readonly into: string; readonly from: string };
   ShardMoved: OfMap & {
     readonly shardId: string;
@@ -73,7 +74,7 @@ export interface ShardMapEvents {
 
 const NO_BOUND = 'empty means no bound in a range keyspace';
 
-/** The view `shard`: shards of all maps, one row each. The first three tell rows apart. */
+/** Columns of the `shard` view, which has one row per shard. The first three form the key. */
 export const SHARD_COLUMNS = [
   { name: 'namespace', type: 'text' },
   { name: 'map', type: 'text' },

@@ -1,3 +1,8 @@
+/**
+ * Custom kinds and projections, which an application writes in TypeScript and compiles into its own
+ * server binary. Custom rules must be deterministic, and only nodes whose rules have the same
+ * fingerprint decide commands together.
+ */
 export { defineKind, defineRules } from './own-kind.js';
 export type {
   AnyRules,

@@ -13,11 +13,11 @@ import type { writtenForm } from '../rules/dynamic/written-form.js';
 
 type Immutable<T> = T extends object ? { readonly [N in keyof T]: Immutable<T[N]> } : T;
 
-/** A kind as an application writes it: in TypeScript the same as in YAML. */
+/** Declaration of an application's custom kind. It has the same structure as a kind in YAML. */
 export type OwnKind = Immutable<z.input<typeof writtenForm>>;
 type Fields = NonNullable<OwnKind['fields']>;
 
-/** Keeps the exact text of a kind, from which the types of its records and commands are derived. */
+/** Declares a custom kind, keeping the literal types from which record and command types derive. */
 export const defineKind = <const K extends OwnKind>(kind: K): K => kind;
 
 type Pascal<S extends string> = S extends `${infer First}-${infer Rest}`
@@ -48,14 +48,14 @@ interface OwnerEffects {
 }
 type Owned<K, T> = K extends { readonly owner: true } ? T : unknown;
 
-/** A list has a most that it holds, also where none is written. */
+/** Adds `max` to the type of every list field, because a list without one gets a default limit. */
 type Sized<F> = {
   readonly [N in keyof F]: F[N] extends { readonly type: 'list' }
     ? F[N] & { readonly max: number }
     : F[N];
 };
 
-/** What `readKind` makes of a kind, as far as types follow from it. */
+/** Type of the full declaration that `readKind` derives from a custom kind. */
 type Completed<K extends OwnKind, F = K['fields']> = As<
   {
     readonly kind: K['kind'];
@@ -82,10 +82,10 @@ type Completed<K extends OwnKind, F = K['fields']> = As<
   KindDeclaration
 >;
 
-/** The data of a record. */
+/** Type of the data in a record of kind `K`. */
 export type RecordOf<K extends OwnKind> = RecordDataOf<Completed<K>>;
 
-/** Commands that the rules add: by name, what each takes beside the key of its record. */
+/** Commands that custom rules add: maps each command name to its fields other than the key. */
 export type OwnCommands = Readonly<Record<string, Fields>>;
 
 type Named<T> = { [N in keyof T & string]: KindCommand<N, T[N]> }[keyof T & string];
@@ -93,42 +93,46 @@ type OwnData<K extends OwnKind, C extends OwnCommands> = {
   [N in keyof C]: PutDataOf<Completed<Omit<K, 'ttl'> & { ttl?: never }, C[N]>>;
 };
 
-/** Every command of a kind: those that follow from its declaration, and those of its rules. */
+/** Union of all commands of a kind: the declared ones and those that its rules add. */
 export type CommandOf<K extends OwnKind, C extends OwnCommands = Record<never, never>> =
   Named<CommandsOf<Completed<K>>> | Named<OwnData<K, C>>;
 
 type Happened<T> = { [N in keyof T & string]: DomainEvent<N, As<T[N], Value>> }[keyof T & string];
-/** Every event of a kind. Those of its rules carry the record as it then is. */
+/** Union of all events of a kind. An event that the rules add carries the whole updated record. */
 export type EventOf<K extends OwnKind, E extends string = never> =
   Happened<EventsOf<Completed<K>>> | (E extends E ? DomainEvent<E, As<RecordOf<K>, Value>> : never);
 
 /**
- * What data cannot say of a kind. Pure and synchronous: every replica runs it, at different times,
- * and must come to the same result. No clock but `context.now`, no chance, no I/O.
+ * Business rules of a custom kind that its declaration cannot express. The rules must be pure and
+ * synchronous, because every replica runs them at a different time and must reach the same result.
+ * They must not use randomness, I/O or any clock other than `context.now`.
  */
 export interface KindRules<
   K extends OwnKind,
   C extends OwnCommands = OwnCommands,
   E extends string = string,
 > {
-  /** Raise it with every change of the rules: nodes with different ones never decide together. */
+  /**
+   * Increase this version whenever the rules change. Nodes whose versions differ never decide
+   * commands together.
+   */
   readonly version: number;
   readonly commands?: C;
   readonly events?: readonly E[];
   /**
-   * Is asked first about every command. Null leaves it to the declaration, which refuses commands
-   * of the rules where there is no record.
+   * Decides a command before the declared behaviour does. Return null to fall back to the
+   * declaration, which rejects a custom command if the record does not exist.
    */
   decide(
     state: RecordState<As<RecordOf<K>, Value>>,
     command: CommandOf<K, C>,
     context: DecideContext,
   ): Decision<EventOf<K, NoInfer<E>>> | null;
-  /** Why there cannot be such a record, whichever command would make it; null where it can be. */
+  /** Validates the record that any command would produce. Returns a rejection, or null if valid. */
   check?(record: RecordOf<K>): Rejection | null;
 }
 
-/** The rules of `kind`, with the types that follow from it. */
+/** Defines the rules of a custom kind, inferring their types from the kind's declaration. */
 export const defineRules = <
   K extends OwnKind,
   const C extends OwnCommands = Record<never, never>,
@@ -138,7 +142,7 @@ export const defineRules = <
   rules: KindRules<K, C, E>,
 ): KindRules<K, C, E> => rules;
 
-/** Rules of any kind. */
+/** Rules of a custom kind, without the types that are specific to the kind. */
 export interface AnyRules {
   readonly version: number;
   readonly commands?: OwnCommands;

@@ -4,7 +4,7 @@ import type { OwnKind, RecordOf } from './own-kind.js';
 type Fields = NonNullable<OwnKind['fields']>;
 type BuiltIn = (typeof DECLARATIONS)[number];
 
-/** A kind of the application, or the name of one that every cluster has. */
+/** A kind that a custom projection reads: a custom kind, or the name of a built-in kind. */
 export type SeenKind = OwnKind | BuiltIn['kind'];
 
 interface Coded {
@@ -17,7 +17,7 @@ type DataOf<K> = K extends OwnKind
     ? Coded[K]
     : RecordDataOf<Extract<BuiltIn, { readonly kind: K }>>;
 
-/** A record as a projection sees it; of several kinds, `kind` tells them apart. */
+/** A record as it is passed to a custom projection. Use `kind` to distinguish several kinds. */
 export type SeenRecord<K = string> = K extends K
   ? {
       readonly kind: K extends OwnKind ? K['kind'] : K;
@@ -29,7 +29,7 @@ export type SeenRecord<K = string> = K extends K
     }
   : never;
 
-/** Fields that are declared as those of records are, and no key beside them. */
+/** Type of a row's values for the given field declarations, which have no key fields. */
 type CellsOf<F extends Fields> = Omit<
   RecordOf<{ readonly kind: ''; readonly about: ''; readonly key: ['']; readonly fields: F }>,
   ''
@@ -38,12 +38,12 @@ type CellsOf<F extends Fields> = Omit<
 type RowOf<F extends Fields, S> = CellsOf<F> & { readonly [N in keyof S]: number };
 
 /**
- * A table of an application's own, kept in the transaction of the checkpoint, rebuilt and verified
- * like those of the kinds. It has one of:
+ * An application-defined SQL table derived from records. Like the tables of kinds, it is updated in
+ * the same transaction as the checkpoint, and can be rebuilt and verified. Set exactly one of:
  *
- * - `sums`: rows of the same key are added up, whichever records they come from. The view shows the
- *   key, each sum, and `records`: how many records gave something to the row.
- * - `columns`: each record has rows of its own, which begin with its namespace and id.
+ * - `sums`: rows with the same key are added up across all records. The view shows the key, each
+ *   sum, and `records`, the number of records that contributed to the row.
+ * - `columns`: each record has its own rows, which start with the record's namespace and id.
  */
 export interface OwnProjection<
   Of extends readonly SeenKind[] = readonly SeenKind[],
@@ -51,27 +51,29 @@ export interface OwnProjection<
   S extends Readonly<Record<string, string>> = Readonly<Record<string, string>>,
   C extends Fields = Fields,
 > {
-  /** Of the view in SQL, and wherever projections are named. */
+  /** Name of the projection and of its SQL view. */
   readonly name: string;
   readonly about: string;
-  /** Raise it with every change of `from`: the table is then built anew. */
+  /** Increase this version whenever `from` changes, so that the table is rebuilt. */
   readonly version: number;
   readonly of: Of;
-  /** What tells rows apart: of one record, where there are `columns`. */
+  /** Fields that identify a row. With `columns`, they need only be unique within one record. */
   readonly key?: K;
-  /** Whole numbers, each with what it says. */
+  /** Integer columns to add up, as a map from column name to description. */
   readonly sums?: S;
   readonly columns?: C;
-  /** Columns that rows are searched by, alone or together. */
+  /** Columns to index. A nested list defines a multi-column index. */
   readonly indexes?: readonly (string | readonly string[])[];
   /**
-   * The rows of a record as it stands. Pure and synchronous: what it gave before a change is taken
-   * away, and what it gives afterwards is added.
+   * Returns the rows for a record. Must be pure and synchronous: when a record changes, the rows
+   * for its old value are removed and the rows for its new value are added.
    */
   readonly from: (record: SeenRecord<Of[number]>) => readonly NoInfer<RowOf<K & C, S>>[];
 }
 
-/** Keeps the exact text of a projection, from which the types of records and rows are derived. */
+/**
+ * Defines a custom projection, keeping the literal types from which record and row types derive.
+ */
 export const defineProjection = <
   const Of extends readonly SeenKind[],
   const K extends Fields = Record<never, never>,
@@ -81,7 +83,7 @@ export const defineProjection = <
   projection: OwnProjection<Of, K, S, C>,
 ): OwnProjection<Of, K, S, C> => projection;
 
-/** Any projection. */
+/** A custom projection, without the types that are specific to its kinds and columns. */
 export interface AnyProjection extends Omit<OwnProjection, 'of' | 'from'> {
   readonly of: readonly SeenKind[];
   readonly from: (record: never) => readonly object[];

@@ -8,24 +8,25 @@ import { projectionOfRows } from './projection-of-rows.js';
 import { faultsOf, ruledKind, type OnFailure } from './ruled-kind.js';
 import { readProjections } from './written-projection.js';
 
-/** What a program knows before anybody has applied a kind. */
+/** The kinds and projections that are compiled into a binary, as opposed to dynamic kinds. */
 export interface ProgramKinds {
   readonly registry: KindRegistry;
   /**
-   * What it has otherwise than `metad` itself, by kind: the version of the rules and a digest of
-   * what was written. Nodes where it is not the same never decide together.
+   * Fingerprint of each kind that differs from stock metad: the version of its rules and a digest
+   * of its declaration. Nodes whose fingerprints differ never decide commands together.
    */
   readonly fingerprint: Readonly<Record<string, string>>;
-  /** Tables of its own, beside those that every kind has. They decide nothing. */
+  /** The application's custom projections. They do not affect how commands are decided. */
   readonly projections: readonly ProjectionDefinition[];
 }
 
-/** The kinds that every cluster has, and no others. */
+/** The kinds of a stock metad binary: the built-in kinds, with no custom kinds or projections. */
 export const BUILT_IN: ProgramKinds = { registry: KINDS, fingerprint: {}, projections: [] };
 
 /**
- * The kinds of an application's own program. One may belong to one before it. Throws
- * INVALID_ARGUMENT with every fault of the first one that has any, or of all projections.
+ * Validates and compiles an application's custom kinds and projections. A parent kind must be
+ * listed before its children. Throws INVALID_ARGUMENT with all errors of the first invalid kind, or
+ * with the errors of all projections.
  */
 export function programKinds(
   kinds: readonly RuledKind[],
@@ -47,7 +48,10 @@ export function programKinds(
   return { registry, fingerprint, projections: written.map(projectionOfRows) };
 }
 
-/** Of what was written, so that it stays the same when a later `metad` completes it otherwise. */
+/**
+ * Fingerprints a kind as the application wrote it, so that the result stays the same if a later
+ * release fills in different defaults.
+ */
 function fingerprintOf({ rules, ...written }: RuledKind): string {
   const { version = 0, commands = {}, events = [] } = rules ?? {};
   const { high, low } = hashContent({ written, commands, events });

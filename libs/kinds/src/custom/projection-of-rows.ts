@@ -15,7 +15,7 @@ import { completing } from '../rules/declared/whole-record.js';
 import type { CommandDefinition } from '../rules/kind.js';
 import type { WrittenProjection } from './written-projection.js';
 
-/** Rows that a record may have, or give something to. */
+/** Maximum number of rows that a custom projection may return for one record. */
 const rowsMax = 1_000;
 
 const KIND: RecordColumn = { name: 'kind', type: 'text', cell: ({ kind }) => kind };
@@ -30,7 +30,10 @@ const RECORDS: RecordColumn = {
   about: 'How many records gave something to the row',
 };
 
-/** What `from` gives is declared, checked and stored as the data of records are. */
+/**
+ * Wraps a projection's fields in a kind declaration, so that its rows are validated and stored by
+ * the same code as record data.
+ */
 const declared = (fields: Readonly<Record<string, unknown>>): KindDeclaration =>
   ({ kind: 'row', key: [], fields, commands: { row: 'put' } }) as never;
 
@@ -39,7 +42,7 @@ const wholeNumbers = (sums: Readonly<Record<string, string>>): Record<string, Fi
     Object.entries(sums).map(([name, about]) => [name, { type: 'integer', about }]),
   );
 
-/** The projection that an application's function makes. */
+/** Builds a runnable projection from the validated definition of a custom projection. */
 export function projectionOfRows(written: WrittenProjection): ProjectionDefinition {
   const { name, version, of, key, sums, columns = {} } = written;
   const values = sums ? wholeNumbers(sums) : columns;
@@ -81,12 +84,12 @@ export function projectionOfRows(written: WrittenProjection): ProjectionDefiniti
   };
 }
 
-/** Why a projection cannot go on. The code comes first: it is what operators look for. */
+/** Creates the error that halts a projection. The code comes first, for operators to search for. */
 const refused = (code: string, reason: string): Error => new Error(`${code}: ${reason}`);
 
 type RowsOf = (record: StoredRecord) => readonly Row[];
 
-/** Calls the application's function, and takes from it what the table can hold. */
+/** Returns a function that calls the application's `from` and validates the rows it returns. */
 function rowsBy(
   { of, from }: WrittenProjection,
   table: TableShape,
@@ -127,7 +130,10 @@ function mustFit(schema: CommandDefinition['schema'], value: unknown): void {
   }
 }
 
-/** A record counts once in a row of sums, however much it gives. */
+/**
+ * Merges one record's rows that have the same key, so that the record counts once in each row of
+ * sums. Throws on a duplicate key if the table has no sums.
+ */
 function eachKeyOnce(table: TableShape, rows: readonly Row[]): readonly Row[] {
   const { keyColumns, writes } = table;
   const byKey = new Map<string, Row>();

@@ -15,12 +15,12 @@ import type { CommandDefinition, KindDefinition } from '../rules/kind.js';
 import { readKind, readNewKind } from '../rules/dynamic/read-kind.js';
 import type { AnyRules, OwnKind, RuledKind } from './own-kind.js';
 
-/** Hears what an application's rules threw: the command that they fail on is refused. */
+/** Callback for an error thrown by custom rules. The command that caused it is rejected. */
 export type OnFailure = (kind: string, command: string, error: unknown) => void;
 
 /**
- * An application's kind with its rules in code. `others` are the kinds beside it. Throws
- * INVALID_ARGUMENT with every fault of the declaration.
+ * Builds the definition of a custom kind, including its rules. `others` are the kinds that already
+ * exist. Throws INVALID_ARGUMENT with every error in the declaration.
  */
 export function ruledKind(
   { rules, ...written }: RuledKind,
@@ -35,7 +35,7 @@ export function ruledKind(
   const declaration: KindDeclaration = {
     ...declared,
     commands: { ...mapped(Object.keys(commands), 'rule'), ...declared.commands },
-    // The declaration's own come last: the last event of an effect names what `Put` and `Patch` do.
+    // Declared events come last, because `Put` and `Patch` emit the last event with effect `put`.
     events: { ...mapped(events, 'put'), ...declared.events },
   };
   const own = Object.keys(commands).map((name) => formOf(name, written, commands, declared));
@@ -70,7 +70,7 @@ function refuseTaken(
   if (faults.length > 0) throw invalidArgument(faults);
 }
 
-/** A command takes the key of its record, and fields that are declared as those of records are. */
+/** Builds the definition of a custom command, which takes the record's key plus its own fields. */
 function formOf(
   name: string,
   { kind, key }: OwnKind,
@@ -83,7 +83,7 @@ function formOf(
   return { ...(definition as CommandDefinition), ...aboutRecord(declared) };
 }
 
-/** The same, where faults say what they are of. */
+/** Calls `read` and prefixes the message of any `MetadError` that it throws with `what`. */
 export function faultsOf<T>(what: string, read: () => T): T {
   try {
     return read();
@@ -117,13 +117,13 @@ function decideBy(
       if (command.name === SET_RECORD) return checked(plain.decide(state, command, context), null);
       const own = rules.decide(state, command, context);
       if (own !== null) return checked(own, command.data as Value);
-      // Where there is no record, the declaration says so of any command but `Put`.
+      // If the record does not exist, the declared decider rejects every command except `Put`.
       if (state.value === null || declaration.commands[command.name] !== undefined) {
         return checked(plain.decide(state, command, context), null);
       }
       throw new Error('decide answers null, but the declaration does not know this command');
     } catch (error) {
-      // The text of an error differs between versions of Node, and results must not.
+      // Keep the error's text out of the result, because the text varies between Node versions.
       onFailure(kind, command.name, error);
       const message = `the rules of ${kind} failed on this command; the log of a node says why`;
       return reject('RULE_VIOLATED', 'rules-failed', message);
@@ -131,7 +131,10 @@ function decideBy(
   };
 }
 
-/** What rules decide is checked as what clients send is: tables and clients rely on its form. */
+/**
+ * Returns a check that validates the records that custom rules produce against the kind's schema,
+ * because tables and clients rely on that schema.
+ */
 function misfitIn({ declaration, form }: KindDefinition) {
   return ({ data }: DomainEvent, command: Value): Rejection | null => {
     const [issue] = form.schema().safeParse(data).error?.issues ?? [];

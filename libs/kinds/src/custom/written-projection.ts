@@ -25,20 +25,23 @@ const form = z.strictObject({
   from: z.custom((from) => typeof from === 'function', 'must be a function'),
 });
 
-/** A projection as an application has written it, once it is checked. */
+/** The definition of a custom projection after validation. */
 export type WrittenProjection = Omit<z.output<typeof form>, 'of' | 'from'> & {
   readonly of: readonly KindDeclaration[];
   readonly from: AnyProjection['from'];
 };
 
-/** What tells rows apart is compared as a whole. */
+/** Field types allowed in a projection's key. Only scalar values can be compared as a whole. */
 const KEY_TYPES: readonly string[] = ['id', 'text', 'integer', 'boolean', 'time', 'enum'];
 const RESERVED = {
   sums: ['records', 'partition'],
   columns: ['kind', 'namespace', 'id', 'partition'],
 } as const;
 
-/** `kinds`: those of the program. Throws INVALID_ARGUMENT with the faults of all projections. */
+/**
+ * Validates custom projections against the binary's `kinds`. Throws INVALID_ARGUMENT with the
+ * errors of all projections.
+ */
 export function readProjections(
   projections: readonly AnyProjection[],
   kinds: readonly KindDeclaration[],

@@ -6,20 +6,20 @@ export interface ViewColumn {
   readonly type:
     'text' | 'integer' | 'bigint' | 'number' | 'boolean' | 'timestamp' | 'json' | 'textArray';
   readonly about?: string;
-  /** Null where there is nothing to show. */
+  /** True if the column can be null. */
   readonly optional?: boolean;
 }
 
-/** One that shows a field of the record's data. */
+/** A view column that holds one field of the record's data. */
 export interface FieldColumn extends ViewColumn {
   readonly field: string;
 }
 
-/** `tenantId` → `tenant_id`. */
+/** Converts a field name to its SQL column name: `tenantId` becomes `tenant_id`. */
 export const columnName = (field: string): string =>
   field.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
-/** The view of a kind: `gpu-pool` → `gpu_pool`. */
+/** Returns the name of a kind's SQL view: `gpu-pool` becomes `gpu_pool`. */
 export const viewName = ({ kind }: Pick<KindDeclaration, 'kind'>): string =>
   kind.replaceAll('-', '_');
 
@@ -32,7 +32,7 @@ const TYPE_OF = {
   json: 'json',
   labels: 'json',
   number: 'number',
-  // Whatever the range: tables need not change with it.
+  // Integers are always `bigint`, so that changing a field's range does not change the table.
   integer: 'bigint',
 } as const;
 
@@ -41,7 +41,7 @@ const typeOf = (field: FieldDeclaration): ViewColumn['type'] => {
   return TYPE_OF[field.type];
 };
 
-/** The fields of a record in the order of the columns: the key first. */
+/** Returns the view columns for a kind's fields in order, starting with the key fields. */
 export const fieldColumns = (kind: KindDeclaration): readonly FieldColumn[] => [
   ...kind.key.map((field) => ({
     field,
@@ -72,7 +72,7 @@ const NAMESPACE_COLUMN = {
   about: 'Unit of authorization and quota',
 } as const;
 
-/** Who owns a record, and until when at least. */
+/** View columns for a record's owner, fencing token and earliest ownership expiry. */
 export const OWNER_COLUMNS = [
   { name: 'owner', type: 'text', about: 'Null when nobody owns it', ...OPTIONAL },
   { name: 'fence', type: 'bigint', about: 'Grows with every change of owner', ...OPTIONAL },
@@ -84,7 +84,7 @@ export const OWNER_COLUMNS = [
   },
 ] as const;
 
-/** When a record itself ends, at the earliest. */
+/** View column for the earliest time at which a record with a TTL can expire. */
 export const LEASE_COLUMN = {
   name: 'expires_at',
   type: 'timestamp',
@@ -92,7 +92,7 @@ export const LEASE_COLUMN = {
   ...OPTIONAL,
 } as const;
 
-/** What every record has. */
+/** Metadata columns that the view of every kind has. */
 export const COMMON_COLUMNS = [
   { name: 'version', type: 'bigint', about: 'Changes with the record; never repeats for an id' },
   { name: 'created_at', type: 'timestamp', about: 'Log time of the creation' },
@@ -100,7 +100,7 @@ export const COMMON_COLUMNS = [
   { name: 'index', type: 'bigint', about: 'Log index of the last change' },
 ] as const;
 
-/** All columns of a kind's view. */
+/** Returns all columns of a kind's SQL view, in order. */
 export const viewColumns = (kind: KindDeclaration): readonly ViewColumn[] => [
   NAMESPACE_COLUMN,
   ...fieldColumns(kind),

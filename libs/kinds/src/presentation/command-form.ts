@@ -1,14 +1,14 @@
 import type { CommandVerb } from '../declaration.js';
 import type { JsonSchema } from './record-schema.js';
 
-/** One field of a form, whose value is a text until it is sent. */
+/** One input field of a command form. Its value is held as a string until the form is submitted. */
 export interface FormField {
   readonly name: string;
   readonly about: string;
   readonly isRequired: boolean;
-  /** Null removes it. */
+  /** True if the command can remove the field by setting it to null. */
   readonly isRemovable: boolean;
-  /** `pairs` and `lines` have one entry a line. */
+  /** Type of input control. `pairs` and `lines` take one entry per line. */
   readonly type: 'text' | 'number' | 'choice' | 'pairs' | 'lines' | 'json';
   readonly choices: readonly unknown[];
 }
@@ -26,7 +26,7 @@ interface Shape {
   readonly required?: readonly string[];
 }
 
-/** The form that asks for the data of a command, by the schema that the service tells of them. */
+/** Builds the fields of an input form from the JSON Schema of a command's data. */
 export function formOf(schema: JsonSchema): readonly FormField[] {
   const whole = schema as Shape;
   const forms = whole.anyOf ?? whole.oneOf ?? [whole];
@@ -61,7 +61,7 @@ function typeOf({ type, items, properties }: Shape): FormField['type'] {
   return type === 'object' && properties === undefined ? 'pairs' : 'json';
 }
 
-/** What stands in the field for a value. */
+/** Formats a value as the text of a form field. */
 export function textOf({ type }: FormField, value: unknown): string {
   if (value === undefined || value === null) return '';
   if (type === 'lines') return (value as string[]).join('\n');
@@ -73,7 +73,7 @@ export function textOf({ type }: FormField, value: unknown): string {
   return typeof value === 'object' ? JSON.stringify(value, null, 2) : `${value as string}`;
 }
 
-/** Throws for what cannot be read; what can, the service checks. */
+/** Parses a form field's text. Throws if it is malformed; the server validates the value itself. */
 export function valueOf({ type, choices }: FormField, text: string): unknown {
   if (text.trim() === '') return undefined;
   if (type === 'choice') return choices.find((choice) => String(choice) === text) ?? text;
@@ -100,8 +100,9 @@ function fromJson(text: string): unknown {
 type Pairs = Readonly<Record<string, unknown>>;
 
 /**
- * What a command must say of a field to make `after` of `before`; undefined: nothing. Only `put`
- * and rules say again what stays.
+ * Returns the value that a command must send to change a form field from `before` to `after`, or
+ * undefined to omit the field. Unchanged values are sent only for required fields and for `put` and
+ * `rule` commands.
  */
 export function saidOf(
   field: FormField,
@@ -121,6 +122,6 @@ export function saidOf(
   return Object.fromEntries([...gone.map((name) => [name, null]), ...changed]);
 }
 
-/** `AssignResource` → `Assign resource`. */
+/** Converts a command name to a label: `AssignResource` becomes `Assign resource`. */
 export const inWords = (command: string): string =>
   command.replace(/(?<!^)[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);

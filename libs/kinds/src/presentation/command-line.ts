@@ -1,6 +1,6 @@
 type Data = Readonly<Record<string, unknown>>;
 
-/** A command, as `metactl cmd` takes it. */
+/** A command with the arguments that `metactl cmd` takes. */
 interface SaidCommand {
   readonly command: string;
   readonly namespace: string;
@@ -8,7 +8,7 @@ interface SaidCommand {
   readonly expect?: Data;
 }
 
-/** The line for a shell that sends a command: what a person copies, and can read. */
+/** Formats a command as a readable `metactl cmd` shell line that a user can copy. */
 export function commandLine({ command, namespace, data, expect = {} }: SaidCommand): string {
   const expected = Object.entries(expect).flatMap(([name, value]) => {
     if (value === true) return [name];
@@ -24,7 +24,10 @@ export function commandLine({ command, namespace, data, expect = {} }: SaidComma
   return ['metactl', 'cmd', command, ...flags].map(quoted).join(' ');
 }
 
-/** `node=a`, `labels.zone=b`; what is no text, or has a name that a path cannot have, is JSON. */
+/**
+ * Formats a field as `--set` arguments such as `node=a` or `labels.zone=b`. Uses JSON (`name:=…`)
+ * for values that are not strings and for names that cannot appear in a path.
+ */
 function assigned([name, value]: [string, unknown]): string[] {
   if (typeof value === 'string') return [`${name}=${value}`];
   const inner = isObject(value) ? Object.entries(value) : [];
@@ -37,6 +40,6 @@ function assigned([name, value]: [string, unknown]): string[] {
 const isObject = (value: unknown): value is Data =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** One word for a POSIX shell. */
+/** Quotes a word for a POSIX shell if necessary. */
 const quoted = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;

@@ -2,24 +2,27 @@ import type { KindDeclaration } from '../declaration.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** The name of the command that makes a record again; undefined where no single one does. */
+/** Returns the name of the command that recreates a record, or undefined if no single one can. */
 export const makerOf = ({ commands }: KindDeclaration): string | undefined =>
   Object.keys(commands).find((name) => ['merge', 'put'].includes(commands[name] ?? ''));
 
-/** What the data of a record can hold. */
+/** Returns the names of all fields that the data of a kind's records can contain. */
 export const dataFieldsOf = ({ key, fields, ttl }: KindDeclaration): readonly string[] => [
   ...key,
   ...Object.keys(fields),
   ...(ttl === undefined ? [] : ['ttlMs']),
 ];
 
-/** What makes a record with these data. Its owner and its history are not carried over. */
+/** Returns the command data that recreates a record, without the record's owner or history. */
 export function dataToMake(kind: KindDeclaration, data: Data): Data {
   const said = dataFieldsOf(kind).map((name) => [name, data[name]] as const);
   return Object.fromEntries(said.filter(([name, value]) => isSaid(kind, name, value)));
 }
 
-/** Labels and lists are empty where nothing is said; an empty object of JSON is a value. */
+/**
+ * Returns true if a value must be sent to recreate a record. Empty labels and lists are defaults
+ * and are omitted, but an empty object in a `json` field is a real value.
+ */
 function isSaid({ fields }: KindDeclaration, name: string, value: unknown): boolean {
   if (value === undefined || value === null) return false;
   const isValue = typeof value !== 'object' || fields[name]?.type === 'json';

@@ -15,7 +15,7 @@ const ID = { type: 'string', minLength: 1, pattern: '^[^/]*$' } as const;
 const TIME = { type: 'string', format: 'date-time' } as const;
 const WHOLE = { type: 'integer' } as const;
 
-/** What every record has beside its data, and what some have. */
+/** Schemas of the metadata properties that every record has. Owned records add `OWNED`. */
 const ALWAYS = { id: TEXT, version: WHOLE, createdAt: TIME, updatedAt: TIME };
 const OWNED = { owner: TEXT, fence: WHOLE, ownedUntil: TIME };
 
@@ -43,7 +43,7 @@ export function recordSchema(kind: KindDeclaration): JsonSchema {
 
 type Properties = Readonly<Record<string, JsonSchema>>;
 
-/** JSON Schema of the data that a command takes, but for what it cannot express: bytes. */
+/** Returns the JSON Schema of a command's data. It omits byte limits, which it cannot express. */
 export function dataSchema(kind: KindDeclaration, verb: Exclude<CommandVerb, 'rule'>): JsonSchema {
   const key = Object.fromEntries(
     kind.key.map((name) => [name, valueSchema(keyFieldOf(kind, name), false)]),

@@ -8,7 +8,10 @@ import type { KindDeclaration } from '../index.js';
 export const everyEventOf = ({ kind, events }: KindDeclaration): readonly EventClass[] =>
   Object.keys(events).map((type) => eventClassOf(kind, type) ?? classNamed(type));
 
-/** Tells projections that a lease ends later than their rows show. Nothing else receives it. */
+/**
+ * Event that tells projections that a lease now ends later than their rows show. Only projections
+ * receive this event.
+ */
 export const LeaseProlonged = classNamed(PROLONGED);
 
 function classNamed(name: string): EventClass {

@@ -3,7 +3,7 @@ import { projectionFor } from './projection.js';
 import { RouteProjection } from './routing-table.projection.js';
 import { ShardProjection } from './shard-map.projection.js';
 
-/** The read side of the kinds that every cluster has. */
+/** The projections that maintain the SQL tables of the built-in kinds. */
 export const KIND_PROJECTIONS = [
   /* @__PURE__ */ projectionFor(tenant),
   /* @__PURE__ */ projectionFor(resource),

@@ -5,7 +5,7 @@ import { Projection, RecordProjection, type Row } from '@metad/projection';
 import { everyEventOf, LeaseProlonged } from './event-classes.js';
 import { rowOf, tableOf } from '../queries/table.js';
 
-/** The projection that keeps the table of a kind. */
+/** Creates the projection class that maintains a kind's SQL table. */
 export function projectionFor(
   kind: KindDeclaration,
   shape = tableOf(kind),
@@ -21,7 +21,7 @@ export function projectionFor(
 
     protected rows(record: StoredRecord): readonly Row[] {
       const row = toRow(record);
-      // A record without the key is of an earlier kind of this name.
+      // A record that lacks a key field belongs to an earlier kind with the same name.
       for (let at = 0; at < keyColumns; at += 1) if (row[at] === null) return [];
       return [row];
     }

@@ -6,7 +6,7 @@ import { Projection, RecordProjection, type Row, type TableShape } from '@metad/
 import { everyEventOf } from './event-classes.js';
 import { withPast } from '../queries/record-columns.js';
 
-/** The cells of a route as it was, from the record `c` in `change`. */
+/** SQL expressions that rebuild a route's past column values from row `c` of the `change` table. */
 const PAST: Readonly<Record<string, string>> = {
   table_name: `c.record ->> 'table'`,
   route_id: 'r."routeId"',
@@ -34,7 +34,7 @@ const ROUTE_TABLE: TableShape = {
   },
 };
 
-/** Routes of all routing tables, one row each. */
+/** Projects the routes of all routing tables into one SQL table, with one row per route. */
 @Projection({ name: 'route', tables: [ROUTE_TABLE] })
 @EventsHandler(...everyEventOf(routingTable))
 export class RouteProjection extends RecordProjection<RoutingTableData> {

@@ -6,7 +6,7 @@ import { Projection, RecordProjection, type Row, type TableShape } from '@metad/
 import { everyEventOf } from './event-classes.js';
 import { withPast } from '../queries/record-columns.js';
 
-/** The cells of a shard as it was, from the record `c` in `change`. */
+/** SQL expressions that rebuild a shard's past column values from row `c` of the `change` table. */
 const PAST: Readonly<Record<string, string>> = {
   map: `c.record ->> 'map'`,
   shard_id: 's."shardId"',
@@ -17,7 +17,7 @@ const PAST: Readonly<Record<string, string>> = {
   replicas: 'ARRAY(SELECT json_array_elements_text(s.replicas))',
 };
 
-/** Rows carry nothing of the whole map: a change of one shard rewrites that shard's row alone. */
+/** The `shard` table. Rows omit the map's version, so changing one shard rewrites only one row. */
 const SHARD_TABLE: TableShape = {
   name: 'shard',
   about: 'Shards of all shard maps',
@@ -32,7 +32,7 @@ const SHARD_TABLE: TableShape = {
   },
 };
 
-/** Shards of all shard maps, one row each. */
+/** Projects the shards of all shard maps into one SQL table, with one row per shard. */
 @Projection({ name: 'shard', tables: [SHARD_TABLE] })
 @EventsHandler(...everyEventOf(shardMap))
 export class ShardProjection extends RecordProjection<ShardMapData> {

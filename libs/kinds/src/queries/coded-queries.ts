@@ -6,10 +6,10 @@ import { queriesOf as derivedQueriesOf } from './queries.js';
 import { ROUTING_TABLE_QUERIES } from './routing-table.queries.js';
 import { SHARD_MAP_QUERIES } from './shard-map.queries.js';
 
-/** Kinds of which more can be asked than follows from their declarations. */
+/** Queries of the built-in kinds that support more than their declarations imply. */
 const CODED: readonly KindQueries[] = [INSTANCE_QUERIES, SHARD_MAP_QUERIES, ROUTING_TABLE_QUERIES];
 
-/** What can be asked about a kind, whoever declared it. */
+/** Returns the queries that a kind supports, whether it is built in, custom or dynamic. */
 export const queriesOf = madeOnce(
   (kind: KindDeclaration): KindQueries =>
     CODED.find((coded) => coded.kind === kind.kind) ?? derivedQueriesOf(kind),

@@ -1,3 +1,7 @@
+/**
+ * Definitions of all queries, and the filters of watches. A definition describes parameters,
+ * routing and SQL, but runs nothing. Values from clients enter SQL only as bound parameters.
+ */
 export { queriesOf } from './coded-queries.js';
 export { browse } from './search/browse.js';
 export { catalogOf } from './query-catalog.js';

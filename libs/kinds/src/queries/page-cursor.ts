@@ -2,13 +2,13 @@ import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { invalidField } from '@metad/contract';
 
-/** What PostgreSQL can take as text; a forged cursor must not reach it otherwise. */
+/** Strings that PostgreSQL accepts as text. A forged cursor must not pass it anything else. */
 const cleanText = z.string().regex(/^[^\p{Cc}\p{Cs}]*$/u);
 
-/** Where the next page begins: the order's values of the last row, bound to the query asked. */
+/** Schema of a page cursor: the sort key of the last row returned, and a hash of its query. */
 const cursorSchema = z.object({
   v: z.literal(1),
-  /** Hash of query, namespace and parameters: a cursor fits the list it came from. */
+  /** Hash of the query name, namespace and parameters, which ties the cursor to one list. */
   q: z.string(),
   k: z.array(z.union([z.number(), cleanText])).readonly(),
 });
@@ -25,10 +25,10 @@ export function encodeCursor(hash: string, keys: readonly (string | number)[]): 
   return Buffer.from(JSON.stringify(cursor)).toString('base64url');
 }
 
-/** What a key of the order is: text, or an integer that is no further from 0 than this one. */
+/** Type of a sort key: `'text'`, or the maximum absolute value of an integer. */
 type KeyType = 'text' | number;
 
-/** Throws INVALID_ARGUMENT when the text is no cursor, or one of another list. */
+/** Decodes a page cursor. Throws INVALID_ARGUMENT if it is malformed or from another query. */
 export function decodeCursor(
   text: string,
   hash: string,
@@ -44,7 +44,10 @@ export function decodeCursor(
   return keys;
 }
 
-/** PostgreSQL would refuse to compare a column with anything else. Large integers come as text. */
+/**
+ * Checks that a cursor key has its column's type, because PostgreSQL rejects other comparisons.
+ * Large integers arrive as strings.
+ */
 function isOfType(key: string | number, type: KeyType = 'text'): boolean {
   if (type === 'text') return typeof key === 'string';
   return /^-?\d{1,16}$/.test(String(key)) && Math.abs(Number(key)) <= type;

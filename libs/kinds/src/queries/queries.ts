@@ -28,20 +28,22 @@ import { tableOf } from './table.js';
 
 type Params = Readonly<Record<string, string>>;
 
-/** Parameters are named as the fields that the partition is found by. */
+/**
+ * Returns a function that computes a kind's partition key from query parameters named as fields.
+ */
 export const partitionKeyFor =
   (kind: KindDeclaration): PartitionKey<Readonly<Record<string, unknown>>> =>
   (namespace, params) =>
     partitionKeyOf(kind, namespace, params);
 
-/** What every query about one record of a kind needs. */
+/** Returns the kind, partition key and record key functions shared by all single-record queries. */
 export const aboutOne = (kind: KindDeclaration) => ({
   kind: kind.kind,
   partitionKey: partitionKeyFor(kind),
   key: (params: Readonly<Record<string, unknown>>) => recordKeyOf(kind, params),
 });
 
-/** The look-up by key. */
+/** Builds a kind's `Get…` query, which looks up one record by its key. */
 export const getOf = (kind: KindDeclaration): QueryDefinition =>
   recordQuery<Readonly<Record<string, unknown>>, never>({
     name: queryNames(kind).get,
@@ -51,7 +53,7 @@ export const getOf = (kind: KindDeclaration): QueryDefinition =>
     ...aboutOne(kind),
   });
 
-/** The list with a filter for each indexed field. */
+/** Builds a kind's `List…` query, with a filter for each indexed field. */
 function listOf(kind: KindDeclaration): QueryDefinition {
   const { name, columns, keyColumns } = tableOf(kind);
   const params: Record<string, z.ZodType> = {};
@@ -81,13 +83,15 @@ function listOf(kind: KindDeclaration): QueryDefinition {
   });
 }
 
-/** Where a row holds something else than the record. */
+/** Converters for the column types whose SQL value differs from the value in the record. */
 const FROM_CELL: { readonly [T in ColumnType]?: (cell: unknown) => unknown } = {
   bigint: Number,
   timestamp: isoTime,
 };
 
-/** Makes of a row what clients see: as a record from memory. */
+/**
+ * Returns a function that converts an SQL row to the same API form as a record read from memory.
+ */
 function itemOf(kind: KindDeclaration): (row: SqlRow) => Item {
   const columns = fieldColumns(kind);
   return (row) => {

@@ -4,11 +4,11 @@ import { queriesOf } from './coded-queries.js';
 import type { QueryDefinition } from './query-definition.js';
 import { sharedQueries } from './shared-queries.js';
 
-/** Queries by name. */
+/** Looks up query definitions by name. */
 export class QueryCatalog {
   private readonly byName = new Map<string, QueryDefinition>();
 
-  /** Throws when two queries have one name. */
+  /** Throws if two queries have the same name. */
   constructor(definitions: readonly QueryDefinition[]) {
     for (const definition of definitions) {
       const { name } = definition;
@@ -26,7 +26,7 @@ export class QueryCatalog {
   }
 }
 
-/** Every query that there is while these are the kinds. */
+/** Returns the catalog of all queries that are available for a set of kinds. */
 export const catalogOf = madeOnce(({ declarations }: AppliedKinds): QueryCatalog => {
   const queries = declarations.flatMap((kind) => queriesOf(kind).queries);
   return new QueryCatalog([...queries, ...sharedQueries(declarations)]);

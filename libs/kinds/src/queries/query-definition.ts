@@ -1,18 +1,18 @@
 import type { StoredRecord, Value } from '@metad/eventsourcing';
 import type { z } from 'zod';
 
-/** A row as the driver gives it: the columns that a query names. */
+/** A result row from the PostgreSQL driver, keyed by column name. */
 export type SqlRow = Readonly<Record<string, unknown>>;
 
 export type Item = Readonly<Record<string, unknown>>;
 
 /**
- * What is hashed to find the only partition that can hold what is asked for; null where there are
- * several. `namespace` is null for all of them.
+ * Returns the key that is hashed to find the one partition that can answer a query, or null if the
+ * query spans several partitions. A null `namespace` means all namespaces.
  */
 export type PartitionKey<P> = (namespace: string | null, params: P) => string | null;
 
-/** One record by its key, from memory. */
+/** A query that reads one record from memory by its key. */
 export interface RecordQuery<P = never, V extends Value = Value> {
   readonly mode: 'record';
   readonly name: string;
@@ -20,42 +20,42 @@ export interface RecordQuery<P = never, V extends Value = Value> {
   readonly kind: string;
   readonly partitionKey: PartitionKey<P>;
   key(params: P): string;
-  /** Makes something else of the record than its body: the shard of a key. Null: not found. */
+  /** Derives the result from the record, such as the shard for a key. Null means not found. */
   answer?(record: StoredRecord<V>, params: P): Item | null;
 }
 
 /** Adds a value to the statement and returns its placeholder. */
 export type Bind = (value: unknown) => string;
 
-/** The condition of one parameter, in SQL. Values come in through `bind` alone. */
+/** Builds the SQL condition for one query parameter. Values must be passed only through `bind`. */
 export type Filter = (value: never, bind: Bind) => string;
 
-/** Rows of a view, in pages. */
+/** A query that returns the rows of an SQL view in pages. */
 export interface ListQuery<P = never> {
   readonly mode: 'list';
   readonly name: string;
   readonly params: z.ZodType<P>;
-  /** Left out, rows can be of any partition. */
+  /** Finds the single partition that holds the rows. If omitted, they may be in any partition. */
   readonly partitionKey?: PartitionKey<P>;
-  /** Whose checkpoint tells how fresh the rows are. */
+  /** Name of the projection whose checkpoint determines how fresh the rows are. */
   readonly projection: string;
-  /** A view of the schema, or a subquery with an alias. */
+  /** The SQL `FROM` item: a view name, or a subquery with an alias. */
   readonly from: string | ((params: P, bind: Bind) => string);
   readonly columns: string;
-  /** Columns by which pages are ordered; together unique. */
+  /** Columns that order the pages. Together they must be unique. */
   readonly order: readonly string[];
-  /** The last comes first. */
+  /** True to sort in descending order. */
   readonly isReversed?: boolean;
-  /** How far from 0 those of them are at most that hold integers; the others hold text. */
+  /** Maximum absolute value of each integer sort column. All other sort columns hold text. */
   readonly integers?: Readonly<Record<string, number>>;
-  /** One for every parameter. */
+  /** The SQL filter for each query parameter. */
   readonly filters: { readonly [K in keyof P]-?: Filter };
-  /** Parameters that can be a position, which must then be of the present history. */
+  /** Parameters that may hold a log position, which must belong to the current incarnation. */
   readonly moments?: readonly (keyof P & string)[];
   toItem(row: SqlRow, params: P): Item;
 }
 
-/** A list that is another one for each kind: which one, the parameters say. */
+/** A query whose parameters, such as the kind, select the list query that is run. */
 export interface ChosenQuery<P = never> {
   readonly mode: 'chosen';
   readonly name: string;
@@ -63,19 +63,19 @@ export interface ChosenQuery<P = never> {
   choose(params: P, namespace: string): ListQuery;
 }
 
-/** What became of a command. */
+/** A query that returns the outcome of an earlier command. */
 export interface OutcomeQuery {
   readonly mode: 'outcome';
   readonly name: string;
   readonly params: z.ZodType<{ readonly commandId: string; readonly key: string }>;
 }
 
-/** The one row that answers, from SQL. */
+/** A query that returns a single row from SQL. */
 export interface RowQuery<P = never> extends Omit<ListQuery<P>, 'mode'> {
   readonly mode: 'row';
 }
 
-/** Events instead of records: another stage answers, which registers with the query's entry. */
+/** A query that returns events instead of records. Its handler is registered by another module. */
 interface EventsQuery {
   readonly mode: 'events';
   readonly name: string;
@@ -85,7 +85,7 @@ interface EventsQuery {
 export type QueryDefinition =
   RecordQuery | ListQuery | ChosenQuery | RowQuery | OutcomeQuery | EventsQuery;
 
-/** Keeps the types of one definition together while forgetting its parameters' type. */
+/** Type-checks a record query, then erases its parameter type so that it fits in the catalog. */
 export const recordQuery = <P, V extends Value>(query: Omit<RecordQuery<P, V>, 'mode'>) =>
   ({ mode: 'record', ...query }) as unknown as RecordQuery;
 export const listQuery = <P>(query: Omit<ListQuery<P>, 'mode'>) =>

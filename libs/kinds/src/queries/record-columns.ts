@@ -3,14 +3,14 @@ import type { Cell, Column } from '@metad/projection';
 import type { COMMON_COLUMNS, OWNER_COLUMNS, ViewColumn } from '../index.js';
 import type { Item, SqlRow } from './query-definition.js';
 
-/** A column whose cell follows from a record. */
+/** A table column with a function that computes its value from a record. */
 export interface RecordColumn extends Column {
   cell(record: StoredRecord): Cell;
 }
 
 type CellName = (typeof OWNER_COLUMNS | typeof COMMON_COLUMNS)[number]['name'] | 'expires_at';
 
-/** What each column holds that does not come from the record's data. */
+/** Functions that compute the metadata columns, which do not come from the record's data. */
 const CELLS: Readonly<Record<CellName | 'namespace', RecordColumn['cell']>> = {
   namespace: ({ namespace }) => namespace,
   owner: ({ ownership }) => ownership?.owner ?? null,
@@ -23,14 +23,14 @@ const CELLS: Readonly<Record<CellName | 'namespace', RecordColumn['cell']>> = {
   index: ({ index }) => index,
 };
 
-/** The column with its cells; for those that show no field of the data. */
+/** Adds to a metadata column the function that computes its value from a record. */
 export const withCell = (column: ViewColumn): RecordColumn => ({
   ...column,
   ...(column.name === 'updated_at' && { past: 'c.changed_at' }),
   cell: CELLS[column.name as CellName],
 });
 
-/** Columns with what makes their cells of an earlier time, by name. */
+/** Adds to each column the SQL expression, given by column name, that computes its past values. */
 export const withPast = (
   columns: readonly ViewColumn[],
   past: Readonly<Record<string, string>>,
@@ -42,7 +42,7 @@ export const withPast = (
 
 type Taken = readonly [name: string, column: string, as?: (value: unknown) => unknown];
 
-/** Adds to the item what the row has beside: absent fields stay absent. */
+/** Copies the listed columns from a row to a result item, skipping those that are null. */
 export function withPresent(
   item: Record<string, unknown>,
   row: SqlRow,
@@ -55,7 +55,7 @@ export function withPresent(
   return item;
 }
 
-/** A record from its row, in the form that replies have; the row lacks what its kind has not. */
+/** Converts an SQL row to a record in API form. Owner and expiry are included only if present. */
 export function recordItem(kind: unknown, id: unknown, row: SqlRow, data: unknown): Item {
   const { namespace, version, created_at: created, updated_at: updated } = row;
   const times = { createdAt: isoTime(created), updatedAt: isoTime(updated) };
@@ -68,7 +68,7 @@ export function recordItem(kind: unknown, id: unknown, row: SqlRow, data: unknow
   ]);
 }
 
-/** Of a date, or of what the server writes in UTC: `2026-12-23 01:48:02.12+00`. */
+/** Converts a `Date`, or a PostgreSQL UTC time like `2026-12-23 01:48:02.12+00`, to ISO 8601. */
 export function isoTime(value: unknown): string {
   if (typeof value !== 'string' || value.length > 26 || !value.endsWith('+00')) {
     return new Date(value as Date).toISOString();

@@ -20,7 +20,7 @@ const resolve = recordQuery<z.infer<typeof resolveParams>, RoutingTableData>({
   params: resolveParams,
   ...aboutOne(routingTable),
   answer: ({ namespace, value, version }, { table, ...request }) => {
-    // Fields that were not given are absent, as the schema leaves them.
+    // The cast is safe because the schema omits missing fields instead of making them undefined.
     const route = resolveRoute(value.routes, request as RouteRequest);
     return route && { namespace, table, tableVersion: version, ...route };
   },

@@ -9,7 +9,7 @@ import { resolveShard } from '../rules/shard-map/resolve-shard.js';
 
 const resolve = recordQuery<{ readonly map: string; readonly key: string }, ShardMapData>({
   name: 'ResolveShard',
-  // Any text is a key of some shard, the empty one too.
+  // Every string, including the empty string, is a key of some shard.
   params: z.strictObject({ map: id, key: z.string().max(4_096) }),
   ...aboutOne(shardMap),
   answer: ({ namespace, value, version }, { key: wanted }) => {

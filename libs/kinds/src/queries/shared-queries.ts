@@ -12,8 +12,9 @@ type Kinds = readonly KindDeclaration[];
 const PLACES = DECLARATIONS.map(({ partitionKey }) => partitionKey.split('/'));
 
 /**
- * Whether records lie where this is hashed, as a whole or up to its last slash. Of an applied kind
- * any key will do: it may have been removed since, and its commands are still remembered.
+ * Returns true if `key`, or its part before the last slash, has the form of a partition key. Any
+ * key of a dynamic kind is accepted, because the kind may have been removed while its commands are
+ * still in the deduplication table.
  */
 const isRoutingKey = (key: string): boolean => {
   const parts = key.split('/');
@@ -24,7 +25,10 @@ const isRoutingKey = (key: string): boolean => {
 };
 const example = 'tenants/acme/resources';
 
-/** Under another key a command is not found that took effect: the id of a record is refused. */
+/**
+ * Definition of the `GetCommandOutcome` query. It rejects a record id as the key, because a wrong
+ * key would search the wrong partition and report an applied command as not found.
+ */
 const getCommandOutcome: QueryDefinition = {
   mode: 'outcome',
   name: 'GetCommandOutcome',
@@ -36,7 +40,9 @@ const getCommandOutcome: QueryDefinition = {
   }),
 };
 
-/** `after` may be left out where a `cursor` says where to go on; the filter is a watch's. */
+/**
+ * Parameters of the `Catchup` query. `after` is optional with a cursor; `filter` is as in watches.
+ */
 export const catchupParams = z.strictObject({
   after: z.string().optional(),
   filter: z.unknown().optional().meta({ type: 'object' }),
@@ -44,7 +50,7 @@ export const catchupParams = z.strictObject({
 
 const catchup: QueryDefinition = { mode: 'events', name: 'Catchup', params: catchupParams };
 
-/** Queries that are about more than one kind: about these. */
+/** Returns the queries that work across all the given kinds, such as history and search. */
 export const sharedQueries = (kinds: Kinds): readonly QueryDefinition[] => [
   getHistory(kinds),
   getAsOf(kinds),

@@ -22,8 +22,8 @@ const asText = (part: unknown): Cell => (typeof part === 'string' ? part : null)
 const asNumber = (part: unknown): Cell => (typeof part === 'number' ? part : null);
 
 /**
- * The cell of what a record holds. Null for what is of another type: the log tells of records that
- * are older than the declaration.
+ * Converts a record field to a table cell, by column type. A value of another type becomes null,
+ * because the log may contain records that predate the current declaration.
  */
 const CELL_OF: { readonly [T in ColumnType]: (part: unknown) => Cell } = {
   text: asText,
@@ -37,7 +37,9 @@ const CELL_OF: { readonly [T in ColumnType]: (part: unknown) => Cell } = {
   sum: asNumber,
 };
 
-/** `missing`: of a record that is older than the field. */
+/**
+ * Adds a cell function to a field's column. `missing` is the value for records without the field.
+ */
 function withFieldCell(column: FieldColumn, missing: object | null): FieldCells {
   const { field, type } = column;
   const toCell = CELL_OF[type];
@@ -52,14 +54,16 @@ function withFieldCell(column: FieldColumn, missing: object | null): FieldCells 
   };
 }
 
-/** The fields of a record in the order of the columns, with their cells. */
+/**
+ * Returns the columns for a kind's fields in order, each with a function that computes its value.
+ */
 export const fieldCells = (kind: KindDeclaration): readonly FieldCells[] =>
   fieldColumns(kind).map((column) => {
     const declared = kind.fields[column.field];
     return withFieldCell(column, declared === undefined ? null : defaultOf(declared));
   });
 
-/** The cell as `CELL_OF` makes it, of a record in `change`. */
+/** Returns the SQL equivalent of `CELL_OF` for a record stored in the `change` table. */
 function pastCell(field: string, type: ColumnType, missing: object | null): string {
   const [part, text] = [`c.record -> '${field}'`, `(c.record ->> '${field}')`];
   const where = (found: string, cell: string): string =>
@@ -93,7 +97,7 @@ function recordColumns(kind: KindDeclaration): readonly RecordColumn[] {
   return viewColumns(kind).map((column) => cells.get(column.name) ?? withCell(column));
 }
 
-/** The table that shows the records of a kind, one row each. */
+/** Returns the definition of a kind's SQL table, which has one row per record. */
 export const tableOf = (kind: KindDeclaration): TableShape => ({
   name: viewName(kind),
   about: kind.about,
@@ -106,8 +110,9 @@ export const tableOf = (kind: KindDeclaration): TableShape => ({
 });
 
 /**
- * The same for a kind that may change, or go and come anew, while its events are on the way here:
- * what a record lacks is null, so that the table takes all of them.
+ * Returns the table definition for a dynamic kind, in which every non-key column is nullable. The
+ * kind may be changed or recreated before its older events are projected, and the table must still
+ * accept them.
  */
 export function changingTableOf(kind: KindDeclaration): TableShape {
   const shape = tableOf(kind);
@@ -117,7 +122,7 @@ export function changingTableOf(kind: KindDeclaration): TableShape {
   return { ...shape, columns };
 }
 
-/** Makes the row of a record. */
+/** Returns a function that converts a record of the kind to its table row. */
 export function rowOf(kind: KindDeclaration): (record: StoredRecord) => Row {
   const columns = recordColumns(kind);
   return (record) => columns.map((column) => column.cell(record));

@@ -10,36 +10,36 @@ import {
   type SearchedKind,
 } from './search/record-search.js';
 
-/** Those that are known now, however often they change. */
+/** Provides the current set of kinds, which may change while a watch is open. */
 interface Kinds {
   readonly now: AppliedKinds;
 }
 interface Partitions {
   partitions(): readonly PartitionId[];
-  /** Of what hashes the whole `key`. */
+  /** Returns the partition to which the whole `key` hashes. */
   partitionOf(key: string): PartitionId;
 }
 type Wanted = Readonly<Record<string, unknown>>;
 
 /**
- * What a watch wants to see. `kind` and `id` are the record's, any other name is a field's, as in
- * lists. A change passes when the record before it or after it does, so that a watcher of a node
- * also sees what leaves that node. Kinds that are applied or changed while the watch is open take
- * part in it from then on; what one that has gone leaves behind still passes.
+ * Selects the changes that a watch receives. `kind` and `id` refer to the record and all other
+ * names to its fields, as in lists. A change matches if the record matches before or after it, so a
+ * watcher of a node also sees records leave that node. Kinds that are added or changed while the
+ * watch is open are included from then on. Remaining changes of a removed kind still match.
  */
 export class WatchFilter {
-  /** Null spans all namespaces. */
+  /** The namespace to watch, or null for all namespaces. */
   readonly namespace: string | null;
   readonly kind: string | null;
   readonly id: string | null;
-  /** Equal for equal filters, whatever the order of their fields. */
+  /** Canonical form of the filter. Equal filters have the same key regardless of field order. */
   readonly key: string;
   private readonly fields: Wanted;
   private readonly testOf: Map<string, RecordTest> | null;
   private keys: readonly string[] | null = [];
   private seen: AppliedKinds;
 
-  /** Throws INVALID_ARGUMENT naming the field, also where no record can pass. */
+  /** Throws INVALID_ARGUMENT, naming the field, if the filter is invalid or can never match. */
   constructor(
     namespace: string,
     private readonly wanted: Wanted,
@@ -57,13 +57,15 @@ export class WatchFilter {
     this.take(searchedKinds(wanted, 'filter', this.seen.declarations));
   }
 
-  /** By the kinds that have the fields named; null where none is named. */
+  /**
+   * The record predicate for each kind that has the filtered fields. Null if no field is filtered.
+   */
   get tests(): ReadonlyMap<string, RecordTest> | null {
     if (this.kinds.now !== this.seen) this.follow();
     return this.testOf;
   }
 
-  /** What is hashed to find the partitions of all that can pass; null for any partition. */
+  /** Partition keys of all records that can match, or null if they may be in any partition. */
   get partitionKeys(): readonly string[] | null {
     if (this.kinds.now !== this.seen) this.follow();
     return this.keys;
@@ -87,13 +89,13 @@ export class WatchFilter {
   }
 }
 
-/** Throws INVALID_ARGUMENT naming the field, also where no record can pass. */
+/** Parses a watch filter. Throws INVALID_ARGUMENT if the filter is invalid or can never match. */
 export function parseFilter(namespace: string, filter: unknown = {}, kinds: Kinds): WatchFilter {
   if (!isObject(filter)) throw invalidField('filter', 'must be an object');
   return new WatchFilter(namespace, { ...filter }, kinds);
 }
 
-/** The partitions of this node that can hold what passes, in order. */
+/** Returns, in order, this node's partitions that can hold records which match the filter. */
 export function partitionsOf(
   { partitionKeys }: WatchFilter,
   all: Partitions,
@@ -103,7 +105,7 @@ export function partitionsOf(
   return all.partitions().filter((partition) => owners.has(partition));
 }
 
-/** Whether a change passes the whole filter. */
+/** Returns true if a change matches the filter's namespace, kind, id and fields. */
 export function changePasses(filter: WatchFilter, change: RecordChange): boolean {
   const { namespace, kind, key } = change;
   if (filter.namespace !== null && filter.namespace !== namespace) return false;
@@ -112,7 +114,7 @@ export function changePasses(filter: WatchFilter, change: RecordChange): boolean
   return passesFields(filter, change);
 }
 
-/** Namespace, kind and id have been compared already. */
+/** Returns true if a change matches the filter's fields. Does not check namespace, kind or id. */
 export function passesFields(filter: WatchFilter, { after, before }: RecordChange): boolean {
   if (filter.tests === null) return true;
   return recordPasses(filter, after) || recordPasses(filter, before);

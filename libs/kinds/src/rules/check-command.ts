@@ -11,15 +11,15 @@ import { isObject } from '@metad/foundation';
 import type { Routing } from './kind.js';
 import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
 
-/** The command that holds others; it belongs to no kind. */
+/** Name of the command that runs several commands atomically. It belongs to no kind. */
 export const BATCH = 'Batch';
 
-/** A command whose form has been checked, and what it means for its way through the service. */
+/** A validated command, with the partition that it goes to and its individual steps. */
 export interface CheckedCommand {
   readonly partition: number;
-  /** False for removals, which are admitted also over quota and on a nearly full disk. */
+  /** False for removals, which are accepted even over quota or when the disk is nearly full. */
   readonly grows: boolean;
-  /** One for a plain command, in order for a batch. */
+  /** The commands to run: one for a single command, or those of a batch in order. */
   readonly steps: readonly CheckedStep[];
 }
 
@@ -32,10 +32,10 @@ type Data = Readonly<Record<string, unknown>>;
 type PartitionOf = (routing: Routing) => number;
 
 /**
- * Checks the data of a command or a batch and finds its partition. Pure.
+ * Validates a command or a batch and finds its partition. Has no side effects.
  *
- * Throws INVALID_ARGUMENT with every faulty field, UNKNOWN_COMMAND, TOO_LARGE beyond
- * `batchCommandsMax`, and CROSS_PARTITION with the partition of every key.
+ * Throws INVALID_ARGUMENT with every invalid field, UNKNOWN_COMMAND, TOO_LARGE for a batch above
+ * `batchCommandsMax`, or CROSS_PARTITION with the partition of every key.
  */
 export function checkCommand(
   registry: KindRegistry,
@@ -50,7 +50,10 @@ export function checkCommand(
   return checkOne(registered, namespace, request, partitionOf);
 }
 
-/** The same for `SetRecord`, which no client can send. Throws UNKNOWN_KIND and INVALID_ARGUMENT. */
+/**
+ * Validates an internal `SetRecord` command, which clients cannot send, and finds its partition.
+ * Throws UNKNOWN_KIND or INVALID_ARGUMENT.
+ */
 export function checkSetRecord(
   registry: KindRegistry,
   namespace: string,
@@ -152,7 +155,7 @@ function checkStep(
   return { registered, data: data as Data };
 }
 
-/** Every fault of a command's data, by path from the request's root; at most 20. */
+/** Returns up to 20 validation errors in a command's data, with paths from the request's root. */
 function dataFaults({ definition }: RegisteredCommand, data: unknown, path: string): FieldFault[] {
   return definition.plain?.(data) === true ? [] : faultsOf(definition.schema, data, path);
 }

@@ -30,7 +30,7 @@ function ttlTaken({ ttl: declared }: KindDeclaration, verb: 'merge' | 'patch' | 
   return verb === 'put' ? { ttlMs: { ...ttl, isOptional: true } } : mayEnd;
 }
 
-/** What a command takes beside the key of its record. */
+/** Returns the fields that a command with this verb takes in addition to the record's key. */
 function takenBy(verb: Exclude<CommandVerb, 'rule'>, kind: KindDeclaration): Taking {
   switch (verb) {
     case 'merge':
@@ -61,7 +61,7 @@ function takenBy(verb: Exclude<CommandVerb, 'rule'>, kind: KindDeclaration): Tak
 
 const REMOVALS: readonly CommandVerb[] = ['delete', 'release'];
 
-/** Where the commands of a kind go, and which record they are about. */
+/** Returns the functions that find the partition key and the record key of a kind's commands. */
 export const aboutRecord = (kind: KindDeclaration) => ({
   kind: kind.kind,
   routing: (namespace: string, data: Readonly<Record<string, unknown>>) => ({
@@ -71,18 +71,21 @@ export const aboutRecord = (kind: KindDeclaration) => ({
   recordKeys: (data: Readonly<Record<string, unknown>>) => [recordKeyOf(kind, data)],
 });
 
-/** How the data of a command are checked that does so to a record. */
+/** Returns the fast check and the full schema for the data of a command with this verb. */
 export function formOf(kind: KindDeclaration, verb: Exclude<CommandVerb, 'rule'>): RecordForm {
   const key = kind.key.map((field): [string, Taken] => {
     const { schemas, plain } = rulesOf(keyFieldOf(kind, field));
     return [field, { schema: () => schemas().schema, plain }];
   });
   const taken: Taking = { ...Object.fromEntries(key), ...takenBy(verb, kind) };
-  // A schema takes ten times the memory of everything else, and is needed for faults alone.
+  // Build the schema lazily. It takes ten times the memory of the rest, and is needed only for data
+  // that fails the fast check.
   return { plain: plainOf(taken), schema: once(() => schemaOf(kind, taken)) };
 }
 
-/** How each declared command is checked at the door and where it goes. */
+/**
+ * Returns the validation and routing of each declared command of a kind, except `rule` commands.
+ */
 export function commandsOf(kind: KindDeclaration): readonly CommandDefinition[] {
   const about = aboutRecord(kind) as Omit<CommandDefinition, 'name' | 'schema' | 'grows'>;
   return Object.entries(kind.commands).flatMap(([command, verb]) => {

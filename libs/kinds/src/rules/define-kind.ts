@@ -8,15 +8,17 @@ import { SET_RECORD, type SetRecord } from './declared/set-record.js';
 import { expectationOf } from './expectation.js';
 import type { CommandDefinition, KindDefinition, RecordForm, Restate } from './kind.js';
 
-/** What a declaration leaves to code: its commands and events that are `rule`. */
+/** The code that implements the commands and events which a kind declares as `rule`. */
 interface CodedRules<V extends Value, C extends KindCommand, E extends DomainEvent> {
   readonly commands: readonly CommandDefinition[];
   readonly decider: Decider<V, C, E>;
-  /** Of records that hold more than is declared. */
+  /** Schema and `SetRecord` handler, for kinds whose records hold more than the declared fields. */
   readonly whole?: { readonly schema: () => z.ZodType; readonly restate: Restate<V> };
 }
 
-/** A kind from its declaration alone, or with code for what it declares as `rule`. */
+/**
+ * Builds a kind's definition from its declaration and, optionally, the code for `rule` commands.
+ */
 export function kindOf<V extends Value, C extends KindCommand, E extends DomainEvent>(
   declaration: KindDeclaration,
   coded?: CodedRules<V, C, E>,
@@ -26,7 +28,7 @@ export function kindOf<V extends Value, C extends KindCommand, E extends DomainE
   const commands = [...commandsOf(declaration), ...(coded?.commands ?? [])];
   const isWhole = Object.keys(declaration.commands).length === commands.length;
   invariant(isWhole, 'every command of a kind is declared and has a form');
-  // The rules of a kind are asked about its own records and commands only.
+  // The cast is safe because a decider receives only its own kind's records and commands.
   const rules = coded?.decider as unknown as Decider | undefined;
   const restate = coded?.whole?.restate as Restate | undefined;
   const form: RecordForm = coded?.whole

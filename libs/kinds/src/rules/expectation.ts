@@ -9,8 +9,9 @@ const isTrue = z.literal(true, 'can only be true').optional();
 const orNone = (schema: z.ZodType): z.ZodType => schema.nullable().optional();
 
 /**
- * What a command may `expect` of a record: the same by itself and inside a batch. What can never
- * hold is refused at the door, rather than as a conflict that nobody can resolve.
+ * Builds the schema of a command's `expect` conditions, which is the same inside a batch.
+ * Conditions that can never hold fail validation, instead of causing a conflict that no client
+ * could resolve.
  */
 export function expectationOf({
   fields,

@@ -16,24 +16,26 @@ import {
 import { equals, holds, holdsJson, labelled, labelParam } from '../queries/search/filters.js';
 import type { Bind } from '../queries/query-definition.js';
 
-/** How a field is checked where it can be wrong: made when that is asked for. */
+/** The Zod schemas of one field. They are built lazily, when the fast check is not enough. */
 interface FieldSchemas {
   readonly schema: z.ZodType;
-  /** The same in a command that changes only what it names. */
+  /** Schema of the field in a `merge` or `patch` command, if it differs from `schema`. */
   readonly patch?: z.ZodType;
-  /** What lists are filtered by. */
+  /** Schema of the field's value in a list filter. */
   readonly param: z.ZodType;
 }
 
-/** What follows from the type of a field. */
+/** The validators and the SQL filter that a field's type determines. */
 interface FieldRules {
   readonly schemas: () => FieldSchemas;
-  /** Spares plain data the schema. */
+  /** Fast check that lets common values skip the schema. */
   readonly plain: PlainCheck;
   filter(column: string): (value: never, bind: Bind) => string;
 }
 
-/** URLs and command lines have every value as text. */
+/**
+ * Extends a schema to accept its values as strings, which is how URLs and command lines give them.
+ */
 function orText<T>(schema: z.ZodType<T>, parse: (text: string) => unknown, form: string) {
   const isText = (text: string): boolean => schema.safeParse(parse(text)).success;
   return z.union([schema, z.string().refine(isText, form)], form);
@@ -79,7 +81,9 @@ const isTime = (text: string): boolean => {
   return millis !== null && formatIsoTime(millis) === text;
 };
 const plainTime: PlainCheck = (value) => typeof value === 'string' && isTime(value);
-/** One form alone: what is compared as text must be alike when it is the same. */
+/**
+ * Schema of a time. Only the canonical format is allowed, because times are compared as strings.
+ */
 const time = z.string().refine(isTime, 'must be a time such as 2026-12-21T05:00:00.000Z');
 
 function listRules({ of = 'text', max }: Extract<FieldDeclaration, { type: 'list' }>) {
@@ -95,7 +99,7 @@ function listRules({ of = 'text', max }: Extract<FieldDeclaration, { type: 'list
   };
 }
 
-/** Of a type that has nothing to declare. */
+/** Builds the rules for a field type that has no options. */
 const fixed = (plain: PlainCheck, schema: z.ZodType, others: Partial<FieldSchemas> = {}) => {
   const schemas = { schema, param: schema, ...others };
   return { schemas: () => schemas, plain, filter: equals };

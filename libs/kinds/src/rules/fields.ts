@@ -2,9 +2,12 @@ import { LIMITS } from '@metad/contract';
 import { z } from 'zod';
 
 /**
- * Checks that the kinds' commands share. None of them transforms: what is checked is what enters
- * the log. Control characters and lone surrogates are refused everywhere, since neither Postgres
- * nor a NATS subject can carry them.
+ * Schemas that the commands of all kinds share. None transforms its input, so the log receives
+ * exactly the data that was validated. Control characters and lone surrogates are always rejected,
+ * because neither PostgreSQL nor a NATS subject can carry them.
+ *
+ * Do not reword the messages. They become part of `record-fits` rejections, which are replicated
+ * state and are stored in snapshots.
  */
 const CLEAN = /^[^\p{Cc}\p{Cs}]*$/u;
 const unclean = 'must not contain control characters or half a surrogate pair';
@@ -12,7 +15,9 @@ const textBytesMax = 1_024;
 
 const within = (bytesMax: number) => (text: string) => Buffer.byteLength(text) <= bytesMax;
 
-/** An id: 1 … 512 bytes of UTF-8, without `/`, as ids are joined with it to record keys. */
+/**
+ * Schema of an id: 1 to 512 bytes of UTF-8 without `/`, which separates the ids in a record key.
+ */
 export const id = z
   .string()
   .min(1, 'must not be empty')
@@ -20,13 +25,13 @@ export const id = z
   .regex(/^[^/]*$/, 'must not contain a slash')
   .refine(within(LIMITS.keyBytesMax), `must not exceed ${LIMITS.keyBytesMax} bytes (keyBytesMax)`);
 
-/** Text of up to 1,024 bytes; may be empty. */
+/** Schema of a string of up to 1,024 bytes, which may be empty. */
 export const cleanText = z
   .string()
   .regex(CLEAN, unclean)
   .refine(within(textBytesMax), `must not exceed ${textBytesMax} bytes`);
 
-/** A name of something that lives elsewhere: a node, a cell, an owner, an address. */
+/** Schema of a non-empty string, such as the name of a node, a cell, an owner or an address. */
 export const text = cleanText.min(1, 'must not be empty');
 
 const entriesMax = LIMITS.labelsMax;
@@ -49,12 +54,12 @@ function checkPairs(pairs: Pairs, context: z.RefinementCtx): void {
   }
 }
 
-/** Labels, metadata, headers: at most 64 pairs of at most 256 bytes for each name and value. */
+/** Schema of labels, metadata or headers: up to 64 pairs, with 256 bytes per name and per value. */
 export const labels = z.record(z.string(), z.string()).superRefine(checkPairs);
-/** Changes of labels: null removes one. */
+/** Schema of a change to labels, in which null removes a label. */
 export const labelsPatch = z.record(z.string(), z.string().nullable()).superRefine(checkPairs);
 
-/** A list of distinct values. */
+/** Builds the schema of a list of up to `countMax` distinct values. */
 export const distinct = <One>(one: z.ZodType<One>, countMax: number) =>
   z
     .array(one)
@@ -62,8 +67,8 @@ export const distinct = <One>(one: z.ZodType<One>, countMax: number) =>
     .refine((list) => new Set(list).size === list.length, 'must not repeat an entry');
 
 /**
- * What the database keeps as it is, and hashes tell apart: to them null is as good as absent. A
- * change may have it where it removes something.
+ * Returns true if PostgreSQL can store a JSON value unchanged and content hashes can distinguish
+ * it. Hashes treat null as absent, so null is allowed only where a patch removes a property.
  */
 function isSoundJson(value: unknown, mayRemove: boolean): boolean {
   if (typeof value === 'string') return !/[\0\p{Cs}]/u.test(value);
@@ -77,22 +82,22 @@ function isSoundJson(value: unknown, mayRemove: boolean): boolean {
 
 const unsound = 'must not hold null, \\u0000 or half a surrogate pair';
 
-/** Any JSON, as large as a record may be. */
+/** Schema of a JSON value without nulls. Only the record size limit bounds its size. */
 export const json = z.unknown().refine((value) => isSoundJson(value, false), unsound);
 export const jsonPatch = z.unknown().refine((value) => isSoundJson(value, true), unsound);
 
 export const ttlMsMin = 100;
 export const ttlMsMax = 30 * 24 * 3_600_000;
 
-/** A time to live in milliseconds: 100 … 30 days. */
+/** Schema of a TTL in milliseconds, from 100 ms to 30 days. */
 export const ttlMs = z
   .int('must be a whole number of milliseconds')
   .min(ttlMsMin, `must be at least ${ttlMsMin}`)
   .max(ttlMsMax, `must not exceed ${ttlMsMax}`);
 
 /**
- * A command's object whose record key is made of these fields, joined with slashes: together they
- * keep the limit on keys.
+ * Builds a command schema that also checks that the key fields, joined with slashes, fit within the
+ * key size limit.
  */
 export const keyedBy = <S extends z.ZodRawShape>(shape: S, ...fields: (keyof S & string)[]) =>
   z.strictObject(shape).superRefine((data, context) => {

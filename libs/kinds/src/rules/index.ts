@@ -1,3 +1,12 @@
+/**
+ * Validation, routing and deciders for the commands of every kind.
+ *
+ * Invariants:
+ * - Validation never transforms data, so the log contains exactly what was validated.
+ * - Deciders are pure and synchronous, so every replica reaches the same decision.
+ * - The messages of a decider's rejections are stored in snapshots, so rewording one makes the
+ *   replicas of two releases differ.
+ */
 import { KindRegistry } from './kind-registry.js';
 import { ROUTING_TABLE_KIND } from './routing-table/routing-table.kind.js';
 import { INSTANCE_KIND } from './instance.js';
@@ -5,7 +14,7 @@ import { SHARD_MAP_KIND } from './shard-map/shard-map.kind.js';
 import { kindOf } from './define-kind.js';
 import { resource, tenant } from '../index.js';
 
-/** The kinds that every cluster has. */
+/** Registry of the built-in kinds, which every cluster has by default. */
 export const KINDS = new KindRegistry([
   kindOf(tenant),
   kindOf(resource),

@@ -18,7 +18,7 @@ export type RenewInstances = z.infer<typeof renewInstances>;
 const keysOf = ({ service, instanceIds }: RenewInstances): string[] =>
   instanceIds.map((instanceId) => recordKeyOf(instance, { service, instanceId }));
 
-/** About many instances: each is renewed by itself, and the absent ones are reported. */
+/** The `RenewInstances` command, which renews each instance separately and reports missing ones. */
 const renewal: CommandDefinition<RenewInstances> = {
   ...aboutRecord(instance),
   name: 'RenewInstances',
@@ -33,7 +33,7 @@ const renewal: CommandDefinition<RenewInstances> = {
   },
 };
 
-/** An instance stays until the entry that ends its time to live, and can be renewed until then. */
+/** Decides renewals. An instance can be renewed until the entry that expires it is applied. */
 const decider: Decider = {
   decide: ({ value }) =>
     value === null ? reject('NOT_FOUND', 'record-exists', 'no such instance') : renew('record'),

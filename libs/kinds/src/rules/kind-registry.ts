@@ -9,7 +9,7 @@ export interface RegisteredCommand {
   readonly kind: KindDefinition;
 }
 
-/** All kinds of metadata this program knows. Refuses two kinds, commands or events of one name. */
+/** Looks up kinds and commands by name. Names of kinds, commands and events must be unique. */
 export class KindRegistry {
   private readonly byKind = new Map<string, KindDefinition>();
   private readonly byCommand = new Map<string, RegisteredCommand>();
@@ -38,7 +38,7 @@ export class KindRegistry {
     return this.byCommand.get(name) ?? null;
   }
 
-  /** `SetRecord`, of the kind that its data name; no name of a command leads there. */
+  /** Returns the `SetRecord` command for the kind in `data`. `command()` never returns it. */
   setting(data: Value): RegisteredCommand | null {
     const kind = this.kind(data['kind'] as string);
     if (kind === null) return null;

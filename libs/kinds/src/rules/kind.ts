@@ -11,64 +11,65 @@ import type { z } from 'zod';
 import type { KindDeclaration } from '../index.js';
 import type { PlainCheck } from './plain-data.js';
 
-/** What a command is hashed to a partition by. */
+/** The key that is hashed to choose a command's partition. */
 export interface Routing {
   readonly key: string;
-  /** True: the whole key is hashed (`getPrefixPartitionKey`), else the part before its last `/`. */
+  /** True to hash the whole key (`getPrefixPartitionKey`), false to hash up to its last `/`. */
   readonly prefix: boolean;
 }
 
-/** One command of one kind: how it is checked at the door and where it goes. */
+/** Defines how one command of a kind is validated and routed. */
 export interface CommandDefinition<D = unknown> {
-  /** `AssignResource`: the last token of its subject. */
+  /** The command's name, such as `AssignResource`, which is the last token of its NATS subject. */
   readonly name: string;
   readonly kind: string;
   /**
-   * A strict object without transforms or defaults: the bytes that enter the log are the ones
-   * that were checked.
+   * Schema of the command's data. It must be a strict object without transforms or defaults, so
+   * that the log receives exactly the bytes that were validated.
    */
   readonly schema: z.ZodType;
-  /** Spares plain data the schema; for commands that come by the thousand. */
+  /** Fast check that lets common data skip the schema. Worthwhile for high-volume commands. */
   readonly plain?: PlainCheck;
   routing(namespace: string, data: D): Routing;
-  /** Keys of the records it is about, within its namespace: one, unless `report` is there. */
+  /** Returns the keys of the records that the command targets: one, unless `report` is defined. */
   recordKeys(data: D): readonly string[];
-  /** False for removals, which are admitted also over quota and on a nearly full disk. */
+  /** False for removals, which are accepted even over quota or when the disk is nearly full. */
   readonly grows: boolean;
   /**
-   * Marks a command about many records (`RenewInstances`): each is decided by itself, none fails
-   * the others, and this event tells the client which were not there. It is not dispatched.
+   * Defined only for multi-record commands such as `RenewInstances`, in which each record is
+   * decided independently. Returns the event that tells the client which records were missing. That
+   * event appears only in the reply and is not published.
    */
   report?(data: D, unknownKeys: ReadonlySet<string>): DomainEvent;
 }
 
-/** How what a record holds is checked, as a command states it that says all of it. */
+/** The fast check and the full schema that validate the data of a record or a command. */
 export interface RecordForm {
   readonly plain: PlainCheck;
   readonly schema: () => z.ZodType;
 }
 
 /**
- * For a kind whose events are written in code: those that lead from one value of a record to
- * another one, or why that cannot be. One of the two may be null.
+ * Implements `SetRecord` for a kind with coded events. Returns the events that turn `before` into
+ * `after`, or a rejection. One of the two values may be null.
  */
 export type Restate<V extends Value = Value> = (before: V | null, after: V | null) => Decision;
 
 /**
- * What the state machine needs to know of a kind: its declaration and what follows from it.
- * `evolve` is asked only about events with the effect `rule`.
+ * A kind as the state machine uses it: its declaration, commands, validators and decider. `evolve`
+ * is called only for events with the effect `rule`.
  */
 export interface KindDefinition extends Decider {
   readonly kind: string;
   readonly declaration: KindDeclaration;
   readonly commands: readonly CommandDefinition[];
   readonly form: RecordForm;
-  /** What commands may `expect` of a record. */
+  /** Schema of the `expect` conditions that the kind's commands accept. */
   readonly expectation: z.ZodType;
-  /** What happens when a time to live is over. */
+  /** Returns the event to emit when a record's TTL or its ownership's TTL runs out. */
   expiryOf(lease: LeaseOf, record: StoredRecord): DomainEvent;
-  /** Why a record cannot be so; of kinds whose declaration may change while there are records. */
+  /** Returns a rejection if a record violates the declaration. Only dynamic kinds define this. */
   readonly misfitOf?: (record: StoredRecord, isNew: boolean) => Rejection | null;
-  /** What the kind is to become, which already holds too; null when it is to go. */
+  /** The pending definition, which records must also satisfy, or null if removal is pending. */
   readonly next?: KindDefinition | null;
 }

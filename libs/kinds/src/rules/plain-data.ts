@@ -1,8 +1,9 @@
 import { isObject } from '@metad/foundation';
 
 /**
- * Says of a command's data that they surely pass its schema, at a twentieth of the cost: printable
- * ASCII of moderate length is nearly all that ever comes. False says nothing: the schema judges.
+ * A fast check that costs about 5% of schema validation. True guarantees that the data passes the
+ * schema, and covers the usual case of short printable ASCII. False means that the schema must
+ * decide.
  */
 export type PlainCheck = (value: unknown) => boolean;
 
@@ -10,8 +11,8 @@ const labelsMax = 64;
 const unprintable = /[^ -~]/;
 
 /**
- * Looks for a character that does not belong: a pattern for the whole text would keep a way back
- * for every character, and ask for memory to do so.
+ * Builds a string check that searches for a forbidden character. A pattern that matched the whole
+ * string would allocate backtracking state for every character.
  */
 const textWithout =
   (pattern: RegExp, charsMin: number, charsMax: number): PlainCheck =>
@@ -21,7 +22,7 @@ const textWithout =
     value.length <= charsMax &&
     !pattern.test(value);
 
-/** Three of them are still a key within keyBytesMax. */
+/** Fast check for an id. Three ids of the maximum length still fit within `keyBytesMax`. */
 export const plainId = textWithout(/[^ -.0-~]/, 1, 128);
 export const plainText = textWithout(unprintable, 1, 1_024);
 const isPlainLabel = textWithout(unprintable, 0, 256);
@@ -48,7 +49,7 @@ export const plainNumber =
 
 export const plainBoolean: PlainCheck = (value) => typeof value === 'boolean';
 
-/** Distinct values, at most so many. */
+/** Builds a fast check for a list of up to `max` distinct values. */
 export const plainList =
   (one: PlainCheck, max: number): PlainCheck =>
   (value) =>
@@ -57,7 +58,9 @@ export const plainList =
     value.every(one) &&
     (value.length < 2 || new Set(value).size === value.length);
 
-/** An object with all of `required`, and nothing beside that but `optional`. */
+/**
+ * Builds a fast check for an object with all `required` fields and otherwise only `optional` ones.
+ */
 export function plainObject(
   required: Readonly<Record<string, PlainCheck>>,
   optional: Readonly<Record<string, PlainCheck>> = {},

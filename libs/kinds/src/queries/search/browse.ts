@@ -16,24 +16,24 @@ import { queriesOf } from '../coded-queries.js';
 type Kinds = readonly KindDeclaration[];
 type Data = Readonly<Record<string, unknown>>;
 
-/** Some records of one kind. */
+/** Selects records of one kind by id prefix and field filters. */
 export interface Selection {
   readonly kind: string;
-  /** What their ids begin with. */
+  /** Prefix that the record ids must start with. */
   readonly id?: string | undefined;
-  /** The parameters of the kind's own list. */
+  /** Filters, with the same names as the parameters of the kind's list query. */
   readonly where?: Data | undefined;
 }
 
 interface Browsing extends Selection {
-  /** A field, or one with a minus before it for the other way round. */
+  /** Field to sort by. A leading minus sign reverses the order. */
   readonly order?: string | undefined;
 }
 
 export const declarationOf = (kinds: Kinds, name: string): KindDeclaration =>
   kinds.find(({ kind }) => kind === name) as KindDeclaration;
 
-/** The list that a kind has: of its records, or of what they are made of. */
+/** Returns a kind's list query, which lists its records or their parts, such as shards. */
 export const listOf = (kind: KindDeclaration): ListQuery =>
   queriesOf(kind).queries.find(({ mode }) => mode === 'list') as ListQuery;
 
@@ -52,7 +52,7 @@ export function addFaults(context: z.RefinementCtx, faults: readonly FieldFault[
   }
 }
 
-/** What a selection says in SQL. */
+/** Returns the SQL conditions for a selection's id prefix and filters. */
 export function conditionsOf(
   kind: KindDeclaration,
   { id = '', where = {} }: Omit<Selection, 'kind'>,
@@ -64,10 +64,13 @@ export function conditionsOf(
   return [...conditions, ...(id === '' ? [] : beginning(listOf(kind), id, bind))];
 }
 
-/** Above every text that begins so, in the order of bytes. */
+/** The highest code point. Appended to a prefix, it gives an upper bound for a range scan. */
 const LAST = '\u{10FFFF}';
 
-/** `acme/db-` are all resources of `acme` whose own name begins with `db-`: a range of the key. */
+/**
+ * Converts an id prefix to SQL range conditions on the key columns. For example, `acme/db-` selects
+ * the resources of tenant `acme` whose id starts with `db-`.
+ */
 function beginning({ order, integers = {} }: ListQuery, id: string, bind: Bind): string[] {
   const key = order.slice(1);
   const parts = id.split('/');
@@ -81,8 +84,8 @@ function beginning({ order, integers = {} }: ListQuery, id: string, bind: Bind):
 }
 
 /**
- * Records of any kind, for those who look without knowing a name. Ordered by a field, those that
- * lack it are left out: the index has only what is there.
+ * Builds the `Browse` query, which lists records of any kind by id prefix and filters. When sorting
+ * by a field, records that lack the field are omitted, because the index does not contain them.
  */
 export const browse = (kinds: Kinds): QueryDefinition =>
   chosenQuery<Browsing>({

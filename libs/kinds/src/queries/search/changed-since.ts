@@ -8,7 +8,10 @@ import { isoTime } from '../record-columns.js';
 import { equals } from './filters.js';
 import { kindIs, kindParam, ofNamedRecord, recordOf } from './past-queries.js';
 
-/** What a history that began with a snapshot says of each record: nothing is known before. */
+/**
+ * Event type of a record's first history row if the history was started from a snapshot. The
+ * record's earlier changes are unknown.
+ */
 export const HISTORY_BEGINS = 'HistoryBegins';
 
 interface ChangedParams {
@@ -19,9 +22,10 @@ interface ChangedParams {
 }
 
 /**
- * Records that changed after a moment: as they were before the first of these changes, and as they
- * are. With `actor`, a claimed or a proved name, the changes are those of one who asked for them;
- * `other` is then what somebody else made of the record since, unless that is how it was before.
+ * Builds the `ChangedSince` query. It returns each record that changed after a given time, both as
+ * it was before the first such change and as it is now. `actor`, a self-reported or authenticated
+ * name, selects only that actor's changes. `other` is then the latest later change by anyone else,
+ * ignoring changes that only restored the original value.
  */
 export const changedSince = (kinds: readonly KindDeclaration[]): QueryDefinition =>
   listQuery<ChangedParams>({
@@ -47,7 +51,7 @@ export const changedSince = (kinds: readonly KindDeclaration[]): QueryDefinition
     toItem: changedItem,
   });
 
-/** What is read of one change. */
+/** The columns that are selected from each row of the `change` table. */
 const CHANGE = `c.kind, c.namespace, c.record_id, c.index, c.step, c.type, c.version, c.owner,
   c.fence, c.owned_until, c.expires_at, c.created_at, c.changed_at AS valid_from, c.record,
   c.actor, c.proved_by`;

@@ -19,7 +19,7 @@ type Kinds = readonly KindDeclaration[];
 const countedOf = (kinds: Kinds, kind: string) => queriesOf(declarationOf(kinds, kind)).counted;
 const none = (): string => '';
 
-/** How many records have each value of one field, by namespace. */
+/** Builds the `CountBy` query, which counts records per namespace and value of one field. */
 export const countBy = (kinds: Kinds): QueryDefinition =>
   chosenQuery<{ readonly kind: string; readonly field: string }>({
     name: 'CountBy',
@@ -52,15 +52,16 @@ export const countBy = (kinds: Kinds): QueryDefinition =>
     },
   });
 
-/** PostgreSQL tells up to 31 groupings apart. */
+/** Maximum number of facet fields. PostgreSQL's `GROUPING` supports at most 31 columns. */
 const facetsMax = 24;
 const valuesMax = 10;
-/** What is counted at most: a question must not read a table of any size. */
+/** Maximum number of rows that a facet query counts, so that it never scans a huge table. */
 const rowsMax = 250_000;
 
 /**
- * The most frequent values of every field that is counted, among the records that are selected, and
- * without a field the number of these. `orMore`: that many were looked at, and there are others.
+ * Builds the `Facets` query, which returns the most frequent values of each countable field among
+ * the selected records. The item without a field has the total count. `orMore` means that counting
+ * stopped at the row limit.
  */
 export const facets = (kinds: Kinds): QueryDefinition =>
   chosenQuery<Selection>({
@@ -73,14 +74,14 @@ export const facets = (kinds: Kinds): QueryDefinition =>
 
 function facetsOf(kind: KindDeclaration, namespace: string) {
   const { view, fields } = queriesOf(kind).counted;
-  // What is counted can be asked for: those that the list cannot be narrowed by are left out.
+  // Return facets only for fields that the list can be filtered by.
   const known = new Set(['namespace', ...Object.keys(listOf(kind).filters)]);
   const counted = Object.entries(fields)
     .filter(([field]) => known.has(field))
     .slice(0, facetsMax);
   const columns = counted.map(([, column]) => `"${column}"`);
   const all = 2 ** counted.length - 1;
-  // A bit is set for every column that a group is not made by; the first has the highest.
+  // `GROUPING` sets a bit for each column not grouped by. The first column has the highest bit.
   const names = counted.map(([field], at) => {
     return `WHEN ${all - 2 ** (counted.length - 1 - at)} THEN '${field}'`;
   });

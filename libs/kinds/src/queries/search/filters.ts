@@ -6,7 +6,7 @@ import type { Bind } from '../query-definition.js';
 const form = 'must be "name=value", "name" or an object of names and values, as labels can be';
 const isLabel = (wanted: string): boolean => labelsPatch.safeParse(wantedLabels(wanted)).success;
 
-/** `"app=web"`, `"app"` for any value, or `{"app": "web", …}` for all of several. */
+/** Schema of a label filter: `"app=web"`, `"app"` for any value, or an object of several labels. */
 export const labelParam = z.union([text.refine(isLabel, form), labels], form);
 type LabelParam = z.infer<typeof labelParam>;
 
@@ -15,19 +15,19 @@ export const equals =
   (value: string, bind: Bind): string =>
     `${column} = ${bind(value)}`;
 
-/** The array column holds the value. */
+/** Builds an SQL filter that matches if a text array column contains the value. */
 export const holds =
   (column: string) =>
   (value: string, bind: Bind): string =>
     `${column} @> ARRAY[${bind(value)}]::text[]`;
 
-/** The same for a `jsonb` column that holds a list of numbers. */
+/** Builds an SQL filter that matches if a `jsonb` list of numbers contains the value. */
 export const holdsJson =
   (column: string) =>
   (value: string | number, bind: Bind): string =>
     `${column} @> ${bind(String(value))}::jsonb`;
 
-/** The labels of `column` (jsonb, with a GIN index) hold what is asked. */
+/** Builds an SQL filter that matches if a `jsonb` column (GIN-indexed) has the requested labels. */
 export const labelled =
   (column: string) =>
   (label: LabelParam, bind: Bind): string => {

@@ -22,16 +22,18 @@ type Kinds = readonly KindDeclaration[];
 
 export const kindParam = (kinds: Kinds) => z.enum(kinds.map(({ kind }) => kind));
 
-/** What an `integer` column of PostgreSQL can be compared with. */
+/** Largest value that can be compared with a PostgreSQL `integer` column. */
 const integerMax = 2 ** 31 - 1;
 
-/** A time in milliseconds, or an index in the log of a partition. */
+/**
+ * A point in history: a time in milliseconds (null `partition`), or an index in a partition's log.
+ */
 interface Moment {
   readonly partition: number | null;
   readonly at: number;
 }
 
-/** Reads a time with its zone, a day (in UTC) or the position of one write; else null. */
+/** Parses a time with a zone, a UTC date or the position of one write. Returns null if invalid. */
 function momentOf(given: string): Moment | null {
   if (!given.startsWith('m1.')) {
     const at = parseIsoTime(/^[\d-]+$/.test(given) ? `${given}T00:00Z` : given);
@@ -53,7 +55,7 @@ const momentParam = z
   )
   .meta({ example: '2030-01-01T00:00:00Z' });
 
-/** `column <= moment` in log time, or in the log of the position's partition. */
+/** Builds an SQL filter that compares a history row with a log time or a log position. */
 const moment =
   (comparison: '<=' | '>=') =>
   (given: string, bind: Bind): string => {
@@ -62,7 +64,7 @@ const moment =
     return `(partition = ${bind(partition)} AND valid_from_index ${comparison} ${bind(at)})`;
   };
 
-/** Times and indexes cannot be compared with each other. */
+/** Returns false if `from` is after `to`. Points that cannot be compared count as in order. */
 function isInOrder({
   from = '',
   to = '',
@@ -79,7 +81,10 @@ interface NamedRecord {
   readonly id: string;
 }
 
-/** Throws INVALID_ARGUMENT for an id that no record of the kind can have. */
+/**
+ * Returns a function that finds the partition key of a record from its kind and id. The function
+ * throws INVALID_ARGUMENT if the id is not valid for the kind.
+ */
 export const ofNamedRecord =
   (kinds: Kinds): PartitionKey<NamedRecord> =>
   (namespace, { kind, id }) =>
@@ -91,7 +96,7 @@ const historyColumns = `kind, namespace, record_id, partition, valid_from_index,
   valid_from, valid_to_index, valid_to, type, version, owner, fence, owned_until, expires_at,
   created_at, data, record, command, command_id, actor, proved_by, reason`;
 
-/** The record after a change; null when it is gone. */
+/** Converts a history row to the record after that change, or null if the record was removed. */
 export function recordOf(row: SqlRow): Item | null {
   const { kind, record_id: id, record, valid_from: updated } = row;
   return record === null ? null : recordItem(kind, id, { ...row, updated_at: updated }, record);
@@ -127,7 +132,7 @@ interface HistoryParams extends NamedRecord {
   readonly newestFirst?: boolean | undefined;
 }
 
-/** Every change of a record; a page of the newest ones is what most people want. */
+/** Builds the `GetHistory` query, which lists every change of a record, oldest or newest first. */
 export const getHistory = (kinds: Kinds): QueryDefinition => {
   const params = z
     .strictObject({

@@ -13,7 +13,7 @@ import { rulesOf } from '../../rules/field-rules.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** What a field can be searched for: only what a record could hold. */
+/** Returns the schema of a field's filter value, which accepts only values the field can hold. */
 export function paramOf(kind: KindDeclaration, field: string): z.ZodType {
   const isKey = kind.key.includes(field);
   const declared = isKey ? keyFieldOf(kind, field) : kind.fields[field];
@@ -21,7 +21,7 @@ export function paramOf(kind: KindDeclaration, field: string): z.ZodType {
   return field === 'ttlMs' ? ttlMs : text;
 }
 
-/** Every field that records of a kind have, by its name in filters. */
+/** Returns a map from filter name to field name for every field of a kind. */
 const fieldsOf = madeOnce((kind: KindDeclaration): ReadonlyMap<string, string> => {
   const { key, fields, owner, ttl } = kind;
   const named = [...key, ...Object.keys(fields), ...(owner ? ['owner'] : [])];
@@ -30,16 +30,16 @@ const fieldsOf = madeOnce((kind: KindDeclaration): ReadonlyMap<string, string> =
   );
 });
 
-/** A kind of which some records can pass a filter, and what the filter says of their data. */
+/** A kind whose records can match a filter, and the field values that the filter requires. */
 export interface SearchedKind {
   readonly kind: KindDeclaration;
   readonly data: Data;
 }
 
 /**
- * Those of `kinds` that have records which can pass a filter: `kind` and `id` are the record's,
- * every other name is a field's. Throws INVALID_ARGUMENT where there are none. `path`: where the
- * filter stands in the request.
+ * Returns the kinds whose records can match a filter. In the filter, `kind` and `id` refer to the
+ * record and all other names to its fields. Throws INVALID_ARGUMENT if no kind can match. `path` is
+ * the filter's location in the request, for error messages.
  */
 export function searchedKinds(
   filter: Data,
@@ -51,7 +51,7 @@ export function searchedKinds(
   return found;
 }
 
-/** The same, where it is no fault that there are none. */
+/** Returns the kinds whose records can match a filter, or an empty list if there are none. */
 export function kindsPassing(
   filter: Data,
   kinds: readonly KindDeclaration[],
@@ -60,7 +60,7 @@ export function kindsPassing(
   return typeof found === 'function' ? [] : found;
 }
 
-/** What is hashed to find the partitions of all records that can pass; null where any can be it. */
+/** Returns the partition keys of all records that can match, or null if any partition may match. */
 export function partitionKeysOf(
   kinds: readonly SearchedKind[],
   namespace: string | null,
@@ -69,7 +69,7 @@ export function partitionKeysOf(
   return keys.every((key) => key !== null) ? keys : null;
 }
 
-/** Returns why there are none, for whoever wants to know, instead of an empty list. */
+/** Returns the kinds that can match a filter or, if none can, a function that builds the error. */
 function search(
   { kind: wanted, ...filter }: Data,
   path: string,
@@ -100,10 +100,10 @@ function unknownKind(name: unknown, path: string, kinds: readonly KindDeclaratio
   return invalidField(`${path}.kind`, `must be one of ${known.join(', ')}${hint}`);
 }
 
-/** In a key, which may be wanted as text. */
+/** Value of a key field. A filter may give an integer key as a string. */
 type Numbered = string | number;
 
-/** Adds what one name says. Returns the reason where no record of the kind can pass. */
+/** Adds one filter condition to a kind's match. Returns the reason if no record can then match. */
 function narrow({ kind, data }: SearchedKind, name: string, value: unknown): SearchedKind | string {
   const said = name === 'id' ? keyOf(kind, value) : { [name]: value };
   if (said === null) return `must have the form ${kind.key.join('/')}`;

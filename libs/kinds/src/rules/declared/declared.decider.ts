@@ -26,9 +26,9 @@ type Command = KindCommand<string, Value>;
 type EnumDeclaration = Extract<FieldDeclaration, { type: 'enum' }>;
 
 /**
- * Decides the commands that a declaration has without code: what is stated, changed and removed,
- * and who owns it. An owner whose time to live is over is no owner, also before the entry that
- * says so.
+ * Decides the commands that a kind declares without code: put, merge, patch, delete and the
+ * ownership commands. An ownership whose TTL has run out counts as ended, even before the expiry
+ * entry is applied.
  */
 export class DeclaredDecider {
   private readonly eventNames: Partial<Record<EventEffect, string>>;
@@ -79,8 +79,8 @@ export class DeclaredDecider {
   }
 
   /**
-   * Makes a record what is said, or takes it away. What must hold of records is checked; what an
-   * enum begins as and where it goes from there is about steps, and there are none here.
+   * Decides `SetRecord`, which overwrites or removes a record. Record constraints are checked, but
+   * the initial values and transitions of enums are not, because the command sets a state directly.
    */
   set(
     state: RecordState,
@@ -97,7 +97,7 @@ export class DeclaredDecider {
     return restate !== undefined && decision.accepted ? restate(value, record) : decision;
   }
 
-  /** What happens when a time to live is over. */
+  /** Returns the event to emit when a record's TTL or its ownership's TTL runs out. */
   expiryOf(lease: LeaseOf, { value, ownership }: StoredRecord): DomainEvent {
     const key = this.keyOf(value);
     if (lease === 'record') return this.event('expire', key);
@@ -108,12 +108,14 @@ export class DeclaredDecider {
     return { type: this.eventNames[effect] as string, data };
   }
 
-  /** The fields that name the record. */
+  /** Extracts the key fields from a record's data. */
   private keyOf(data: Value): Value {
     return Object.fromEntries(this.kind.key.map((field) => [field, data[field]]));
   }
 
-  /** What a record holds of a field that is no longer declared goes with the next change. */
+  /**
+   * Drops the fields that are no longer declared, so that the record's next change removes them.
+   */
   private declared(value: Value): Value {
     for (const name in value) {
       if (this.names.has(name)) continue;
@@ -122,7 +124,9 @@ export class DeclaredDecider {
     return value;
   }
 
-  /** What the declaration says against such a record in this place. */
+  /**
+   * Returns a rejection if the parent is missing or an enum transition is not allowed, else null.
+   */
   private unfit(state: RecordState, data: Value): Decision | null {
     const orphaned = this.orphaned(state, data);
     if (orphaned !== null) return orphaned;
@@ -131,7 +135,7 @@ export class DeclaredDecider {
       const to = data[name] as string | undefined;
       const from = value?.[name] as string | undefined;
       if (to === undefined || to === from) continue;
-      // A value may be called `constructor`, which every object has.
+      // Use `Object.hasOwn`, because an enum value may be named `constructor`.
       const next = moves && from !== undefined && Object.hasOwn(moves, from) ? moves[from] : [];
       const allowed = from === undefined ? initial : moves && next;
       if (allowed === undefined || allowed.includes(to)) continue;
@@ -212,7 +216,7 @@ export class DeclaredDecider {
   }
 }
 
-/** With the time to live that follows: what a command leaves out stays, and null ends it. */
+/** Resolves `ttlMs` in an ownership command: if omitted, the old TTL is kept; null removes it. */
 function lasting(data: Value, before: number | null): Value {
   const { ttlMs: named, ...rest } = data;
   if (named === null || (named === undefined && before === null)) return rest;

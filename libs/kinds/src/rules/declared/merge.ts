@@ -2,8 +2,8 @@ import type { Value } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 
 /**
- * JSON merge patch (RFC 7396). Where the change names everything, it is the result: record and
- * event then share one object, and its text.
+ * Applies a JSON merge patch (RFC 7396). If the patch replaces every field, the patch object itself
+ * is returned, so that the record and the event share one object and its cached JSON.
  */
 export function merge(target: Value, change: Value): Value {
   if (isWhole(target, change)) return change;
@@ -16,7 +16,7 @@ export function merge(target: Value, change: Value): Value {
   return Object.fromEntries([...kept, ...merged]);
 }
 
-/** Whether nothing of the target would stay, and nothing is removed. */
+/** Returns true if the patch overwrites every field of the target and removes none. */
 function isWhole(target: Value, change: Value): boolean {
   for (const name in target) if (!Object.hasOwn(change, name)) return false;
   for (const name in change) {
@@ -34,5 +34,5 @@ function objectIn(target: Value, name: string): Value {
   return isObject(value) ? value : NOTHING;
 }
 
-/** How many labels these are. */
+/** Returns the number of labels in a labels object. */
 export const countLabels = (labels: unknown): number => Object.keys(labels as Value).length;

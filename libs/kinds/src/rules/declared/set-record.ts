@@ -6,19 +6,19 @@ import { keyFieldsOf, partitionKeyOf, recordKeyOf } from '../../index.js';
 import type { CommandDefinition, KindDefinition } from '../kind.js';
 
 /**
- * Makes a record exactly what it says, or takes it away, whatever steps would lead there. It is of
- * every kind, and comes through administration alone.
+ * Name of the command that overwrites or removes a record of any kind directly, bypassing the usual
+ * transitions. Only administrative operations can issue it.
  */
 export const SET_RECORD = 'SetRecord';
 
 export interface SetRecord extends Value {
   readonly kind: string;
   readonly id: string;
-  /** All that the record is to hold; null: there is to be none. */
+  /** The record's complete new data, or null to remove the record. */
   readonly data: Value | null;
 }
 
-/** `SetRecord` as a command of the kind that its data name. */
+/** Returns the definition of the `SetRecord` command for one kind. */
 export const settingOf = (
   kind: KindDefinition,
   { data: record }: SetRecord,

@@ -1,11 +1,11 @@
 import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourcing';
 import { partitionKeyOf, type KindDeclaration } from '../../index.js';
 
-/** Which record of a kind has the values that no two may share, as far as they lie together. */
+/** Index that enforces a kind's unique constraints among records with the same partition key. */
 export class UniqueValues {
-  /** What a record says in one list of fields → its key. */
+  /** Maps the encoded values of a unique constraint to the key of the record that has them. */
   private readonly holders = new Map<string, string>();
-  /** Keys of others that say the same: there are such only from before it was forbidden. */
+  /** Keys of further records with the same values. Such duplicates predate the constraint. */
   private readonly others = new Map<string, readonly string[]>();
 
   constructor(private readonly kind: KindDeclaration) {}
@@ -15,7 +15,7 @@ export class UniqueValues {
     for (const [said] of this.saidBy(after)) this.hold(said, (after as StoredRecord).key);
   }
 
-  /** Why the record cannot be: another one says the same; null when none does. */
+  /** Returns a rejection if another record has the same unique values, and null otherwise. */
   refusalOf(record: StoredRecord): Rejection | null {
     for (const [said, fields] of this.saidBy(record)) {
       const holder = this.holders.get(said);

@@ -3,7 +3,7 @@ import { madeOnce } from '@metad/foundation';
 import { defaultOf, type KindDeclaration } from '../../index.js';
 import type { KindRegistry } from '../kind-registry.js';
 
-/** Records that are older than a field of labels or a list have an empty one. */
+/** Returns a function that adds empty labels and lists to data that predates those fields. */
 export const completing = madeOnce(({ fields }: KindDeclaration): ((value: Value) => Value) => {
   const defaults = Object.entries(fields).flatMap(([name, field]) => {
     const missing = defaultOf(field);
@@ -14,7 +14,10 @@ export const completing = madeOnce(({ fields }: KindDeclaration): ((value: Value
     defaults.every(([name]) => value[name] !== undefined) ? value : { ...whole, ...value };
 });
 
-/** The record as it is shown: the same one unless it is older than labels or a list. */
+/**
+ * Returns the record with empty defaults for labels and list fields that were declared after it was
+ * written. Returns the same object if nothing is missing.
+ */
 export function wholeRecord(record: StoredRecord, kinds: KindRegistry): StoredRecord {
   const kind = kinds.kind(record.kind);
   const value = kind === null ? record.value : completing(kind.declaration)(record.value);

@@ -5,28 +5,30 @@ import { KindRegistry } from '../kind-registry.js';
 import { fitting } from './fitting.js';
 import { readKind } from './read-kind.js';
 
-/** A declaration as an application wrote it, whose form has been checked. Plain JSON. */
+/** A dynamic kind's declaration as the application submitted it: plain JSON, already validated. */
 export type Written = Readonly<Record<string, unknown>>;
 
-/** An application's kind as the cluster keeps it. */
+/** A dynamic kind as the cluster stores it. */
 export interface AppliedKind {
   readonly kind: string;
   readonly written: Written;
-  /** Of all kinds, when this one was applied first: a later one of its name has another. */
+  /** Generation in which this kind was created. A recreated kind gets a new value. */
   readonly since: number;
-  /** Of all kinds, when this one changed last. */
+  /** Generation in which this kind last changed. */
   readonly generation: number;
-  /** What it is to become, or null when it is to go: until then both must hold. */
+  /**
+   * The pending declaration, or null if removal is pending. Until then, both declarations apply.
+   */
   readonly next?: Written | null;
-  /** Said of one that is to go: its records go first. */
+  /** When the kind is removed, delete its records first. */
   readonly withRecords?: boolean;
-  /** Why its last change did not come about. */
+  /** The reason why the last change to this kind was rejected. */
   readonly refused?: RefusedChange;
 }
 
 export interface RefusedChange {
   readonly reason: string;
-  /** The first records that stood in the way, and how many there were. */
+  /** The first few records that blocked the change. `count` is the total number. */
   readonly records: readonly OffendingRecord[];
   readonly count: number;
 }
@@ -37,20 +39,20 @@ export interface OffendingRecord {
   readonly reason: string;
 }
 
-/** What is new since an earlier generation. */
+/** The changes to the dynamic kinds since an earlier generation. */
 export interface KindsChange {
   readonly generation: number;
   readonly changed: readonly AppliedKind[];
   readonly removed: readonly string[];
 }
 
-/** The application's kinds of one generation, in the order in which they were first applied. */
+/** The dynamic kinds of one generation, in the order in which they were created. */
 export interface KindsState {
   readonly generation: number;
   readonly applied: readonly AppliedKind[];
 }
 
-/** The step that leads from an earlier state to this one. */
+/** Returns the change that turns an earlier set of dynamic kinds into a later one. */
 export function changeSince(before: KindsState, { generation, applied }: KindsState): KindsChange {
   const left = new Set(applied.map(({ kind }) => kind));
   return {
@@ -61,8 +63,8 @@ export function changeSince(before: KindsState, { generation, applied }: KindsSt
 }
 
 /**
- * The state that a step leads to. A kind that came back after its removal is a new one, which may
- * belong to a kind that is younger than the old one: it stands last.
+ * Returns the dynamic kinds after a change. A kind that was removed and recreated counts as new and
+ * moves to the end, because its parent may be newer than the original kind.
  */
 export function stateAfter(before: KindsState, step: KindsChange): KindsState {
   const now = new Map(step.changed.map((one) => [one.kind, one]));
@@ -76,29 +78,34 @@ export function stateAfter(before: KindsState, step: KindsChange): KindsState {
 }
 
 /**
- * The kinds of one generation: those that the program brings and those that applications wrote. The
- * same for everybody who took the same steps, so that thousands of partitions share one.
+ * All kinds of one generation: the compiled-in kinds and the dynamic kinds. Instances are immutable
+ * and depend only on the changes applied, so thousands of partitions can share one.
  */
 export class AppliedKinds implements KindsState {
-  /** Kept by whoever uses it: else every generation that ever was would stay. */
+  /**
+   * Caches the result of the last change. The reference is weak so that old generations are freed.
+   */
   private lastStep: { readonly text: string; readonly kinds: WeakRef<AppliedKinds> } | null = null;
 
   private constructor(
     readonly registry: KindRegistry,
-    /** The kinds that the program brings. */
+    /** The kinds that are compiled into the binary. */
     readonly builtIn: KindRegistry,
     readonly generation: number,
     readonly applied: readonly AppliedKind[],
   ) {}
 
-  /** Before any was written: one for each registry, so that all that follows is shared. */
+  /**
+   * Returns generation 0, which has no dynamic kinds. There is one instance per registry, so that
+   * later generations are shared too.
+   */
   static only(builtIn: KindRegistry): AppliedKinds {
     const known = FIRST.get(builtIn) ?? new AppliedKinds(builtIn, builtIn, 0, []);
     FIRST.set(builtIn, known);
     return known;
   }
 
-  /** Of all kinds. */
+  /** Declarations of all kinds, both compiled-in and dynamic. */
   get declarations(): readonly KindDeclaration[] {
     return this.registry.kinds.map(({ declaration }) => declaration);
   }
@@ -107,13 +114,15 @@ export class AppliedKinds implements KindsState {
     return this.applied.find((one) => one.kind === kind) ?? null;
   }
 
-  /** The kinds of a state that comes after this one. */
+  /** Returns the kinds for a later state of the dynamic kinds. */
   following(state: KindsState): AppliedKinds {
     if (state.generation === this.generation) return this;
     return this.after(JSON.stringify(changeSince(this, state)));
   }
 
-  /** The kinds after a step (`KindsChange`, as JSON); these ones where it leads nowhere new. */
+  /**
+   * Returns the kinds after a `KindsChange`, given as JSON, or `this` if the change is not newer.
+   */
   after(text: string): AppliedKinds {
     const known = this.lastStep?.text === text ? this.lastStep.kinds.deref() : undefined;
     if (known !== undefined) return known;
@@ -124,7 +133,7 @@ export class AppliedKinds implements KindsState {
     return kinds;
   }
 
-  /** A later program may have what was applied before: two declarations cannot both hold. */
+  /** Throws if the binary has a compiled-in kind with the same name as an existing dynamic kind. */
   private mustNotBring(kind: string): void {
     if (this.builtIn.kind(kind) === null) return;
     throw new Error(
@@ -149,7 +158,9 @@ export class AppliedKinds implements KindsState {
 
 const FIRST = new WeakMap<KindRegistry, AppliedKinds>();
 
-/** A kind may belong to one that was applied before it. */
+/**
+ * Builds a dynamic kind's definition. Its parent, if it has one, is among the kinds in `before`.
+ */
 function definitionOf(
   { written, next }: AppliedKind,
   before: readonly KindDefinition[],

@@ -2,10 +2,10 @@ import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourci
 import type { KindDefinition } from '../kind.js';
 
 /**
- * A kind whose declaration may change while there are records: each is checked against it again
- * whenever it changes, since its command may have been checked against the one before. Adds to what
- * `kind` is, which is nobody else's yet. `next`: what
- * the kind is to become, which already holds too; null when it is to go.
+ * Makes a dynamic kind validate each record again when it changes, because the command may have
+ * been validated against an earlier declaration. Modifies `kind`, which must not be shared yet.
+ * `next` is the pending declaration, which records must also satisfy, or null if the kind is being
+ * removed.
  */
 export function fitting(kind: KindDefinition, next?: KindDefinition | null): KindDefinition {
   const own = misfitOf(kind);
@@ -17,7 +17,7 @@ export function fitting(kind: KindDefinition, next?: KindDefinition | null): Kin
 
 type Misfit = NonNullable<KindDefinition['misfitOf']>;
 
-/** What a record holds is what the command that states it would say. */
+/** Returns a check that validates a stored record as if it were the data of a `put` command. */
 function misfitOf({ declaration, form }: KindDefinition): Misfit {
   return ({ kind, key, value, ownership }) => {
     if (ownership !== null && declaration.owner !== true) {

@@ -5,7 +5,9 @@ import { isOptional, type FieldDeclaration, type KindDeclaration } from '../../i
 
 type Enum = Extract<FieldDeclaration, { type: 'enum' }>;
 
-/** What can never change in place: how records are named and where they lie, and types. */
+/**
+ * Returns an error for each change that a kind never allows: key, parent, partitioning, field type.
+ */
 export function lastingFaults(before: KindDeclaration, after: KindDeclaration): FieldFault[] {
   const faults: FieldFault[] = [];
   const lasts = (field: string, was: unknown, is: unknown): void => {
@@ -31,7 +33,7 @@ const placeOf = ({ parent }: KindDeclaration) => parent && { kind: parent.kind, 
 const typeOf = (field: FieldDeclaration): string =>
   field.type === 'list' ? `list of ${field.of ?? 'text'}` : field.type;
 
-/** Whether there can be records that were right before and are not so any more. */
+/** Returns true if a record that is valid under `before` could be invalid under `after`. */
 export const isNarrower = (before: KindDeclaration, after: KindDeclaration): boolean =>
   Object.keys(before.fields).some((name) => !Object.hasOwn(after.fields, name)) ||
   Object.entries(after.fields).some(([name, field]) => narrows(before.fields[name], field)) ||
@@ -40,7 +42,7 @@ export const isNarrower = (before: KindDeclaration, after: KindDeclaration): boo
   (after.parent?.required === true && before.parent?.required !== true) ||
   (after.unique ?? []).some((names) => !before.unique?.some((known) => sameContent(known, names)));
 
-/** Both are of one type. */
+/** Returns true if a field's new declaration allows fewer values. Both must have the same type. */
 function narrows(before: FieldDeclaration | undefined, after: FieldDeclaration): boolean {
   if (!isOptional(after) && (before === undefined || isOptional(before))) return true;
   if (before === undefined) return false;
@@ -59,14 +61,14 @@ function narrows(before: FieldDeclaration | undefined, after: FieldDeclaration):
   }
 }
 
-/** One thing that two declarations say differently. */
+/** One property that differs between two kind declarations. */
 interface Difference {
   readonly field: string;
   readonly before?: unknown;
   readonly after?: unknown;
 }
 
-/** How two declarations differ, as they were written. */
+/** Lists the differences between two kind declarations as they were submitted. */
 export function differences(before: unknown, after: unknown, path = ''): Difference[] {
   if (sameContent(before ?? null, after ?? null)) return [];
   if (!isObject(before) || !isObject(after)) {

@@ -9,7 +9,7 @@ import type {
 import { filterNameOf, pascal, queryNames } from '../../names.js';
 import { writtenForm, type WrittenKind } from './written-form.js';
 
-/** Every record has these beside its data; as fields they would hide them in filters or in SQL. */
+/** Reserved field names. A field with such a name would hide record metadata in filters or SQL. */
 const RESERVED = new Set([
   'kind',
   'namespace',
@@ -29,7 +29,7 @@ const RESERVED = new Set([
   'exists',
   'absent',
 ]);
-/** What would have the name of a view, a table or a query of the service's own. */
+/** Reserved kind names, which would collide with metad's own views, tables or queries. */
 const TAKEN = new Set([
   'history',
   'change',
@@ -44,12 +44,15 @@ const TAKEN = new Set([
 ]);
 export const isTaken = (kind: string): boolean =>
   TAKEN.has(kind) || /^projection-|-as-of$|-v\d+$/.test(kind);
-/** `toString` is there in every object, and `data.toString` would be found where it is absent. */
+/**
+ * Returns true for a reserved field name. Names such as `toString` are reserved too, because every
+ * object inherits them and the field would never appear absent.
+ */
 const isReserved = (name: string): boolean => RESERVED.has(name) || name in Object.prototype;
 
 /**
- * The declaration that an application has written, completed with what follows from it. `others`
- * are the kinds that there are. Throws INVALID_ARGUMENT with every fault that it finds.
+ * Validates a submitted kind declaration and derives its commands, events and partition key.
+ * `others` are the existing kinds. Throws INVALID_ARGUMENT with every error found.
  */
 export function readKind(written: unknown, others: readonly KindDeclaration[]): KindDeclaration {
   const whole = readWith(writtenForm, written);
@@ -68,8 +71,8 @@ export function readKind(written: unknown, others: readonly KindDeclaration[]): 
 }
 
 /**
- * The same for what is applied now: it must also be able to do what it says. What was applied
- * earlier stands in logs, and stays readable.
+ * Reads a newly submitted kind like `readKind`, with stricter checks. These checks do not apply to
+ * kinds that are already in a log, which must stay readable.
  */
 export function readNewKind(written: unknown, others: readonly KindDeclaration[]): KindDeclaration {
   const kind = readKind(written, others);
@@ -96,7 +99,9 @@ export function readNewKind(written: unknown, others: readonly KindDeclaration[]
   return kind;
 }
 
-/** Its own relations are found before any other schema's. */
+/**
+ * Returns true if a kind's name starts with `pg-`. PostgreSQL's own `pg_` relations would hide it.
+ */
 export const isOfPostgres = (kind: string): boolean => kind.startsWith('pg-');
 
 type WrittenField = WrittenKind['fields'][string];
@@ -117,7 +122,7 @@ function faultsInKey([name, field]: [string, WrittenField]): FieldFault[] {
   return min > max ? [{ field: `${path}.min`, reason: 'is more than max' }] : [];
 }
 
-/** What names the parent must be of the same type here and there. */
+/** Checks that each field that refers to the parent has the same type as the parent's key field. */
 function faultsInBy(
   { parent }: WrittenKind,
   numbered: Readonly<Record<string, unknown>>,
@@ -185,7 +190,7 @@ function eventsOf({ kind, owner, ttl }: WrittenKind): [string, EventEffect][] {
   return said.map(([what, effect]) => [`${pascal(kind)}${what}`, effect]);
 }
 
-/** A kind with a parent lies where its parent does. */
+/** Returns a kind's partition key template. A child kind shares its parent's partition. */
 function placeOf({ kind, key, together, parent }: WrittenKind, of?: KindDeclaration): string {
   if (of === undefined || parent === undefined) {
     const fields = (together ?? key.slice(0, 1)).map((field) => `{${field}}`);
@@ -246,7 +251,7 @@ function faultsInFields({ key, fields }: WrittenKind): FieldFault[] {
   return faults;
 }
 
-/** Fields by which records are found, or in which they differ, must be there and comparable. */
+/** Checks that the fields in indexes and unique constraints exist and can be compared. */
 function faultsInSearch({ key, fields, indexes, unique, owner }: WrittenKind): FieldFault[] {
   const check = (path: string, name: string, isAlone: boolean): FieldFault[] => {
     const type = fields[name]?.type;

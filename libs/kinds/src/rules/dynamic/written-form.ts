@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-// The form in which applications write their kinds, as data.
+// The schema of the kind declarations that applications submit.
 
 export const fieldsMax = 64;
 const indexesMax = 16;
@@ -8,7 +8,7 @@ const valuesMax = 64;
 const aboutCharsMax = 1_000;
 const listMax = 1_024;
 
-/** Within what SQL takes, also where `_` comes before every capital. */
+/** Schema of a field name. The length limit keeps its snake_case form a valid SQL identifier. */
 export const fieldName = z
   .string()
   .regex(/^[a-z][a-zA-Z0-9]{0,29}$/, 'must be 1 to 30 letters and digits, as gpuCount');
@@ -54,7 +54,9 @@ export const fieldForm = z.discriminatedUnion(
   'must be id, text, integer, number, boolean, time, enum, labels, list or json',
 );
 
-/** The fields that records are found by: several in one index are a list. */
+/**
+ * Schema of a list of indexes. Each is a field name, or a list of names for a multi-column index.
+ */
 export const indexes = z
   .array(z.union([fieldName, fieldNames]))
   .max(indexesMax, `must be ${indexesMax} or less`);
@@ -83,5 +85,5 @@ export const writtenForm = z.strictObject({
     .optional(),
 });
 
-/** A kind as an application has written it, once its form is checked. */
+/** A submitted kind declaration after schema validation, with defaults filled in. */
 export type WrittenKind = z.output<typeof writtenForm>;

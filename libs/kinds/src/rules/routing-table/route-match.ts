@@ -2,24 +2,24 @@ import type { Route, RouteMatch } from '../../index.js';
 import { sameContent } from '@metad/eventsourcing';
 
 /**
- * How requests find their route. Of all routes whose match holds, the most specific one wins:
+ * Matches requests to routes. Among the routes that match, the most specific one wins:
  *
- *   1. exact host before wildcard host, longer wildcard before shorter, any of them before none;
- *   2. longer path prefix;
- *   3. more headers;
- *   4. higher priority;
- *   5. the smaller `routeId`, so that there is always one answer.
+ * 1. exact host, then wildcard hosts from longest to shortest, then no host;
+ * 2. longer path prefix;
+ * 3. more headers;
+ * 4. higher priority;
+ * 5. smaller `routeId`, so that the result is always unique.
  */
 export interface RouteRequest {
-  /** Name as in the request; its case and a port do not matter. */
+  /** The request's host name. Its case and any port are ignored. */
   readonly host?: string;
-  /** Without the query string. */
+  /** The request's path, without the query string. */
   readonly path?: string;
-  /** Names in any case. */
+  /** The request's headers. Header names are case-insensitive. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** The form in which matches are kept and compared: lower case, no trailing slash. */
+/** Normalises a route match for storage and comparison: lower-case names, no trailing slash. */
 export function normalizeMatch({ host, pathPrefix, headers }: RouteMatch): RouteMatch {
   const lowered = headers === undefined ? [] : Object.entries(lowerNames(headers));
   return {
@@ -29,7 +29,7 @@ export function normalizeMatch({ host, pathPrefix, headers }: RouteMatch): Route
   };
 }
 
-/** Another route with the same match and priority: then neither would be the one to take. */
+/** Returns another route with the same match and priority, which would be ambiguous, or null. */
 export function findConflict(routes: readonly Route[], route: Route): Route | null {
   const conflict = routes.find(
     ({ routeId, priority, match }) =>
@@ -38,7 +38,7 @@ export function findConflict(routes: readonly Route[], route: Route): Route | nu
   return conflict ?? null;
 }
 
-/** The route to take, or null when none matches. */
+/** Returns the most specific route that matches a request, or null if none does. */
 export function resolveRoute(routes: readonly Route[], request: RouteRequest): Route | null {
   const host = request.host === undefined ? null : hostName(request.host);
   const headers = lowerNames(request.headers ?? {});
@@ -57,7 +57,7 @@ export function resolveRoute(routes: readonly Route[], request: RouteRequest): R
 export const weightOf = ({ targets }: Pick<Route, 'targets'>): number =>
   targets.reduce((sum, { weight }) => sum + weight, 0);
 
-/** Negative when `left` is the one to take. */
+/** Orders routes by precedence. The result is negative if `left` wins. */
 function compareRoutes(left: Route, right: Route): number {
   return (
     hostRank(right) - hostRank(left) ||
@@ -100,7 +100,7 @@ function headersMatch(
   );
 }
 
-/** Lower case, without port and final dot. */
+/** Normalises a host name to lower case, without a port or a trailing dot. */
 const hostName = (host: string): string =>
   host.toLowerCase().replace(/:\d+$/, '').replace(/\.$/, '');
 

@@ -10,7 +10,9 @@ const targetsMax = 64;
 const priorityMax = 1_000_000;
 const hostCharsMax = 253;
 
-/** ASCII only, so that lower case means the same on every engine. */
+/**
+ * Pattern for host names. It allows only ASCII, so that lower-casing is the same on every engine.
+ */
 const HOST = /^(\*\.)?[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*$/;
 const PATH = /^(\/|(\/[^/?#]+)+\/?)$/;
 const HEADER_NAME = /^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/;
@@ -48,7 +50,7 @@ const route = {
   priority: z.int().min(-priorityMax).max(priorityMax).optional(),
 };
 const putRoute = z.strictObject({ table: id, ...route });
-/** A table with all of its routes. */
+/** Schema of a whole routing table with all its routes. */
 export const wholeTable = z.strictObject({
   table: id,
   routes: z

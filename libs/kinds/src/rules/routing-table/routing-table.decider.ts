@@ -9,8 +9,8 @@ type RoutingTableEvent = EventNamed<RoutingTableEvents>;
 type Verdict = Decision<RoutingTableEvent>;
 
 /**
- * The routes of a table. A table begins with its first route and ends with its last; a route is
- * stated as a whole.
+ * Decides routing table commands. A table is created with its first route and removed with its
+ * last. `PutRoute` always replaces a whole route.
  */
 export const routingTableDecider: Decider<
   RoutingTableData,
@@ -53,7 +53,7 @@ const routeOf = ({ routeId, match, targets, priority = 0 }: Omit<PutRoute, 'tabl
   priority,
 });
 
-/** Why a route cannot stand beside these; null where it can. */
+/** Returns a rejection if a route has no weight or conflicts with one of `routes`, else null. */
 function unfit(routes: readonly Route[], route: Route): Verdict | null {
   if (weightOf(route) === 0) {
     const message = 'the weights of all targets are 0: no request could be sent anywhere';
@@ -65,14 +65,14 @@ function unfit(routes: readonly Route[], route: Route): Verdict | null {
   return reject('RULE_VIOLATED', 'routes-distinct', message, { routeId: conflict.routeId });
 }
 
-/** Nothing where the route is there already. */
+/** Returns the event that puts a route, or no event if the table already has an identical route. */
 function putIn(table: string, routes: readonly Route[], route: Route): RoutingTableEvent[] {
   const present = routes.find(({ routeId }) => routeId === route.routeId);
   if (present !== undefined && sameContent(present, route)) return [];
   return [{ type: 'RoutePut', data: { table, ...route } }];
 }
 
-/** The table as it is stated: routes come and go until it is so. */
+/** Implements `SetRecord` for routing tables by putting and removing routes until they match. */
 export const restateRoutingTable: Restate<RoutingTableData> = (before, after) => {
   const { table } = (before ?? after) as RoutingTableData;
   const present = before?.routes ?? [];
@@ -84,7 +84,7 @@ export const restateRoutingTable: Restate<RoutingTableData> = (before, after) =>
   const puts = wanted.flatMap((route) => putIn(table, present, route));
   const gone = present.filter(({ routeId }) => !wanted.some((one) => one.routeId === routeId));
   const removals = gone.map(({ routeId }) => ({ type: 'RouteRemoved', data: { table, routeId } }));
-  // The table would end with its last route, and begin anew.
+  // If every old route is removed, put a new one first. Otherwise the table would be recreated.
   const first = gone.length === present.length ? puts.splice(0, 1) : [];
   return accept(...first, ...removals, ...puts);
 };

@@ -1,24 +1,24 @@
 import type { Shard, ShardMapData } from '../../index.js';
 
-/** End of a hash keyspace: one more than the highest point. */
+/** Exclusive upper bound of a hash keyspace. */
 export const HASH_END = 0x1_0000_0000;
 
 type KeyspaceName = ShardMapData['keyspace'];
 export type Bound = Shard['start'];
 
-/** True if `bound` can stand in this keyspace at all. */
+/** Returns true if `bound` has the right type and range for the keyspace. */
 export function isBoundOf(keyspace: KeyspaceName, bound: Bound): boolean {
   if (keyspace === 'range') return typeof bound === 'string';
   return typeof bound === 'number' && Number.isInteger(bound) && bound >= 0 && bound <= HASH_END;
 }
 
-/** Order of two bounds of one keyspace as lower bounds: an empty string is below all others. */
+/** Compares two lower bounds of one keyspace. An empty string sorts before all others. */
 export function compareBounds(left: Bound, right: Bound): number {
   if (typeof left === 'number' && typeof right === 'number') return left - right;
   return compareUtf8(String(left), String(right));
 }
 
-/** True if `end`, as an upper bound, lies above `start`; an empty string is above everything. */
+/** Returns true if the upper bound `end` is above `start`. An empty `end` means unbounded. */
 export const isAbove = (end: Bound, start: Bound): boolean =>
   end === '' || compareBounds(start, end) < 0;
 
@@ -26,8 +26,8 @@ const firstBound = (keyspace: KeyspaceName): Bound => (keyspace === 'hash' ? 0 :
 const lastBound = (keyspace: KeyspaceName): Bound => (keyspace === 'hash' ? HASH_END : '');
 
 /**
- * What keeps these shards, in order of `start`, from being a complete division of the keyspace;
- * null when they are one.
+ * Checks that shards, sorted by `start`, cover the keyspace without gaps or overlaps. Returns a
+ * description of the first problem, or null if there is none.
  */
 export function findFault(keyspace: KeyspaceName, shards: readonly Shard[]): string | null {
   let expected: Bound = firstBound(keyspace);
@@ -54,8 +54,8 @@ function faultAt(expected: Bound, start: Bound, shardId: string): string {
 const quote = (bound: Bound): string => JSON.stringify(bound);
 
 /**
- * Order of two strings by their UTF-8 bytes, without encoding them. It differs from the order of
- * UTF-16 code units only where a surrogate meets a unit above the surrogates.
+ * Compares two strings by their UTF-8 bytes without encoding them. This order differs from UTF-16
+ * order only where a surrogate is compared with a code unit above the surrogates.
  */
 export function compareUtf8(left: string, right: string): number {
   const length = Math.min(left.length, right.length);

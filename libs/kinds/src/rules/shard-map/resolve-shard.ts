@@ -3,8 +3,8 @@ import { hashHigh } from '@metad/contract';
 import { compareBounds, type Bound } from './keyspace.js';
 
 /**
- * The shard that holds `key`, by binary search: the last one that does not begin after it. Needs
- * `loadHasher()` (of `@metad/contract`) to have been awaited for hash keyspaces.
+ * Finds the shard that contains `key` by binary search. For a hash keyspace, `loadHasher()` from
+ * `@metad/contract` must have been awaited first.
  */
 export function resolveShard({ keyspace, shards }: ShardMapData, key: string): Shard {
   const point: Bound = keyspace === 'hash' ? hashHigh(key) : key;

@@ -11,7 +11,7 @@ const replicasMax = 16;
 const replicas = distinct(text, replicasMax);
 
 const hashBound = z.int().min(0).max(HASH_END);
-/** A key, or empty for no bound. */
+/** Schema of a bound in a range keyspace: a key, or an empty string for unbounded. */
 const rangeBound = cleanText;
 
 const shardWith = <B extends z.ZodType>(bound: B) =>
@@ -28,7 +28,7 @@ const shardsOf = <B extends z.ZodType>(bound: B) =>
     .min(1)
     .max(shardsMax, `must not exceed ${shardsMax} entries`);
 
-/** Also the form of a map as a whole. */
+/** Schema of the `CreateShardMap` command, which is also the schema of a whole shard map. */
 export const createShardMap = z.discriminatedUnion('keyspace', [
   z.strictObject({ map: id, keyspace: z.literal('hash'), shards: shardsOf(hashBound) }),
   z.strictObject({ map: id, keyspace: z.literal('range'), shards: shardsOf(rangeBound) }),

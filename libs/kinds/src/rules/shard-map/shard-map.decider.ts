@@ -15,8 +15,8 @@ type ShardMapEvent = EventNamed<ShardMapEvents>;
 type Verdict = Decision<ShardMapEvent>;
 
 /**
- * Which shard holds which keys. A map is complete when it is created, and every later change keeps
- * the outer bounds of what it touches, so that it is complete at every version.
+ * Decides shard map commands. A map must cover its keyspace when it is created, and every later
+ * change preserves the outer bounds of the shards it touches, so every version covers the keyspace.
  */
 export const shardMapDecider: Decider<ShardMapData, ShardMapCommand, ShardMapEvent> = {
   decide({ value }, command) {
@@ -44,7 +44,7 @@ export const shardMapDecider: Decider<ShardMapData, ShardMapCommand, ShardMapEve
   },
 };
 
-/** The map as it is stated, complete as every map is. */
+/** Implements `SetRecord` for shard maps. The new map must cover its keyspace like any other. */
 export const restateShardMap: Restate<ShardMapData> = (before, after) =>
   after === null
     ? accept({ type: 'ShardMapDropped', data: { map: before?.map } })
@@ -131,7 +131,10 @@ function evolveShards(shards: readonly Shard[], event: ShardsEvent): Shard[] {
   }
 }
 
-/** Told apart by their places: bounds alone cannot, as empty ones mean both ends. */
+/**
+ * Merges two adjacent shards. Their order comes from their list positions, because an empty bound
+ * can mean either end of the keyspace.
+ */
 function mergeNeighbours(shards: readonly Shard[], into: string, from: string): Shard[] {
   const kept = shards.findIndex(({ shardId }) => shardId === into);
   const gone = shards.findIndex(({ shardId }) => shardId === from);
