@@ -55,7 +55,7 @@ describe('a kind that is applied', () => {
     const brought = kindOf(readKind(pool, []));
     const other = new MachineLog(new KindRegistry([...KINDS.kinds, brought]));
     expect(() => other.commit((entry as { data: Uint8Array }).data)).toThrow(
-      'this program brings the kind gpu-pool, which was applied to the cluster',
+      'this server has a custom kind gpu-pool, but the cluster already has a dynamic kind',
     );
   });
 
@@ -135,7 +135,7 @@ describe('a kind that is applied', () => {
     const log = new MachineLog(KINDS);
     const apply = (changed: object): void =>
       log.kinds({ type: 'ApplyKind', written: { ...customer, fields, ...changed } });
-    expect(() => apply({ unique: [['mail']] })).toThrow('unique compares only records that lie');
+    expect(() => apply({ unique: [['mail']] })).toThrow('unique has no effect');
     expect(log.machine.kinds.find('customer')).toBeNull();
     apply({ key: ['realm', 'customer'], unique: [['mail']] });
     log.send('PutCustomer', { realm: 'a', customer: '1', mail: 'x' });
@@ -154,7 +154,7 @@ describe('a kind that is applied', () => {
     const parent = { kind: 'gpu-pool', by: ['region', 'pool'] };
     log.kinds({ type: 'ApplyKind', written: { ...slot, parent } });
     expect(() => apply({ ttl: 'optional' })).toThrow(
-      'ttl would end records to which those of slot belong',
+      'ttl is not allowed, because this kind is the parent of slot',
     );
     expect((await log.restored()).kinds.generation).toBe(2);
   });

@@ -118,7 +118,7 @@ export function encodeCommand(entry: CommandEntry): Uint8Array {
   const proofBytes = provedBy === null ? 0 : 2 + Buffer.byteLength(provedBy);
   const names = HEADER_BYTES + proofBytes;
   const start = names + 2 + namespace.length + command.length;
-  invariant(namespace.length < 256 && command.length < 256, 'names fit their length byte');
+  invariant(namespace.length < 256 && command.length < 256, 'namespace and command names must be shorter than 256 bytes');
   const bytes = entryBytes(start + body.length);
   writeHeader(bytes, provedBy === null ? 'command' : 'provedCommand', entry);
   if (provedBy !== null) {

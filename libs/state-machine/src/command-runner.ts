@@ -76,7 +76,7 @@ export class CommandRunner {
   expire(address: RecordAddress, lease: LeaseOf, record: StoredRecord, execution: Execution): void {
     const event = address.kind.expiryOf(lease, record);
     const refusal = this.applyEvents(address, record, [event], execution);
-    invariant(refusal === null, 'the end of a lease is never refused');
+    invariant(refusal === null, 'a lease expiry must never be rejected');
   }
 
   private registered(command: string, data: Value, level: number): RegisteredCommand | null {
@@ -134,7 +134,7 @@ export class CommandRunner {
     let last: Accepted | null = null;
     for (const [at, { command: name, data, expect }] of commands.entries()) {
       const { namespace } = command;
-      invariant(name !== BATCH, 'a batch holds no batch: its form was checked at the door');
+      invariant(name !== BATCH, 'a validated batch must not contain another batch');
       const one = { namespace, command: name, data, expect: expect ?? null };
       const outcome = this.run(one, execution);
       if (!outcome.accepted) {
@@ -208,7 +208,7 @@ export class CommandRunner {
   ): void {
     const { ownership } = before;
     const lease = of === 'record' ? before.lease : (ownership?.lease ?? null);
-    invariant(lease !== null, 'only a time to live that runs is renewed');
+    invariant(lease !== null, 'only an existing lease can be renewed');
     const renewed = renewedLease(lease, execution);
     const after =
       of === 'ownership' && ownership !== null

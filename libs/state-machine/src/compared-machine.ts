@@ -32,7 +32,8 @@ class StateDiffers extends Error {
   constructor(own: StateMark, agreed: StateMark) {
     super(
       `the state of this replica differs from that of the majority at index ${own.index} ` +
-        `(${own.digest}, not ${agreed.digest}): it stops; see MetadStateDiffers in the runbook`,
+        `(digest ${own.digest}, expected ${agreed.digest}), so the replica has stopped; ` +
+        'see MetadStateDiffers in the runbook',
     );
   }
 }

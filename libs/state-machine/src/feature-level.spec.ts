@@ -41,7 +41,7 @@ describe('a rule that a feature level changed', () => {
 });
 
 describe('a program that does not know the feature level', () => {
-  const tooOld = /cannot read feature level 2 \(it knows levels up to 1\).*: upgrade this node to/;
+  const tooOld = /cannot read feature level 2 \(it supports levels up to 1\).*: upgrade this node to/;
 
   it('refuses an entry of it, and goes on with those before', () => {
     log.send('TakeNote', { id: 'old' }, { level: 1 });

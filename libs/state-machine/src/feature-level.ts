@@ -45,9 +45,9 @@ export class UnreadableEntry extends Error {
   override readonly name: string = 'UnreadableEntry';
 
   /** `program` is the version of a release that can read the data, if one is known. */
-  constructor(what: string, program = 'the program of the others (metactl cluster level)') {
+  constructor(what: string, program = 'the release that the other nodes run (see metactl cluster level)') {
     super(
-      `this program cannot read ${what}, which a newer one wrote: upgrade this node to ${program}`,
+      `this release cannot read ${what}, which a newer release wrote: upgrade this node to ${program}`,
     );
   }
 }
@@ -60,6 +60,6 @@ export class UnknownLevel extends UnreadableEntry {
 /** Throws `UnknownLevel` if this binary does not support the feature level. */
 export function mustKnow(level: number, levels: FeatureLevels, program?: string): void {
   if (level <= levels.length) return;
-  const what = `feature level ${level} (it knows levels up to ${levels.length})`;
+  const what = `feature level ${level} (it supports levels up to ${levels.length})`;
   throw new UnknownLevel(what, program);
 }

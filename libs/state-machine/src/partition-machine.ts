@@ -124,7 +124,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
   /** Applies an entry. Returns a result for a command, a list for renewals, and else undefined. */
   apply(entry: Entry, attachment: unknown): ApplyResult | readonly ApplyResult[] | undefined {
     const { state } = this;
-    invariant(entry.index === state.index + 1, 'entries are applied in order, each once');
+    invariant(entry.index === state.index + 1, 'log entries must be applied in order, exactly once');
     const decoded =
       entry.kind === 'command'
         ? decodeEntry(entry.data, attachment === undefined, this.levels)

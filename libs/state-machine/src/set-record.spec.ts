@@ -105,7 +105,7 @@ describe('SetRecord', () => {
       );
       checkQuota(log.machine.records, 'prod', checked, quota, () => 0);
     };
-    expect(() => check('beta', { ...acme, tenantId: 'beta' })).toThrow(/1 records in each/);
+    expect(() => check('beta', { ...acme, tenantId: 'beta' })).toThrow(/1 records per partition/);
     check('acme', { ...acme, cell: 'eu-2' });
     check('acme', null);
   });
@@ -242,9 +242,9 @@ describe('SetRecord at the door of administration', () => {
 
   it.each([
     [{ kind: 'tenent', id: 'a', data: null }, /no kind tenent; did you mean tenant\?/],
-    [{ kind: 'tenant', id: 'a/b', data: null }, /data\.id is not <tenantId>/],
+    [{ kind: 'tenant', id: 'a/b', data: null }, /data\.id must have the form <tenantId>/],
     [{ kind: 'tenant', id: 'a' }, /data\.data is required/],
-    [{ kind: 'tenant', id: 'a', data: acme }, /data\.data is of another record than a/],
+    [{ kind: 'tenant', id: 'a', data: acme }, /data\.data must have key fields that match the id a/],
     [{ kind: 'tenant', id: 'acme', data: { ...acme, cell: null } }, /data\.data\.cell/],
     [{ kind: 'tenant', id: 'acme', data: { ...acme, colour: 1 } }, /data\.data\.colour is not/],
     [{ kind: 'routing-table', id: 'w', data: { table: 'w', routes: [] } }, /data\.data\.routes/],

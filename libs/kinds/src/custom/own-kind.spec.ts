@@ -109,7 +109,7 @@ describe('a kind with rules in code', () => {
 
   it.each([
     [{ commands: { PutGpuPool: {} } }, /rules.commands.PutGpuPool kind gpu-pool has one/],
-    [{ commands: { PlaceTenant: {} } }, /kind tenant has one of this name/],
+    [{ commands: { PlaceTenant: {} } }, /is already defined by kind tenant/],
     [{ commands: { reserve: {} } }, /must begin with a capital/],
     [{ events: ['GpuPoolDeleted'] }, /rules.events.GpuPoolDeleted/],
     [{ commands: { Fill: { by: { type: 'int' } } } }, /command Fill: .*by/],

@@ -109,9 +109,9 @@ function rowsBy(
   return (record) => {
     const { kind, namespace, key } = record;
     const given = call(record);
-    if (!Array.isArray(given)) throw refused('ROWS_UNFIT', 'the function must return a list');
+    if (!Array.isArray(given)) throw refused('ROWS_UNFIT', "the projection's from function must return a list of rows");
     if (given.length > rowsMax) {
-      throw refused('ROWS_TOO_MANY', `${given.length} of one record, where ${rowsMax} may be`);
+      throw refused('ROWS_TOO_MANY', `${given.length} rows were returned for one record; the limit is ${rowsMax}`);
     }
     const rows = given.map((value: Value): Row => {
       if (plain?.(value) !== true) mustFit(schema, value);

@@ -60,10 +60,10 @@ function refuseTaken(
       const owner = kinds.find((kind) => Object.hasOwn(kind[field], name));
       const reason =
         owner !== undefined
-          ? `kind ${owner.kind} has one of this name`
+          ? `is already defined by kind ${owner.kind}`
           : nameForm.test(name)
             ? null
-            : 'must begin with a capital and hold letters and digits, as ReserveGpus';
+            : 'must begin with a capital letter and contain only letters and digits, such as ReserveGpus';
       return reason === null ? [] : [{ field: `rules.${field}.${name}`, reason }];
     });
   const faults = [...faultsIn('commands', commands), ...faultsIn('events', events)];
@@ -121,7 +121,7 @@ function decideBy(
       if (state.value === null || declaration.commands[command.name] !== undefined) {
         return checked(plain.decide(state, command, context), null);
       }
-      throw new Error('decide answers null, but the declaration does not know this command');
+      throw new Error('decide() returned null for a custom command; it must accept or reject the command');
     } catch (error) {
       // Keep the error's text out of the result, because the text varies between Node versions.
       onFailure(kind, command.name, error);

@@ -6,20 +6,20 @@ import { about, fieldForm, fieldName, fieldsMax, indexes } from '../rules/dynami
 import type { AnyProjection } from './own-projection.js';
 
 const few = (all: object): boolean => Object.keys(all).length <= fieldsMax;
-const fields = z.record(fieldName, fieldForm).refine(few, `must be ${fieldsMax} or less`);
+const fields = z.record(fieldName, fieldForm).refine(few, `must have at most ${fieldsMax} fields`);
 
 const form = z.strictObject({
   name: z
     .string()
     .max(40, 'must not exceed 40 characters')
-    .regex(/^[a-z][a-z0-9]*(_[a-z0-9]+)*$/, 'must be small letters, digits and _, as node_load'),
-  about: about.min(1, 'must say what the rows are'),
+    .regex(/^[a-z][a-z0-9]*(_[a-z0-9]+)*$/, 'must consist of lower-case letters, digits and underscores, such as node_load'),
+  about: about.min(1, 'must describe the rows of the projection'),
   version: z.int('must be a whole number').min(1, 'must be 1 or more'),
   of: z
     .array(z.union([z.string(), z.looseObject({ kind: z.string() })], 'must be a kind or its name'))
     .min(1, 'must name a kind'),
   key: fields.default({}),
-  sums: z.record(fieldName, about).refine(few, `must be ${fieldsMax} or less`).optional(),
+  sums: z.record(fieldName, about).refine(few, `must have at most ${fieldsMax} fields`).optional(),
   columns: fields.optional(),
   indexes: indexes.default([]),
   from: z.custom((from) => typeof from === 'function', 'must be a function'),
@@ -60,11 +60,11 @@ export function readProjections(
       void faults.push({ field: `${path}.${field}`, reason });
     for (const name of seen) {
       const isKnown = kinds.some(({ kind }) => kind === name);
-      if (!isKnown) add('of', `names ${name}, which is no kind of this program`);
+      if (!isKnown) add('of', `names ${name}, which is not a built-in or custom kind of this server`);
     }
     const { name } = written;
     const kind = name.replaceAll('_', '-');
-    if (isTaken(kind) || isOfPostgres(kind)) add('name', `is a name of the service's`);
+    if (isTaken(kind) || isOfPostgres(kind)) add('name', 'is a reserved name');
     if (tables.has(name)) add('name', 'is the name of another table');
     tables.add(name);
     judgeColumns(written, add);
@@ -82,23 +82,23 @@ function judgeColumns(
   const place = sums === undefined ? 'columns' : 'sums';
   const rest = sums ?? columns ?? {};
   if ((sums === undefined) === (columns === undefined)) {
-    add('sums', 'must be there, or columns, and not both');
+    add('sums', 'or columns must be set, but not both');
   }
   if (sums !== undefined && Object.keys(key).length === 0) add('key', 'must name a column');
   for (const [column, field] of Object.entries(key)) {
     const isKey = KEY_TYPES.includes(field.type) && !('optional' in field && field.optional);
-    if (!isKey) add(`key.${column}`, `must be there in any case, as ${KEY_TYPES.join(', ')}`);
-    if (Object.hasOwn(rest, column)) add(`${place}.${column}`, 'is in the key, too');
+    if (!isKey) add(`key.${column}`, `must not be optional, and must have one of the types ${KEY_TYPES.join(', ')}`);
+    if (Object.hasOwn(rest, column)) add(`${place}.${column}`, 'is already a key column');
   }
   for (const column of [...Object.keys(key), ...Object.keys(rest)]) {
     if ((RESERVED[place] as readonly string[]).includes(column)) {
-      add(`${Object.hasOwn(key, column) ? 'key' : place}.${column}`, 'is there in every row');
+      add(`${Object.hasOwn(key, column) ? 'key' : place}.${column}`, 'is a reserved column name');
     }
   }
   const known = [...Object.keys(key), ...Object.keys(columns ?? {})];
   for (const [at, index] of searched.entries()) {
     const unknown = [index].flat().find((column) => !known.includes(column));
     if (unknown !== undefined)
-      add(`indexes.${at}`, `names ${unknown}, which is no column to search by`);
+      add(`indexes.${at}`, `names ${unknown}, which is not in key or columns`);
   }
 }

@@ -83,7 +83,7 @@ export function valueOf({ type, choices }: FormField, text: string): unknown {
   const lines = text.split('\n').filter((line) => line.trim() !== '');
   if (type === 'lines') return lines;
   if (text.trim().startsWith('{')) return fromJson(text);
-  if (lines.some((line) => !line.includes('='))) throw new Error('has a line without name=value');
+  if (lines.some((line) => !line.includes('='))) throw new Error('must have name=value on every line');
   return Object.fromEntries(
     lines.map((line) => [line.split('=', 1)[0], line.replace(/^.*?=/, '')]),
   );

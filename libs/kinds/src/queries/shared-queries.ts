@@ -35,7 +35,7 @@ const getCommandOutcome: QueryDefinition = {
   params: z.strictObject({
     commandId: z.uuid(),
     key: text
-      .refine(isRoutingKey, `must be a routing key, as ${example}, and not the id of a record`)
+      .refine(isRoutingKey, `must be a routing key such as ${example}, not a record id`)
       .meta({ example }),
   }),
 };

@@ -101,7 +101,7 @@ function checkBatch(
   });
   const partition = keys[0]?.partition ?? 0;
   if (keys.some((key) => key.partition !== partition)) {
-    const message = 'a batch lies in one partition; send one batch for each partition';
+    const message = 'the commands of this batch belong to different partitions; send one batch for each partition';
     throw new MetadError('CROSS_PARTITION', message, { keys });
   }
   const grows = checked.some(({ registered }) => registered.definition.grows);
@@ -114,7 +114,7 @@ function batchOf(request: { readonly data: Data; readonly expect?: unknown }): u
     unknownField(`data.${name}`, ['commands']),
   );
   if (request.expect !== undefined) {
-    faults.push({ field: 'expect', reason: 'belongs to each command of a batch' });
+    faults.push({ field: 'expect', reason: 'must be set on the individual commands, not on the batch' });
   }
   if (!Array.isArray(commands) || commands.length === 0) {
     faults.push({ field: 'data.commands', reason: 'must be a list of at least one command' });
@@ -147,7 +147,7 @@ function checkStep(
     throw unknownName('UNKNOWN_COMMAND', command, namesIn(registry), { at });
   }
   if (registered === null || registered.definition.report !== undefined) {
-    faults.push({ field: `${path}.command`, reason: 'is not a command that a batch can hold' });
+    faults.push({ field: `${path}.command`, reason: 'is not a command that is allowed in a batch' });
     return null;
   }
   faults.push(...expectationFaults(registered, expect, `${path}.expect`));

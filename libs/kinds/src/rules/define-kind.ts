@@ -27,7 +27,7 @@ export function kindOf<V extends Value, C extends KindCommand, E extends DomainE
   const expectation = once(() => expectationOf(declaration));
   const commands = [...commandsOf(declaration), ...(coded?.commands ?? [])];
   const isWhole = Object.keys(declaration.commands).length === commands.length;
-  invariant(isWhole, 'every command of a kind is declared and has a form');
+  invariant(isWhole, 'every command of a kind must be declared and have a schema');
   // The cast is safe because a decider receives only its own kind's records and commands.
   const rules = coded?.decider as unknown as Decider | undefined;
   const restate = coded?.whole?.restate as Restate | undefined;

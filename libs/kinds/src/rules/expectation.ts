@@ -31,6 +31,6 @@ export function expectationOf({
     const names = Object.keys(expect);
     if (names.length === 0) context.addIssue('must name at least one field');
     if (names.length < 2 || !('absent' in expect)) return;
-    context.addIssue({ code: 'custom', path: ['absent'], message: 'must stand alone' });
+    context.addIssue({ code: 'custom', path: ['absent'], message: 'cannot be combined with other conditions' });
   });
 }

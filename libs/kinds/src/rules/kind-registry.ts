@@ -17,14 +17,14 @@ export class KindRegistry {
   constructor(readonly kinds: readonly KindDefinition[]) {
     const events = new Set<string>();
     for (const kind of kinds) {
-      invariant(!this.byKind.has(kind.kind), 'every kind has a name of its own');
+      invariant(!this.byKind.has(kind.kind), 'kind names must be unique');
       this.byKind.set(kind.kind, kind);
       for (const definition of kind.commands) {
-        invariant(!this.byCommand.has(definition.name), 'every command has a name of its own');
+        invariant(!this.byCommand.has(definition.name), 'command names must be unique');
         this.byCommand.set(definition.name, { definition, kind });
       }
       for (const event of Object.keys(kind.declaration.events)) {
-        invariant(!events.has(event), 'every event has a name of its own');
+        invariant(!events.has(event), 'event names must be unique');
         events.add(event);
       }
     }

@@ -44,7 +44,7 @@ function checkCount(
     throw exceeded('records', recordsMax, usedUp(namespace, `${recordsMax} records`));
   }
   const max = recordsPerPartitionMax;
-  const message = `all namespaces together may have ${max} records in each partition: remove some`;
+  const message = `the partition has reached its limit of ${max} records; remove some records`;
   throw exceeded('recordsPerPartitionMax', max, message);
 }
 
@@ -66,8 +66,8 @@ function countAdded(
 }
 
 const usedUp = (namespace: string, quota: string): string =>
-  `the quota of namespace ${namespace}, ${quota} in each partition, is used up: remove some, or ` +
-  'have an operator raise it';
+  `namespace ${namespace} has reached its quota of ${quota} per partition; remove some records, ` +
+  'or ask an operator to raise the quota';
 
 const exceeded = (limit: string, max: number, message: string): MetadError =>
   new MetadError('QUOTA_EXCEEDED', message, { limit, max, retryAfterMs });

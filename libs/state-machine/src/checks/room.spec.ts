@@ -23,7 +23,7 @@ describe('a namespace that grows', () => {
     expect(check('prod', 0)).not.toThrow();
     place('test', 1);
     expect(check('prod', bytes)).not.toThrow();
-    expect(check('prod', bytes - 1)).toThrow(/prod take more of this node's memory/);
+    expect(check('prod', bytes - 1)).toThrow(/prod use more of this node's memory/);
     expect(check('prod', bytes - 1, 0)).not.toThrow();
     expect(check('test', bytes - 1)).not.toThrow();
     expect(check('new', 0)).not.toThrow();
@@ -37,7 +37,7 @@ describe('a namespace that grows', () => {
     });
     const [first, second] = [{ usedBytes: 2 }, { usedBytes: 2 }];
     for (const latest of [first, first, second]) {
-      expect(() => counting.check('prod', { left: 1, latest }, () => 1)).toThrow(/prod take more/);
+      expect(() => counting.check('prod', { left: 1, latest }, () => 1)).toThrow(/prod use more/);
     }
     counting.check('prod', { left: 2, latest: { usedBytes: 2 } }, () => 1);
     expect(counted).toBe(2);

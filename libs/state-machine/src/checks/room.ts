@@ -39,9 +39,9 @@ export class Room {
     this.found.set(namespace, taken);
     if (taken === null || grownBytes() <= 0) return;
     const message =
-      `records of namespace ${namespace} take more of this node's memory ` +
-      `(${byteSizeText(taken)}) than they leave for others (${byteSizeText(left)}): remove some, ` +
-      'or have an operator give it a quota';
+      `the records of namespace ${namespace} use more of this node's memory ` +
+      `(${byteSizeText(taken)}) than remains free (${byteSizeText(left)}); remove some records, ` +
+      'or ask an operator to set a quota for the namespace';
     throw new MetadError('QUOTA_EXCEEDED', message, { limit: 'room', max: left, retryAfterMs });
   }
 

@@ -41,7 +41,7 @@ describe('the work of a command', () => {
     const error = refusal(2, ...batch(times(40, (at) => place(`t${at}`))));
     expect(error).toMatchObject({ code: 'TOO_LARGE', definite: true });
     expect(error.details).toMatchObject({ limit: 'work', max: workMax });
-    expect(error.message).toContain(`work is limited to ${workMax}`);
+    expect(error.message).toContain(`the limit is ${workMax} bytes`);
     work(2, ...batch(times(20, (at) => place(`t${at}`))));
     work(2, ...batch(times(128, (at) => place(`new${at}`))));
   });

@@ -40,8 +40,8 @@ export function checkWork(
     : workOfBatch(records, namespace, steps, level);
   if (work <= workMax) return work;
   const message =
-    `the command would work through ${Math.ceil(work)} bytes of records at once, step by step; ` +
-    `work is limited to ${workMax}: send it in parts`;
+    `the command would process ${Math.ceil(work)} bytes of records, but ` +
+    `the limit is ${workMax} bytes; split it into smaller commands`;
   throw new MetadError('TOO_LARGE', message, { limit: 'work', max: workMax });
 }
 

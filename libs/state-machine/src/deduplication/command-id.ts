@@ -12,7 +12,7 @@ let read = '';
  */
 export function readCommandId(id: string): void {
   if (id === read) return;
-  invariant(id.length === 36, 'a command id is a UUID');
+  invariant(id.length === 36, 'a command id must be a UUID');
   read = '';
   words[0] = hex(id, 0, 8);
   words[1] = hex(id, 9, 13) * 0x1_0000 + hex(id, 14, 18);
@@ -27,7 +27,7 @@ function hex(text: string, from: number, to: number): number {
     const code = text.charCodeAt(at);
     // Converts '0' to '9', and 'a' to 'f' in either case, to the digit's value.
     const digit = code < 58 ? code - 48 : (code | 32) - 87;
-    invariant(digit >= 0 && digit < 16, 'a command id is a UUID');
+    invariant(digit >= 0 && digit < 16, 'a command id must be a UUID');
     value = value * 16 + digit;
   }
   return value;

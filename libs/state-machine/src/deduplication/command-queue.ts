@@ -140,7 +140,7 @@ export class CommandQueue {
 
   /** Restores the rejection reasons from a snapshot. Must be called first, on an empty queue. */
   restoreReasons(reasons: readonly Reason[]): void {
-    invariant(this.next === 0, 'an image is restored into an empty table');
+    invariant(this.next === 0, 'a snapshot must be restored into an empty deduplication queue');
     this.rows.reasons = [...reasons];
   }
 
@@ -160,10 +160,10 @@ export class CommandQueue {
    * these commands must already be restored.
    */
   restoreOutcomes(lines: readonly string[]): void {
-    invariant(lines.length <= this.size, 'what is kept in full is among what is remembered');
+    invariant(lines.length <= this.size, 'a snapshot must not have more full outcomes than commands');
     this.brief = this.next - lines.length;
     for (const [at, line] of lines.entries()) {
-      invariant(/^O\d+ /.test(line), 'an image holds all outcomes that are kept in full');
+      invariant(/^O\d+ /.test(line), 'a snapshot must contain every full command outcome');
       const text = this.texts.push(`${line}\n`);
       this.rows.setText((this.brief + at) & ROW_MASK, text);
       this.bytes += this.texts.numberAt(text);

@@ -164,7 +164,7 @@ export class CommandRows {
     const flags = view.getUint16(at + FLAGS, true);
     if ((flags & ACCEPTED) === 0) {
       const [code, rule] = this.reasons[flags >> REASON_SHIFT] as Reason;
-      const message = 'it was refused when it first came; the details are no longer kept';
+      const message = 'the command was rejected on its first attempt; the details are no longer kept';
       return { accepted: false, index, time, rejection: { code, rule, message }, record: null };
     }
     const fence = view.getFloat64(at + FENCE, true);
@@ -199,7 +199,7 @@ export class CommandRows {
     const { reasons } = this;
     let at = reasons.findIndex((known) => known[0] === code && known[1] === rule);
     if (at < 0) at = reasons.push([code, rule]) - 1;
-    invariant(at < REASONS_MAX, 'rules have names, not data in their names');
+    invariant(at < REASONS_MAX, 'there must be at most 16384 distinct rule ids');
     return at << REASON_SHIFT;
   }
 }

@@ -50,7 +50,7 @@ export function readOutcome(text: string, brief: Outcome): Outcome {
 
 function recordOf(kept: KeptRecord, outcome: Outcome): StoredRecord {
   const value = kept.value ?? dataOf(outcome);
-  invariant(value !== undefined, 'a remembered record has its value or an event that holds it');
+  invariant(value !== undefined, 'a stored outcome must contain its record value, directly or in an event');
   return {
     version: versionOf(outcome),
     index: outcome.index,

@@ -55,6 +55,6 @@ describe('rows in pages', () => {
 
   it('come one after another', () => {
     const queue = filled(0, 1);
-    expect(() => queue.extendTo(PAGE_ROWS * 2)).toThrow(/one after another/);
+    expect(() => queue.extendTo(PAGE_ROWS * 2)).toThrow(/consecutively/);
   });
 });

@@ -34,7 +34,7 @@ export class PageQueue {
     if (this.pages.length === 0) this.first = row >>> ROW_BITS;
     const at = this.nthOf(row);
     if (at < this.pages.length) return;
-    invariant(at === this.pages.length, 'rows are added one after another');
+    invariant(at === this.pages.length, 'rows must be added to a page queue consecutively');
     this.pages.push(this.pool.take());
   }
 

@@ -82,7 +82,7 @@ export class TextQueue {
 
   private chunkOf(place: number): Chunk {
     const chunk = this.chunks[this.nthOf(place)];
-    invariant(chunk !== undefined, 'a line that is asked for has not been let go');
+    invariant(chunk !== undefined, 'a line must not be read after its chunk is released');
     return chunk;
   }
 

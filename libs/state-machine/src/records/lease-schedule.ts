@@ -86,7 +86,7 @@ export class LeaseSchedule {
    * Each record is returned again after `retryMs` unless an entry has ended its lease by then.
    */
   takeDue(now: LogAge, limit: number, retryMs: number): StoredRecord[] {
-    invariant(retryMs > 0, 'what is due comes again later, not at once');
+    invariant(retryMs > 0, 'the retry delay for lease expiries must be positive');
     const due: StoredRecord[] = [];
     let bytes = 0;
     while (due.length < limit && bytes < DUE_BYTES_MAX) {

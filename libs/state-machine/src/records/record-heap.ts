@@ -88,7 +88,7 @@ export class RecordHeap {
 
   chunk(number: number): Chunk {
     const chunk = this.chunks[number];
-    invariant(chunk !== null && chunk !== undefined, 'a row points at bytes that are there');
+    invariant(chunk !== null && chunk !== undefined, 'a record row must point to an existing chunk');
     return chunk;
   }
 
@@ -137,7 +137,7 @@ export class RecordHeap {
     const chunk = this.chunk(number);
     const { view } = chunk;
     for (let at = 0, next: number; this.chunks[number] === chunk; at = next) {
-      invariant(at < chunk.end, 'what lives in a chunk is found by walking it');
+      invariant(at < chunk.end, 'scanning a chunk must find all of its live records');
       next = endAt(view, at + PREFIX_BYTES);
       if (view.getUint32(at + DIED, true) === 0) this.move(view.getUint32(at, true));
     }

@@ -35,7 +35,7 @@ export class RecordNames {
 
   nameOf(number: number): RecordName {
     const name = this.names[number];
-    invariant(name !== null && name !== undefined, 'a record bears a name that is known');
+    invariant(name !== null && name !== undefined, 'a record must have a known kind and namespace');
     return name;
   }
 

@@ -100,7 +100,7 @@ export class RecordStore {
       const { names } = this;
       invariant(
         names.countAll(names.select(kind.kind, null)) === 0,
-        'a kind goes after its records',
+        'a kind must have no records when it is removed',
       );
       this.kinds.delete(kind.kind);
     }
@@ -169,7 +169,7 @@ export class RecordStore {
   /** Replaces a record with a version that differs only in the expiry times of its leases. */
   renew(before: StoredRecord, after: StoredRecord): void {
     const row = this.rowOf(before);
-    invariant(row >= 0, 'only a record that is there is renewed');
+    invariant(row >= 0, 'only an existing record can be renewed');
     const late = this.late?.get(row);
     this.keepRecent(row, after);
     if (late !== undefined) {
@@ -319,7 +319,7 @@ export class RecordStore {
 
   private ofKind(kind: string): RecordsOfKind {
     const known = this.kinds.get(kind);
-    invariant(known !== undefined, 'every record is of a registered kind');
+    invariant(known !== undefined, 'every record must belong to a registered kind');
     return known;
   }
 }

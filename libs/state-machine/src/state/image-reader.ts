@@ -16,7 +16,7 @@ export class ImageReader {
     let end = this.held.indexOf(NEWLINE);
     while (end < 0) {
       const searched = this.held.length;
-      invariant(await this.more(), 'an image ends with a whole line');
+      invariant(await this.more(), 'a snapshot must end with a complete line');
       end = this.held.indexOf(NEWLINE, searched);
     }
     const text = this.held.toString('utf8', 0, end);
@@ -26,7 +26,7 @@ export class ImageReader {
 
   async bytes(count: number): Promise<Buffer> {
     while (this.held.length < count) {
-      invariant(await this.more(), 'an image holds all its commands');
+      invariant(await this.more(), 'a snapshot must not end in the middle of its binary data');
     }
     const bytes = this.held.subarray(0, count);
     this.held = this.held.subarray(count);

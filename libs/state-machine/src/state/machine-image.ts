@@ -91,7 +91,7 @@ export function captureState(state: MachineState): StateImage {
       held.records.count,
     ),
     chunks: () => {
-      invariant(!isReleased, 'an image is not read after its release');
+      invariant(!isReleased, 'a snapshot must not be read after it is released');
       return chunksOf(held);
     },
     release: () => {
@@ -163,11 +163,11 @@ export async function restoreState(
   mustKnow(header.level, levels);
   readHeader(state, header);
   const footer = await readLines(state, reader);
-  invariant(await reader.isAtEnd(), 'nothing follows the footer of an image');
-  invariant(footer.records === state.records.size, 'an image holds all its records');
-  invariant(footer.commands === state.remembered.size, 'an image holds all its commands');
-  invariant(footer.digest === state.records.digest().toString(), 'an image has its own digest');
-  invariant(state.index === meta.index, 'an image is of the index that its snapshot names');
+  invariant(await reader.isAtEnd(), 'a snapshot must have no data after its footer');
+  invariant(footer.records === state.records.size, 'a snapshot must have as many records as its footer states');
+  invariant(footer.commands === state.remembered.size, 'a snapshot must have as many commands as its footer states');
+  invariant(footer.digest === state.records.digest().toString(), 'the records of a snapshot must match the digest in its footer');
+  invariant(state.index === meta.index, 'snapshot data must have the log index given in its metadata');
   state.term = meta.term;
 }
 
@@ -220,14 +220,14 @@ async function readBlocks(
     const block = await reader.bytes(head.bytes);
     const before = records.size;
     for (const record of readBlock(block, names)) records.replace(null, record);
-    invariant(records.size === before + head.count, 'a block of an image holds all its records');
-    invariant(head.count > 0, 'a block of an image holds records');
+    invariant(records.size === before + head.count, 'a snapshot block must have as many records as its header states');
+    invariant(head.count > 0, 'a snapshot block must not be empty');
   }
-  invariant(records.size === count, 'an image holds as many records as it says');
+  invariant(records.size === count, 'a snapshot must have as many records as its header states');
 }
 
 /** Parses the JSON of a snapshot line after checking the letter that tags the line. */
 function contentOf<Content>(letter: string, line: string): Content {
-  invariant(line.startsWith(letter), 'the parts of an image follow each other in their order');
+  invariant(line.startsWith(letter), 'the sections of a snapshot must be in the expected order');
   return JSON.parse(line.slice(1)) as Content;
 }

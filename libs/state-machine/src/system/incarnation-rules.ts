@@ -17,10 +17,10 @@ export function beginIncarnation(
   const { from, clusterId, incarnation, disks, expected, featureLevel, kinds } = command;
   if (state.incarnation === incarnation) return becomes(state);
   if (state.incarnation !== from) {
-    return refuse('incarnation-follows', `the incarnation is ${state.incarnation}, not ${from}`);
+    return refuse('incarnation-follows', `cannot start a new incarnation: the current one is ${state.incarnation}, not ${from}`);
   }
   if (featureLevel < state.featureLevel) {
-    return refuse('level-never-falls', `the feature level is ${state.featureLevel} already`);
+    return refuse('level-never-falls', `cannot lower the feature level: the cluster is already at level ${state.featureLevel}`);
   }
   const names = [...new Set([...Object.keys(disks), ...expected])].sort();
   // A new cluster id makes this cluster a copy, which must not claim the original's history or its

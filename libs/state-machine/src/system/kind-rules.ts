@@ -58,7 +58,7 @@ function applyKind(state: AppliedKinds, { written }: CommandOf<'ApplyKind'>): Ki
   const { kind } = after;
   if (known === undefined) {
     if (state.applied.length >= kindsMax) {
-      const message = `there are ${kindsMax} applied kinds already; kindsMax is ${kindsMax}`;
+      const message = `cannot add a kind: the cluster already has ${kindsMax} dynamic kinds (kindsMax)`;
       throw new MetadError('TOO_LARGE', message, { limit: 'kindsMax', max: kindsMax });
     }
     return becomes(state, { kind, written, since: generation, generation });
@@ -81,7 +81,7 @@ function endingFaults(
 ): readonly FieldFault[] {
   const child = others.find(({ parent }) => parent?.kind === kind);
   if (ttl === undefined || child === undefined) return [];
-  return [{ field: 'ttl', reason: `would end records to which those of ${child.kind} belong` }];
+  return [{ field: 'ttl', reason: `is not allowed, because this kind is the parent of ${child.kind}` }];
 }
 
 function removeKind(
@@ -92,14 +92,14 @@ function removeKind(
   if (known === undefined) {
     const names = state.applied.map((one) => one.kind);
     if (state.builtIn.kind(kind) === null) throw unknownName('UNKNOWN_KIND', kind, names);
-    const message = `${kind} is a kind of the program: it stays`;
+    const message = `cannot remove kind ${kind}: it is built into the server`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-was-applied', kind });
   }
   if (known.next === null && (known.withRecords ?? false) === withRecords) return state;
   mustRest(known);
   const child = state.registry.kinds.find(({ declaration }) => declaration.parent?.kind === kind);
   if (child !== undefined) {
-    const message = `${child.kind} belongs to ${kind}; remove ${child.kind} first`;
+    const message = `cannot remove kind ${kind}: it is the parent of ${child.kind}; remove ${child.kind} first`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-without-children' });
   }
   const { written, since } = known;
@@ -124,7 +124,7 @@ function settleKind(
 
 function mustRest({ kind, next }: AppliedKind): void {
   if (next === undefined) return;
-  const message = `another change of ${kind} is under way; wait until it is done`;
+  const message = `another change to kind ${kind} is in progress; wait until it has finished`;
   throw new MetadError('RULE_VIOLATED', message, { rule: 'one-change-at-a-time', kind });
 }
 

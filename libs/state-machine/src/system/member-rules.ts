@@ -17,9 +17,9 @@ export function expectMember(
 ): SystemDecision {
   const known = find(state, node);
   if (known?.disk === null) return becomes(state);
-  if (known !== undefined) return refuse('member-known', `${node} is a member already`);
+  if (known !== undefined) return refuse('member-known', `node ${node} is already a member of the cluster`);
   if (state.members.length === membersMax) {
-    return refuse('members-max', `a cluster has ${membersMax} members at most`);
+    return refuse('members-max', `a cluster can have at most ${membersMax} members`);
   }
   return becomes(withMember(state, { node, disk: null }));
 }
@@ -30,7 +30,7 @@ export function admitDisk(
 ): SystemDecision {
   const known = find(state, node);
   if (known?.disk === disk) return becomes(state);
-  if (known?.disk !== null) return refuse('member-expected', `nobody waits for ${node}`);
+  if (known?.disk !== null) return refuse('member-expected', `the cluster is not expecting node ${node} to join`);
   return becomes(withMember(state, { ...known, disk }));
 }
 
@@ -39,10 +39,10 @@ export function dismissMember(
   { node, returns }: CommandOf<'DismissMember'>,
 ): SystemDecision {
   const known = find(state, node);
-  if (known === undefined) return refuse('member-exists', `${node} is no member`);
+  if (known === undefined) return refuse('member-exists', `node ${node} is not a member of the cluster`);
   if (known.disk === null) return becomes(returns ? state : withoutMember(state, node));
   if (!state.members.some((member) => member.node !== node && isPresent(member))) {
-    return refuse('cluster-keeps-a-member', `${node} is the last member`);
+    return refuse('cluster-keeps-a-member', `cannot remove node ${node}: it is the last member of the cluster`);
   }
   const leaving = returns ? 'toReturn' : 'forGood';
   return becomes(withMember(unpinned(state, node), { ...known, leaving }));
@@ -68,9 +68,9 @@ export function pinVoters(state: SystemState, command: CommandOf<'PinVoters'>): 
   }
   const names = [...new Set(voters)].sort();
   const absent = names.find((name) => !state.members.some((one) => isNamed(one, name)));
-  if (absent !== undefined) return refuse('member-exists', `${absent} is no member that stays`);
+  if (absent !== undefined) return refuse('member-exists', `node ${absent} is not a member of the cluster, has not joined yet, or is leaving`);
   if (names.length > 5 || names.length % 2 === 0) {
-    return refuse('voters-are-odd', `1, 3 or 5 nodes vote in a partition, not ${names.length}`);
+    return refuse('voters-are-odd', `a partition must have 1, 3 or 5 voters, not ${names.length}`);
   }
   return becomes({ ...state, pinned: { ...others, [partition]: names } });
 }

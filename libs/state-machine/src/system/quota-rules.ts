@@ -16,15 +16,15 @@ export type StatedQuotas = Readonly<Record<string, Partial<NamespaceQuota>>>;
 export function setQuota(state: SystemState, command: CommandOf<'SetQuota'>): SystemDecision {
   const { namespace, quota } = command;
   if (state.featureLevel < QUOTAS_LEVEL) {
-    const message = `quotas can be set from feature level ${QUOTAS_LEVEL} on`;
-    return refuse('level-knows-quotas', `${message}: metactl cluster level --raise`);
+    const message = `setting quotas requires feature level ${QUOTAS_LEVEL}`;
+    return refuse('level-knows-quotas', `${message}; run metactl cluster level --raise`);
   }
   const { quotas = {}, ...others } = state;
   const stated = new Map(Object.entries(quotas));
   if (quota === null) stated.delete(namespace);
   else stated.set(namespace, { ...stated.get(namespace), ...quota });
   if (stated.size > namespacesMax) {
-    const message = `${namespacesMax} namespaces have a quota of their own: take one back first`;
+    const message = `at most ${namespacesMax} namespaces can have their own quota; reset one first`;
     return refuse('few-quotas', message);
   }
   return becomes({ ...others, ...(stated.size > 0 && { quotas: Object.fromEntries(stated) }) });

@@ -57,7 +57,7 @@ export class SystemMachine extends ComparedMachine implements StateMachine {
 
   /** Applies an entry. Returns a `SystemResult` for a system command, and otherwise undefined. */
   apply(entry: Entry, _attachment: unknown): SystemResult | undefined {
-    invariant(entry.index === this.index + 1, 'entries are applied in order, each once');
+    invariant(entry.index === this.index + 1, 'log entries must be applied in order, exactly once');
     if (entry.kind !== 'command') {
       this.index = entry.index;
       return undefined;
@@ -89,7 +89,7 @@ export class SystemMachine extends ComparedMachine implements StateMachine {
     for await (const chunk of chunks) parts.push(chunk);
     const image = JSON.parse(Buffer.concat(parts).toString('utf8')) as SystemImage;
     mustKnow(image.level, this.levels, image.state?.levelKnownBy);
-    invariant(image.index === meta.index, 'an image is of the index that its snapshot names');
+    invariant(image.index === meta.index, 'snapshot data must have the log index given in its metadata');
     this.index = image.index;
     this.time = image.time;
     this.mark = null;

@@ -16,7 +16,7 @@ import type { Member, SystemCommand, SystemState } from './system-state.js';
 /** Returns the system state after a command, or a rejection. Has no side effects. */
 export function decideSystem(state: SystemState | null, command: SystemCommand): SystemDecision {
   if (command.type === 'InitCluster') return initCluster(state, command);
-  if (state === null) return refuse('cluster-exists', 'this cluster has not begun yet');
+  if (state === null) return refuse('cluster-exists', 'the cluster has not been bootstrapped yet');
   switch (command.type) {
     case 'ExpectMember':
       return expectMember(state, command);
@@ -48,11 +48,11 @@ function changeKinds(state: SystemState, command: CommandOf<'ChangeKinds'>): Sys
   const { from, step } = command;
   const { generation } = state.kinds;
   if (generation === from) return becomes({ ...state, kinds: stateAfter(state.kinds, step) });
-  return refuse('kinds-move-on', `the kinds are of generation ${generation}, not ${from}`);
+  return refuse('kinds-move-on', `the kinds were changed concurrently (generation ${generation}, expected ${from}); try again`);
 }
 
 function initCluster(state: SystemState | null, command: CommandOf<'InitCluster'>): SystemDecision {
-  if (state !== null) return refuse('cluster-begins-once', 'this cluster has begun already');
+  if (state !== null) return refuse('cluster-begins-once', 'the cluster has already been bootstrapped');
   const { clusterId, incarnation, began, featureLevel = 1, rules } = command;
   const members = Object.keys(began.disks)
     .sort()
@@ -67,7 +67,7 @@ function raiseLevel(
   { level, knownBy }: CommandOf<'RaiseFeatureLevel'>,
 ): SystemDecision {
   if (level < state.featureLevel) {
-    return refuse('level-never-falls', `the feature level is ${state.featureLevel} already`);
+    return refuse('level-never-falls', `cannot lower the feature level: the cluster is already at level ${state.featureLevel}`);
   }
   if (level === state.featureLevel) return becomes(state);
   return becomes({ ...state, featureLevel: level, levelKnownBy: knownBy });
@@ -88,7 +88,7 @@ export const newestBackup = (
 function noteBackup(state: SystemState, { until }: CommandOf<'NoteBackup'>): SystemDecision {
   const newest = newestBackup(state);
   if (newest === null) {
-    return refuse('level-knows-backups', `backups are noted from level ${BACKUPS_LEVEL} on`);
+    return refuse('level-knows-backups', `recording a backup requires feature level ${BACKUPS_LEVEL}`);
   }
   return becomes(until <= newest ? state : { ...state, backedUpUntil: until });
 }

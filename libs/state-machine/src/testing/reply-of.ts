@@ -10,7 +10,7 @@ export const replyOf = (result: ApplyResult): CommandReply => toCommandReply(res
 
 /** Returns the reply to an accepted command as the JSON text that is sent to the client. */
 export function textOf({ outcome, duplicate }: ApplyResult): string {
-  if (!outcome.accepted) throw new Error(`was refused: ${JSON.stringify(outcome)}`);
+  if (!outcome.accepted) throw new Error(`the command was rejected: ${JSON.stringify(outcome)}`);
   return replyText(outcome, duplicate, SCOPE);
 }
 
@@ -21,5 +21,5 @@ export function errorOf(result: ApplyResult): MetadError {
   } catch (error) {
     return error as MetadError;
   }
-  throw new Error(`was not refused: ${JSON.stringify(result)}`);
+  throw new Error(`the command was not rejected: ${JSON.stringify(result)}`);
 }

@@ -96,7 +96,7 @@ export const browse = (kinds: Kinds): QueryDefinition =>
         addFaults(context, selectionFaults(kinds, given));
         const known = orderedFields(declarationOf(kinds, given.kind));
         if (given.order === undefined || known.includes(fieldIn(given.order))) return;
-        const reason = `must be one of ${known.join(', ')}, perhaps with a minus before it`;
+        const reason = `must be one of ${known.join(', ')}, optionally prefixed with - for descending order`;
         addFaults(context, [{ field: 'order', reason }]);
       }),
     choose: ({ kind, order = '' }) => orderedBy(declarationOf(kinds, kind), order),

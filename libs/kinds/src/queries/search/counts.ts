@@ -28,7 +28,7 @@ export const countBy = (kinds: Kinds): QueryDefinition =>
       .superRefine(({ kind, field }, context) => {
         const known = Object.keys(countedOf(kinds, kind).fields);
         if (known.includes(field)) return;
-        const reason = `is not counted for ${kind}; known: ${known.join(', ')}`;
+        const reason = `cannot be used to count ${kind} records; known: ${known.join(', ')}`;
         addFaults(context, [{ field: 'field', reason }]);
       }),
     choose: ({ kind, field }) => {

@@ -3,7 +3,7 @@ import { wantedLabels } from '../../index.js';
 import { labels, labelsPatch, text } from '../../rules/fields.js';
 import type { Bind } from '../query-definition.js';
 
-const form = 'must be "name=value", "name" or an object of names and values, as labels can be';
+const form = 'must be "name=value", "name" or an object of valid label names and values';
 const isLabel = (wanted: string): boolean => labelsPatch.safeParse(wantedLabels(wanted)).success;
 
 /** Schema of a label filter: `"app=web"`, `"app"` for any value, or an object of several labels. */

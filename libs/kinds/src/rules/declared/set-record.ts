@@ -44,9 +44,9 @@ const schemaFor = madeOnce(({ declaration, form }: KindDefinition): z.ZodType =>
   return z.strictObject(shape).superRefine(({ id: said, data }, context) => {
     const fault = (path: string, message: string): void =>
       context.addIssue({ code: 'custom', path: [path], message });
-    if (keyFieldsOf(declaration, said) === null) fault('id', `is not ${idForm}`);
+    if (keyFieldsOf(declaration, said) === null) fault('id', `must have the form ${idForm}`);
     else if (data !== null && recordKeyOf(declaration, data as Value) !== said) {
-      fault('data', `is of another record than ${said}`);
+      fault('data', `must have key fields that match the id ${said}`);
     }
   });
 });

@@ -137,8 +137,8 @@ export class AppliedKinds implements KindsState {
   private mustNotBring(kind: string): void {
     if (this.builtIn.kind(kind) === null) return;
     throw new Error(
-      `this program brings the kind ${kind}, which was applied to the cluster: start the program ` +
-        'without it, or remove the applied one first',
+      `this server has a custom kind ${kind}, but the cluster already has a dynamic kind of that ` +
+        'name; start the server without the custom kind, or remove the dynamic kind first',
     );
   }
 

@@ -12,14 +12,14 @@ export function lastingFaults(before: KindDeclaration, after: KindDeclaration): 
   const faults: FieldFault[] = [];
   const lasts = (field: string, was: unknown, is: unknown): void => {
     if (sameContent(was ?? null, is ?? null)) return;
-    const reason = `stays as it is (${JSON.stringify(was ?? null)}): apply a kind of another name`;
+    const reason = `cannot be changed from ${JSON.stringify(was ?? null)}; create a kind with another name`;
     faults.push({ field, reason });
   };
   lasts('key', before.key, after.key);
   lasts('key', before.numbered, after.numbered);
   lasts('parent', placeOf(before), placeOf(after));
   if (faults.length === 0 && before.partitionKey !== after.partitionKey) {
-    faults.push({ field: 'together', reason: 'stays as it is: it says where records lie' });
+    faults.push({ field: 'together', reason: 'cannot be changed, because it determines the partition of each record' });
   }
   for (const [name, field] of Object.entries(after.fields)) {
     const was = before.fields[name];

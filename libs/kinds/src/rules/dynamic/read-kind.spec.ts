@@ -79,7 +79,7 @@ describe('a kind that an application has written', () => {
     const policy = { ...pool, kind: 'policy', plural: 'policies' };
     expect(queryNames(readKind(policy, DECLARATIONS)).list).toBe('ListPolicies');
     expect(faultsOf({ plural: 'tenants' })).toEqual([
-      'kind would have the name ListTenants, as tenant has',
+      'kind needs the name ListTenants, which kind tenant already uses',
     ]);
   });
 
@@ -91,28 +91,28 @@ describe('a kind that an application has written', () => {
   });
 
   it.each<[object, string]>([
-    [{ kind: 'Gpu Pool' }, 'kind must be small letters, digits and dashes, as gpu-pool'],
-    [{ kind: 'tenant' }, 'kind would have the name tenant, as tenant has'],
-    [{ kind: 'history' }, "kind history is a name of the service's"],
-    [{ kind: 'gpu-v1' }, 'kind gpu-v1 is a name of the service'],
-    [{ kind: 'service' }, 'kind service is a name of the service'],
-    [{ fields: { toString: { type: 'text' } } }, 'fields.toString toString is what every record'],
+    [{ kind: 'Gpu Pool' }, 'kind must consist of lower-case letters, digits and dashes, such as gpu-pool'],
+    [{ kind: 'tenant' }, 'kind needs the name tenant, which kind tenant already uses'],
+    [{ kind: 'history' }, 'kind history is a reserved name'],
+    [{ kind: 'gpu-v1' }, 'kind gpu-v1 is a reserved name'],
+    [{ kind: 'service' }, 'kind service is a reserved name'],
+    [{ fields: { toString: { type: 'text' } } }, 'fields.toString toString is a reserved field name'],
     [
       { parent: { kind: 'instance', by: ['region', 'pool'] } },
-      'parent.kind instance ends by itself',
+      'parent.kind instance has a TTL',
     ],
     [{ colour: 1 }, 'colour is not a known field'],
     [{ key: ['region', 'region'] }, 'key.1 names region twice'],
     [{ fields: { size: { type: 'float' } } }, 'fields.size.type must be id, text'],
-    [{ fields: { version: { type: 'text' } } }, 'fields.version version is what every record has'],
+    [{ fields: { version: { type: 'text' } } }, 'fields.version version is a reserved field name'],
     [
       { fields: { region: { type: 'text' } } },
-      'fields.region.type must be integer: the others of a key are ids',
+      'fields.region.type must be integer; key fields that are ids must not be listed under fields',
     ],
-    [{ fields: { size: { type: 'integer', min: 2, max: 1 } } }, 'fields.size.min is more than max'],
+    [{ fields: { size: { type: 'integer', min: 2, max: 1 } } }, 'fields.size.min must not be greater than max'],
     [
       { fields: { a: { type: 'enum', values: ['x'], initial: ['y'] } } },
-      'fields.a.initial y is none',
+      'fields.a.initial y is not one of the enum values',
     ],
     [
       { fields: { pool: { type: 'integer', min: -1 } } },
@@ -120,13 +120,13 @@ describe('a kind that an application has written', () => {
     ],
     [
       { fields: { region: { type: 'integer' } }, parent: { kind: 'tenant', by: ['region'] } },
-      'parent.by.0 is of another type than tenantId of tenant',
+      'parent.by.0 must have the same type as key field tenantId of tenant',
     ],
     [{ indexes: ['stat'] }, 'indexes.0 there is no field stat'],
     [{ indexes: [['node', 'labels']] }, 'indexes.0 labels is of type labels'],
     [{ unique: [['labels']] }, 'unique.0 labels is of type labels'],
     [{ together: ['pool'] }, 'together must be the fields that the key begins with: region, pool'],
-    [{ parent: { kind: 'planet', by: ['region'] } }, 'parent.kind is no kind'],
+    [{ parent: { kind: 'planet', by: ['region'] } }, 'parent.kind is not a known kind'],
     [{ parent: { kind: 'tenant', by: ['node'] } }, 'parent.by must be fields of the key'],
   ])('is refused with %j', (changed, fault) => {
     expect(faultsOf(changed).join('\n')).toContain(fault);

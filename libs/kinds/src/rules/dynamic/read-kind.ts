@@ -80,19 +80,19 @@ export function readNewKind(written: unknown, others: readonly KindDeclaration[]
   if (isOfPostgres(kind.kind)) {
     faults.push({
       field: 'kind',
-      reason: 'must not begin with pg-, as what PostgreSQL has itself',
+      reason: 'must not begin with pg-, which is reserved for PostgreSQL',
     });
   }
   const parent = others.find((one) => one.kind === kind.parent?.kind);
   if (parent?.ttl !== undefined) {
-    const reason = `${parent.kind} ends by itself, and what belongs to it would stay`;
+    const reason = `${parent.kind} has a TTL, so it cannot be a parent: its expiry would orphan child records`;
     faults.push({ field: 'parent.kind', reason });
   }
   const liesAlone = kind.key.every((name) => kind.partitionKey.includes(`{${name}}`));
   if (kind.unique !== undefined && liesAlone) {
     const reason =
-      'compares only records that lie together, and each lies alone: ' +
-      'the key needs another field after those of together';
+      'has no effect, because it applies only among records with the same partition key; ' +
+      'add a key field that is not listed in "together"';
     faults.push({ field: 'unique', reason });
   }
   if (faults.length > 0) throw invalidArgument(faults);
@@ -114,12 +114,12 @@ const numberedField = (field: WrittenField): NumberedField => {
 function faultsInKey([name, field]: [string, WrittenField]): FieldFault[] {
   const path = `fields.${name}`;
   if (field.type !== 'integer') {
-    return [{ field: `${path}.type`, reason: 'must be integer: the others of a key are ids' }];
+    return [{ field: `${path}.type`, reason: 'must be integer; key fields that are ids must not be listed under fields' }];
   }
   const { min = 0, max = min } = field;
-  if (field.optional) return [{ field: `${path}.optional`, reason: `is of the key` }];
+  if (field.optional) return [{ field: `${path}.optional`, reason: 'is not allowed for a key field' }];
   if (min < 0) return [{ field: `${path}.min`, reason: 'must be 0 or more in a key' }];
-  return min > max ? [{ field: `${path}.min`, reason: 'is more than max' }] : [];
+  return min > max ? [{ field: `${path}.min`, reason: 'must not be greater than max' }] : [];
 }
 
 /** Checks that each field that refers to the parent has the same type as the parent's key field. */
@@ -132,7 +132,7 @@ function faultsInBy(
     const there = of.key[at];
     const isSame = Object.hasOwn(numbered, name) === Object.hasOwn(of.numbered ?? {}, there ?? '');
     if (there === undefined || isSame) return [];
-    return [{ field: `parent.by.${at}`, reason: `is of another type than ${there} of ${of.kind}` }];
+    return [{ field: `parent.by.${at}`, reason: `must have the same type as key field ${there} of ${of.kind}` }];
   });
 }
 
@@ -204,7 +204,7 @@ function placeOf({ kind, key, together, parent }: WrittenKind, of?: KindDeclarat
 
 function faultsInNames(form: WrittenKind, others: readonly KindDeclaration[]): FieldFault[] {
   const { kind } = form;
-  if (isTaken(kind)) return [{ field: 'kind', reason: `${kind} is a name of the service's` }];
+  if (isTaken(kind)) return [{ field: 'kind', reason: `${kind} is a reserved name` }];
   const names = (one: Parameters<typeof queryNames>[0], commands: object, events: object) => [
     one.kind,
     ...Object.values(queryNames(one)),
@@ -216,7 +216,7 @@ function faultsInNames(form: WrittenKind, others: readonly KindDeclaration[]): F
     const taken = new Set(names(other, other.commands, other.events));
     const both = other.kind === kind ? kind : own.find((name) => taken.has(name));
     if (both === undefined) return [];
-    return [{ field: 'kind', reason: `would have the name ${both}, as ${other.kind} has` }];
+    return [{ field: 'kind', reason: `needs the name ${both}, which kind ${other.kind} already uses` }];
   });
 }
 
@@ -226,27 +226,27 @@ function faultsInFields({ key, fields }: WrittenKind): FieldFault[] {
   const kind = { fields } as unknown as Pick<KindDeclaration, 'fields'>;
   const filters = new Map(key.map((name) => [name, name]));
   key.forEach((name, at) => {
-    if (isReserved(name)) add(`key.${at}`, `${name} is what every record has`);
+    if (isReserved(name)) add(`key.${at}`, `${name} is a reserved field name`);
     if (key.indexOf(name) !== at) add(`key.${at}`, `names ${name} twice`);
   });
   for (const [name, field] of Object.entries(fields)) {
     const path = `fields.${name}`;
-    if (isReserved(name)) add(path, `${name} is what every record has`);
+    if (isReserved(name)) add(path, `${name} is a reserved field name`);
     const filter = filterNameOf(kind, name);
     const other = filters.get(filter);
     if (other !== undefined) add(path, `would have the same filter as ${other}: ${filter}`);
     filters.set(filter, name);
     if ('min' in field && (field.min ?? -Infinity) > (field.max ?? Infinity)) {
-      add(`${path}.min`, 'is more than max');
+      add(`${path}.min`, 'must not be greater than max');
     }
     if (field.type !== 'enum') continue;
     const { values, initial = [], moves = {} } = field;
     if (new Set(values).size < values.length) add(`${path}.values`, 'must not repeat a value');
     const unknown = (from: readonly string[]) => from.find((value) => !values.includes(value));
     const begins = unknown(initial);
-    if (begins !== undefined) add(`${path}.initial`, `${begins} is none of the values`);
+    if (begins !== undefined) add(`${path}.initial`, `${begins} is not one of the enum values`);
     const moved = unknown(Object.entries(moves).flat(2));
-    if (moved !== undefined) add(`${path}.moves`, `${moved} is none of the values`);
+    if (moved !== undefined) add(`${path}.moves`, `${moved} is not one of the enum values`);
   }
   return faults;
 }
@@ -260,9 +260,9 @@ function faultsInSearch({ key, fields, indexes, unique, owner }: WrittenKind): F
     if (key.includes(name) && !isAlone) return [];
     const reason =
       type !== undefined
-        ? `${name} is of type ${type}, which cannot be compared so`
+        ? `${name} is of type ${type}, which cannot be used in this index or unique constraint`
         : key.includes(name) || (owner && name === 'owner')
-          ? `${name} needs no index of its own`
+          ? `${name} is a key field or the owner, so it needs no separate index`
           : `there is no field ${name}`;
     return [{ field: path, reason }];
   };
@@ -283,7 +283,7 @@ function faultsInPlace(form: WrittenKind, of: KindDeclaration | undefined): Fiel
   const faults: FieldFault[] = [];
   if (together && !isLeading(together)) faults.push({ field: 'together', reason: leading });
   if (parent === undefined) return faults;
-  if (of === undefined) return [...faults, { field: 'parent.kind', reason: 'is no kind' }];
+  if (of === undefined) return [...faults, { field: 'parent.kind', reason: 'is not a known kind' }];
   const { by } = parent;
   if (by.length !== of.key.length || by.some((name) => !key.includes(name))) {
     const reason = `must be fields of the key, one for each of ${of.key.join(', ')}`;
@@ -292,7 +292,7 @@ function faultsInPlace(form: WrittenKind, of: KindDeclaration | undefined): Fiel
   const place = [...placeOf(form, of).matchAll(/\{(\w+)\}/g)].map(([, name]) => name as string);
   const fields = place.filter((name) => name !== 'namespace');
   if (together && together.join() !== fields.join()) {
-    const reason = `must be ${fields.join(', ')}, as the parent lies there, or be left out`;
+    const reason = `must be ${fields.join(', ')} or be omitted, because records share the partition of their parent`;
     faults.push({ field: 'together', reason });
   }
   return faults;

@@ -11,11 +11,11 @@ const listMax = 1_024;
 /** Schema of a field name. The length limit keeps its snake_case form a valid SQL identifier. */
 export const fieldName = z
   .string()
-  .regex(/^[a-z][a-zA-Z0-9]{0,29}$/, 'must be 1 to 30 letters and digits, as gpuCount');
+  .regex(/^[a-z][a-zA-Z0-9]{0,29}$/, 'must be 1 to 30 letters and digits in camelCase, such as gpuCount');
 const fieldNames = z
   .array(fieldName)
   .min(1, 'must name a field')
-  .max(8, 'must be 8 fields or less');
+  .max(8, 'must have at most 8 fields');
 
 export const about = z.string().max(aboutCharsMax, `must not exceed ${aboutCharsMax} characters`);
 const described = { about: about.optional() };
@@ -28,7 +28,7 @@ const value = z
 const values = z
   .array(value)
   .min(1, 'must name a value')
-  .max(valuesMax, `must be ${valuesMax} or less`);
+  .max(valuesMax, `must have at most ${valuesMax} values`);
 
 export const fieldForm = z.discriminatedUnion(
   'type',
@@ -59,25 +59,25 @@ export const fieldForm = z.discriminatedUnion(
  */
 export const indexes = z
   .array(z.union([fieldName, fieldNames]))
-  .max(indexesMax, `must be ${indexesMax} or less`);
+  .max(indexesMax, `must have at most ${indexesMax} entries`);
 
 const kindName = z
   .string()
   .max(40, 'must not exceed 40 characters')
-  .regex(/^[a-z][a-z0-9]*(-[a-z0-9]+)*$/, 'must be small letters, digits and dashes, as gpu-pool');
+  .regex(/^[a-z][a-z0-9]*(-[a-z0-9]+)*$/, 'must consist of lower-case letters, digits and dashes, such as gpu-pool');
 
 export const writtenForm = z.strictObject({
   kind: kindName,
   plural: kindName.optional(),
-  about: about.min(1, 'must say what the records are'),
+  about: about.min(1, 'must describe the records of the kind'),
   key: fieldNames,
   together: fieldNames.optional(),
   fields: z
     .record(fieldName, fieldForm)
-    .refine((all) => Object.keys(all).length <= fieldsMax, `must be ${fieldsMax} or less`)
+    .refine((all) => Object.keys(all).length <= fieldsMax, `must have at most ${fieldsMax} fields`)
     .default({}),
   indexes: indexes.default([]),
-  unique: z.array(fieldNames).max(indexesMax, `must be ${indexesMax} or less`).default([]),
+  unique: z.array(fieldNames).max(indexesMax, `must have at most ${indexesMax} entries`).default([]),
   owner: z.boolean().default(false),
   ttl: z.enum(['optional', 'required'], 'must be optional or required').optional(),
   parent: z

@@ -21,14 +21,14 @@ const match = z.strictObject({
   host: z
     .string()
     .max(hostCharsMax)
-    .regex(HOST, 'must be a host name, or *. before one')
+    .regex(HOST, 'must be a host name, optionally prefixed with *.')
     .optional(),
   pathPrefix: text
     .regex(PATH, 'must begin with a slash and have neither empty segments nor ? or #')
     .optional(),
   headers: labels
     .refine((headers) => Object.keys(headers).every((name) => HEADER_NAME.test(name)), {
-      message: 'must have header names for names',
+      message: 'must contain only valid HTTP header names',
     })
     .refine((headers) => distinctLower(Object.keys(headers)), {
       message: 'must not name a header twice in different case',
