@@ -35,8 +35,8 @@ const codeOf = (act: () => void): unknown => {
   return null;
 };
 
-describe('a kind that is applied', () => {
-  it('is known from one entry on, and to whoever restores or replays it', async () => {
+describe('a dynamic kind', () => {
+  it('is active from its entry on, also after a restore or a replay', async () => {
     const log = new MachineLog(KINDS);
     expect(errorOf(log.send('PutGpuPool', { ...a100, size: 8 })).code).toBe('UNKNOWN_COMMAND');
     log.kinds({ type: 'ApplyKind', written: pool });
@@ -49,7 +49,7 @@ describe('a kind that is applied', () => {
     expect(log.replay().digest()).toBe(log.machine.digest());
   });
 
-  it('is not taken up by a program that brings a kind of that name', () => {
+  it('cannot be loaded by a binary that has a custom kind of the same name', () => {
     const { log } = applied();
     const [entry] = log.entries;
     const brought = kindOf(readKind(pool, []));
@@ -59,7 +59,7 @@ describe('a kind that is applied', () => {
     );
   });
 
-  it('is taken up once, however often it is proposed', () => {
+  it('is adopted once, however often it is proposed', () => {
     const { log } = applied();
     const [entry] = log.entries;
     const before = log.machine.kinds;
@@ -67,7 +67,7 @@ describe('a kind that is applied', () => {
     expect(log.machine.kinds).toBe(before);
   });
 
-  it('changes at once where no record can mind', () => {
+  it('changes immediately if no existing record can violate the change', () => {
     const { log, apply } = applied();
     log.send('PutGpuPool', { ...a100, size: 8 });
     apply({ fields: { ...pool.fields, zone: { type: 'id', optional: true } } });
@@ -75,7 +75,7 @@ describe('a kind that is applied', () => {
     expect(reply.record?.data).toEqual({ ...a100, size: 8, zone: 'a' });
   });
 
-  it('shows records that are older than its labels and lists with empty ones', () => {
+  it('returns empty labels and lists for records that predate those fields', () => {
     const { log, apply } = applied();
     log.send('PutGpuPool', { ...a100, size: 8 });
     const digest = log.machine.records.digest();
@@ -85,7 +85,7 @@ describe('a kind that is applied', () => {
     expect(log.machine.records.digest()).toEqual(digest);
   });
 
-  it('is held to what it is to become while its records are looked at', () => {
+  it('enforces its pending declaration while existing records are checked', () => {
     const { log, apply, refusalOf } = applied();
     log.send('PutGpuPool', { ...a100, size: 8 });
     apply({ fields: { ...pool.fields, size: { type: 'integer', min: 0, max: 64 } } });
@@ -95,7 +95,7 @@ describe('a kind that is applied', () => {
     expect(log.machine.kinds.find('gpu-pool')?.next).toBeUndefined();
   });
 
-  it('stays as it was where records stand in the way, and says which', () => {
+  it('is unchanged if records violate the change, and lists those records', () => {
     const { log, apply } = applied();
     log.send('PutGpuPool', { ...a100, size: 8 });
     apply({ fields: { ...pool.fields, size: { type: 'integer', min: 0, max: 4 } } });
@@ -106,7 +106,7 @@ describe('a kind that is applied', () => {
     expect(replyOf(log.send('PutGpuPool', { ...h100, size: 65 })).outcome).toBe('applied');
   });
 
-  it('lets leases end on records that stand in the way', () => {
+  it('lets leases expire on records that violate the pending declaration', () => {
     const { log, apply } = applied();
     log.send('PutGpuPool', { ...a100, size: 8 });
     log.send('ClaimGpuPool', { ...a100, owner: 'a', ttlMs: 1_000 });
@@ -116,7 +116,7 @@ describe('a kind that is applied', () => {
     expect(log.machine.lookup('gpu-pool', 'prod', 'eu-1/a100')?.ownership).toBeNull();
   });
 
-  it('can be told that values are unique, unless they are not', () => {
+  it('can gain a unique constraint, unless there are duplicates', () => {
     const { log, apply, refusalOf } = applied();
     log.send('PutGpuPool', { ...a100, size: 8, node: 'n1' });
     log.send('PutGpuPool', { ...h100, size: 8, node: 'n1' });
@@ -129,7 +129,7 @@ describe('a kind that is applied', () => {
     expect(refusalOf('PatchGpuPool', { ...h100, node: 'n1' })).toBe('unique');
   });
 
-  it('is refused where values would be unique among records that each lie alone', () => {
+  it('is rejected if it has a unique constraint but each record has its own partition key', () => {
     const customer = { kind: 'customer', about: 'Customers', key: ['customer'] };
     const fields = { mail: { type: 'text' } };
     const log = new MachineLog(KINDS);
@@ -143,12 +143,12 @@ describe('a kind that is applied', () => {
     expect(errorOf(second).details['rule']).toBe('unique');
   });
 
-  it('is refused where PostgreSQL would find a relation of its own instead', () => {
+  it('is rejected if a PostgreSQL system relation would hide its view', () => {
     const { apply } = applied();
     expect(() => apply({ kind: 'pg-class' })).toThrow('kind must not begin with pg-');
   });
 
-  it('does not begin to end by itself while others belong to it', async () => {
+  it('cannot gain a TTL while it is the parent of another kind', async () => {
     const { log, apply } = applied();
     const slot = { kind: 'slot', about: 'Slots', key: ['region', 'pool', 'slot'] };
     const parent = { kind: 'gpu-pool', by: ['region', 'pool'] };
@@ -159,7 +159,7 @@ describe('a kind that is applied', () => {
     expect((await log.restored()).kinds.generation).toBe(2);
   });
 
-  it('is read again, whatever was applied before that was found to be a fault', () => {
+  it('stays readable if it was applied before a stricter check was added', () => {
     const since = { since: 1, generation: 1 };
     const region = { kind: 'region', about: 'Regions', key: ['region'], ttl: 'optional' };
     const written = { ...pool, parent: { kind: 'region', by: ['region'] } };
@@ -174,7 +174,7 @@ describe('a kind that is applied', () => {
     expect(kinds.registry.kind('gpu-pool')).not.toBeNull();
   });
 
-  it('may come back as one that belongs to another, also where its removal was not seen', () => {
+  it('can be recreated as the child of another kind, even if its removal was skipped', () => {
     const site = { kind: 'site', about: 'Sites', key: ['site'] };
     const rack = { kind: 'rack', about: 'Racks', key: ['site', 'rack'] };
     const parent = { kind: 'site', by: ['site'] };
@@ -188,7 +188,7 @@ describe('a kind that is applied', () => {
     expect(after.registry.kind('rack')?.declaration.parent?.kind).toBe('site');
   });
 
-  it('keeps its key, its place and its types', () => {
+  it('cannot change its key, partitioning or field types', () => {
     const { apply } = applied();
     const faults = { key: ['region'] };
     expect(codeOf(() => apply(faults))).toBe('INVALID_ARGUMENT');
@@ -196,7 +196,7 @@ describe('a kind that is applied', () => {
     expect(codeOf(() => apply({ fields: { size: { type: 'text' } } }))).toBe('INVALID_ARGUMENT');
   });
 
-  it('goes when it has no records; from then on nothing is created', () => {
+  it('is removed once it has no records, and accepts no new records meanwhile', () => {
     const { log, refusalOf } = applied();
     log.send('PutGpuPool', { ...a100, size: 8 });
     const remove = { type: 'RemoveKind', kind: 'gpu-pool', withRecords: false } as const;
@@ -213,7 +213,7 @@ describe('a kind that is applied', () => {
     expect(errorOf(log.send('PutGpuPool', { ...h100, size: 8 })).code).toBe('UNKNOWN_COMMAND');
   });
 
-  it('stays while others belong to it', () => {
+  it('cannot be removed while it is the parent of another kind', () => {
     const { log } = applied();
     const job = { kind: 'gpu-job', about: 'Work', key: ['region', 'pool', 'job'], fields: {} };
     const parent = { kind: 'gpu-pool', by: ['region', 'pool'], required: true };

@@ -16,7 +16,7 @@ const place = (tenantId: string, cell: string) => {
 const claim = (command: string) => ({ command, data: { ...db('r1'), owner: 'a' } });
 
 describe('a batch', () => {
-  it('does all, in order, under one position', () => {
+  it('applies all its commands in order at one position', () => {
     const log = new MachineLog(KINDS);
     const reply = replyOf(
       log.send('Batch', {
@@ -39,7 +39,7 @@ describe('a batch', () => {
     expect(log.applied[0]?.changes.map(({ after }) => after?.version)).toEqual([1, 2, 3, 4]);
   });
 
-  it('does nothing when one command is refused, and names it', () => {
+  it('changes nothing when one command is rejected, and names that command', () => {
     const log = new MachineLog(KINDS);
     log.send('AssignResource', { ...db('r0'), node: 'n1' });
     log.send('ClaimOwnership', { ...db('r0'), owner: 'a', ttlMs: 1_000 });
@@ -102,7 +102,7 @@ const told = ({ changes }: AppliedEntry) =>
   });
 
 describe('a batch at feature level 2', () => {
-  it('makes one change of all that state a record, where that was begun', () => {
+  it('merges repeated writes of a record into one change at the position of the first', () => {
     const log = new MachineLog(KINDS);
     log.send('PlaceTenant', { tenantId: 'acme', cell: 'eu' });
     const commands = [place('acme', 'us'), assign('r1'), place('acme', 'uk'), assign('r1', 'n2')];
@@ -116,7 +116,7 @@ describe('a batch at feature level 2', () => {
     expect(replyOf(log.send('PlaceTenant', { tenantId: 'beta', cell: 'eu' })).version).toBe(6);
   });
 
-  it('joins nothing across what else happens to a record', () => {
+  it('does not merge writes across another change to the same record', () => {
     const log = new MachineLog(KINDS);
     const owned = [assign('r1'), claim('ClaimOwnership'), assign('r1', 'n2'), assign('r1', 'n3')];
     const gone = [claim('ReleaseOwnership'), { command: 'ReleaseResource', data: db('r1') }];
@@ -131,7 +131,7 @@ describe('a batch at feature level 2', () => {
     ]);
   });
 
-  it('leaves the very records that it leaves at level 1, and its changes lead there', () => {
+  it('leaves the same records as at level 1, and its changes reproduce them', () => {
     const step = fc.oneof(
       fc.tuple(fc.constantFrom('a', 'b'), fc.constantFrom('eu', 'us')).map((of) => place(...of)),
       fc.constantFrom('n1', 'n2').map((node) => assign('r1', node)),

@@ -8,7 +8,7 @@ const db1 = { tenantId: 'acme', resourceId: 'db-1' };
 const YEAR_MS = 365 * 86_400_000;
 const wallOf = (log: MachineLog): number => log.now + log.wallOffset;
 
-/** A UUID of version 7, made at `at`. */
+/** Returns a UUIDv7 with the timestamp `at`. */
 function idOf(at: number, nth = 0): string {
   const head = at.toString(16).padStart(12, '0');
   return `${head.slice(0, 8)}-${head.slice(8)}-7000-8000-${nth.toString(16).padStart(12, '0')}`;
@@ -49,7 +49,7 @@ describe('a lease', () => {
     expect(log.expire()).toBe(1);
   });
 
-  it('shows its end as a time that people can read, and the new one under another leader', () => {
+  it('reports its end as a wall-clock time, which a new leader updates', () => {
     const { log } = ownedLog();
     const shown = () =>
       log.machine.lookup('resource', 'prod', 'acme/db-1')?.ownership?.lease?.endsAt;
@@ -62,7 +62,7 @@ describe('a lease', () => {
 });
 
 describe('log time', () => {
-  it('is what the clock of the leader says, whatever was said before', () => {
+  it("follows the leader's clock, regardless of earlier entries", () => {
     const log = new MachineLog(KINDS);
     for (const now of [1_000_000, 1_000_000, 5, 1_000_500]) {
       log.now = now;
@@ -71,7 +71,7 @@ describe('log time', () => {
     expect(log.applied.map(({ time }) => time)).toEqual([1_000_000, 1_000_000, 5, 1_000_500]);
   });
 
-  it('of a leader that was a year ahead fails no deadline under the next', () => {
+  it('from a leader that was a year ahead fails no deadline under the next leader', () => {
     const { log } = ownedLog();
     log.wallOffset += YEAR_MS;
     log.send('PlaceTenant', { tenantId: 'acme', cell: 'eu' });
@@ -87,7 +87,7 @@ describe('a command', () => {
   const place = (log: MachineLog, cell: string, commandId: string, namespace = 'prod') =>
     log.send('PlaceTenant', { tenantId: 'acme', cell }, { commandId, namespace });
 
-  it('is not run twice because a leader with a clock a year ahead came between', () => {
+  it('is not run twice after a leader whose clock was a year ahead', () => {
     const { log } = ownedLog();
     const commandId = log.freshId();
     place(log, 'eu', commandId);
@@ -99,7 +99,7 @@ describe('a command', () => {
     expect(replyOf(place(log, 'eu', commandId)).outcome).toBe('duplicate');
   });
 
-  /** Every 10 s a command, of which the newest 11 are remembered. */
+  /** Sends a command every 10 s. The deduplication table keeps the newest 11. */
   function forgetful() {
     const { log } = ownedLog();
     log.settings({ commandsRememberedMax: 10 });
@@ -112,7 +112,7 @@ describe('a command', () => {
     return { log, ids };
   }
 
-  it('whose id may be among the forgotten is not run: its outcome is unknown', () => {
+  it('is not run, and has an unknown outcome, if its id may have been evicted', () => {
     const { log, ids } = forgetful();
     const before = log.machine.digest();
     const error = errorOf(place(log, 'x', ids[3] as string));
@@ -122,7 +122,7 @@ describe('a command', () => {
     expect(log.machine.digest()).toBe(before);
   });
 
-  it('is judged by ids alone: no clock of a server makes a new one old, or an old one new', () => {
+  it('is judged to be old only by comparing ids, never by a server clock', () => {
     const { log, ids } = forgetful();
     for (const offset of [YEAR_MS, -YEAR_MS]) {
       const fresh = idOf(wallOf(log), offset > 0 ? 1 : 2);
@@ -134,7 +134,7 @@ describe('a command', () => {
     }
   });
 
-  it('is run though another client, with a clock a year ahead, had its ids forgotten', async () => {
+  it('is run after the ids of a client whose clock is a year ahead were evicted', async () => {
     const { log } = forgetful();
     const ahead = idOf(wallOf(log) + YEAR_MS);
     place(log, 'ahead', ahead);
@@ -150,7 +150,7 @@ describe('a command', () => {
     expect(errorOf(again).code).toBe('OUTCOME_UNKNOWN');
   });
 
-  it('of another namespace is not concerned by what one namespace has forgotten', () => {
+  it('is not affected by evictions in another namespace', () => {
     const { log, ids } = forgetful();
     const old = ids[3] as string;
     expect(replyOf(place(log, 'x', old, 'staging')).outcome).toBe('applied');

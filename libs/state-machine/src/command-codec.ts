@@ -60,7 +60,7 @@ interface CommandEntry extends EntryStamp {
   readonly command: string;
   /** The client's request, as received and validated. */
   readonly body: Uint8Array;
-  /** Authenticated identity of the sender. Not encoded below `PROVED_COMMAND_LEVEL`. */
+  /** Authenticated identity of the sender. Not encoded below feature level 2. */
   readonly provedBy?: string | null;
 }
 

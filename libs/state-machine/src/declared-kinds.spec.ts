@@ -11,7 +11,7 @@ const serving = { ...api1, address: '10.0.0.1', port: 8080, ttlMs: 5_000 };
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** Sends commands; what they say is in the reply, or in the error with the id of the rule. */
+/** Sends commands and returns each reply, or the error with its rule id. */
 function service(registry = KINDS) {
   const log = new MachineLog(registry);
   const send = (command: string, data: Data, expected?: Data) =>
@@ -24,8 +24,8 @@ function service(registry = KINDS) {
   return { log, done, refused };
 }
 
-describe('a command that merges', () => {
-  it('creates a record with what is missing by default', () => {
+describe('a merge command', () => {
+  it('creates a record with defaults for the omitted fields', () => {
     const { done } = service();
     expect(done('PlaceTenant', { ...acme, cell: 'eu-1' })).toMatchObject({
       outcome: 'applied',
@@ -34,7 +34,7 @@ describe('a command that merges', () => {
     });
   });
 
-  it('keeps what it leaves out, and removes what is null', () => {
+  it('keeps omitted fields and removes null fields', () => {
     const { done } = service();
     const labels = { a: '1', b: '2' };
     done('PlaceTenant', { ...acme, cell: 'eu-1', node: 'n1', tier: 'gold', labels });
@@ -53,7 +53,7 @@ describe('a command that merges', () => {
     });
   });
 
-  it('takes labels with any name', () => {
+  it('accepts labels with any name', () => {
     const labels = JSON.parse('{"__proto__":"1","constructor":"2"}') as Data;
     const { done } = service();
     done('PlaceTenant', { ...acme, cell: 'eu-1' });
@@ -64,7 +64,7 @@ describe('a command that merges', () => {
     });
   });
 
-  it('is refused where it would make more labels than a record may have', () => {
+  it('is rejected if the record would have too many labels', () => {
     const { done, refused } = service();
     const named = (from: number) =>
       Object.fromEntries(Array.from({ length: 40 }, (_, at) => [`l${from + at}`, '']));
@@ -73,14 +73,14 @@ describe('a command that merges', () => {
     expect(refused('PlaceTenant', more)).toBe('TOO_LARGE labels');
   });
 
-  it('changes nothing where the record is like that already', () => {
+  it('changes nothing if the record already has these values', () => {
     const { done } = service();
     done('PlaceTenant', { ...acme, cell: 'eu-1', labels: { a: '1', b: '2' } });
     const same = { ...acme, cell: 'eu-1', labels: { b: '2', a: '1' } };
     expect(done('PlaceTenant', same)).toMatchObject({ outcome: 'noop', events: [] });
   });
 
-  it('leaves the ownership alone', () => {
+  it('does not change the ownership', () => {
     const { done } = service();
     done('AssignResource', { ...db1, node: 'n1', type: 'gpu', labels: { a: '1' } });
     const { fence } = done('ClaimOwnership', { ...db1, owner: 'a', ttlMs: 5_000 });
@@ -96,8 +96,8 @@ describe('a command that merges', () => {
   });
 });
 
-describe('a command that states a record', () => {
-  it('replaces it as a whole', () => {
+describe('a put command', () => {
+  it('replaces the whole record', () => {
     const { done } = service();
     done('RegisterInstance', { ...serving, zone: 'a', tags: ['blue'] });
     const data = { ...serving, port: 9090, tags: [], metadata: {} };
@@ -106,7 +106,7 @@ describe('a command that states a record', () => {
     expect(reply.record?.data).toEqual(data);
   });
 
-  it('renews when it says what is known already', () => {
+  it('renews the TTL if the data is unchanged', () => {
     const { log, done } = service();
     const { version } = done('RegisterInstance', serving);
     log.now += 4_000;
@@ -117,7 +117,7 @@ describe('a command that states a record', () => {
 });
 
 describe('a removal', () => {
-  it('removes the record, and is refused where there is none', () => {
+  it('removes the record, and is rejected if the record does not exist', () => {
     const { done, refused } = service();
     done('PlaceTenant', { ...acme, cell: 'eu-1' });
     expect(done('EvictTenant', acme)).toMatchObject({
@@ -129,7 +129,7 @@ describe('a removal', () => {
     expect(refused('DeregisterInstance', api1)).toBe('NOT_FOUND record-exists');
   });
 
-  it('is refused while other records belong to it', () => {
+  it('is rejected while the record has child records', () => {
     const { done, refused } = service();
     done('PlaceTenant', { ...acme, cell: 'eu-1' });
     done('AssignResource', { ...db1, node: 'n1' });
@@ -138,7 +138,7 @@ describe('a removal', () => {
     done('EvictTenant', acme);
   });
 
-  it('is refused while somebody owns the record, unless that owner is expected', () => {
+  it('is rejected while the record is owned, unless the command expects that owner', () => {
     const { done, refused } = service();
     done('AssignResource', { ...db1, node: 'n1' });
     done('ClaimOwnership', { ...db1, owner: 'a' });
@@ -146,7 +146,7 @@ describe('a removal', () => {
     expect(done('ReleaseResource', db1, { owner: 'a' }).record).toBeNull();
   });
 
-  it('is accepted when the time of the owner is over', () => {
+  it('is accepted once the ownership has expired', () => {
     const { log, done } = service();
     done('AssignResource', { ...db1, node: 'n1' });
     done('ClaimOwnership', { ...db1, owner: 'a', ttlMs: 1_000 });
@@ -163,7 +163,7 @@ describe('an ownership', () => {
     return all;
   };
 
-  it('is granted when the record is free, or the time of its owner is over', () => {
+  it('is granted if the record has no owner or the ownership has expired', () => {
     const { log, done, refused } = owned({ ttlMs: 1_000 });
     expect(refused('ClaimOwnership', { ...db1, owner: 'b' })).toBe(
       'ALREADY_OWNED claimed-when-free',
@@ -187,7 +187,7 @@ describe('an ownership', () => {
     expect(done('ClaimOwnership', { ...db1, owner: 'a' })).toMatchObject({ outcome, events });
   });
 
-  it('goes on with another time to live, or without end, under the same fence', () => {
+  it('keeps its fence when its TTL is changed or removed', () => {
     const { done } = owned({ ttlMs: 5_000 });
     const longer = done('ClaimOwnership', { ...db1, owner: 'a', ttlMs: 9_000 });
     const renewed = { type: 'OwnershipRenewed', data: { ...db1, owner: 'a', ttlMs: 9_000 } };
@@ -198,7 +198,7 @@ describe('an ownership', () => {
     expect(done('ClaimOwnership', { ...db1, owner: 'a' }).outcome).toBe('noop');
   });
 
-  it('is handed over by its owner alone, with a new fence and the same time to live', () => {
+  it('can be transferred only by its owner, with a new fence and the same TTL', () => {
     const { log, done, refused } = owned({ ttlMs: 5_000 });
     const handed = done('TransferOwnership', { ...db1, from: 'a', to: 'b' });
     const data = { ...db1, from: 'a', to: 'b', ttlMs: 5_000 };
@@ -211,7 +211,7 @@ describe('an ownership', () => {
     expect(refused('TransferOwnership', late)).toBe('RULE_VIOLATED transferred-by-owner');
   });
 
-  it('is released by its owner alone', () => {
+  it('can be released only by its owner', () => {
     const { done, refused } = owned();
     const other = { ...db1, owner: 'b' };
     expect(refused('ReleaseOwnership', other)).toBe('RULE_VIOLATED released-by-owner');
@@ -220,7 +220,7 @@ describe('an ownership', () => {
 });
 
 describe('a version', () => {
-  it('never comes again for an id, also when its record is removed and created again', () => {
+  it('never repeats for an id, even if the record is removed and created again', () => {
     const { done } = service();
     const place = () => done('PlaceTenant', { ...acme, cell: 'eu-1' }).version;
     const seen = [place(), done('EvictTenant', acme).version, place()];
@@ -228,7 +228,7 @@ describe('a version', () => {
     expect(seen).toEqual([1, 2, 3, 4]);
   });
 
-  it('is not used up by a batch that is refused', () => {
+  it('is not consumed by a rejected batch', () => {
     const { done, refused } = service();
     const place = { command: 'PlaceTenant', data: { ...acme, cell: 'eu-1' } };
     const evict = { command: 'EvictTenant', data: acme };
@@ -237,7 +237,7 @@ describe('a version', () => {
   });
 });
 
-describe('a kind that an application has written', () => {
+describe('a dynamic kind', () => {
   const pool = { region: 'eu', pool: 'a' };
   const written = {
     kind: 'gpu-pool',
@@ -253,7 +253,7 @@ describe('a kind that an application has written', () => {
   const started = () =>
     service(new KindRegistry([...KINDS.kinds, kindOf(readKind(written, DECLARATIONS))]));
 
-  it('has a command that changes what it names, and creates nothing', () => {
+  it('has a patch command that changes the given fields and never creates a record', () => {
     const { log, done, refused } = started();
     const patch = { ...pool, size: 2 };
     expect(refused('PatchGpuPool', patch)).toBe('NOT_FOUND record-exists');
@@ -265,7 +265,7 @@ describe('a kind that an application has written', () => {
     expect(log.expire()).toBe(1);
   });
 
-  it('refuses a move that is not declared, whatever the value is called', () => {
+  it('rejects an undeclared enum transition, whatever the value is named', () => {
     const { done, refused } = started();
     done('PutGpuPool', { ...pool, size: 1, state: 'constructor' });
     expect(refused('PatchGpuPool', { ...pool, state: 'gone' })).toBe('RULE_VIOLATED moves');

@@ -22,7 +22,7 @@ describe('a rule that a feature level changed', () => {
     expect(log.replay().digest()).toBe(log.machine.digest());
   });
 
-  it('stays in force where a leader has not heard yet that the level was raised', async () => {
+  it('stays active under a leader that does not yet know that the level was raised', async () => {
     log.send('TakeNote', { id: 'new' }, { level: 2 });
     const restored = await log.restored();
     log.send('TakeNote', long, { level: 1 });
@@ -31,7 +31,7 @@ describe('a rule that a feature level changed', () => {
     expect([restored.records.size, log.machine.records.size]).toEqual([1, 1]);
   });
 
-  it('does not decide a dry run before its level is in force', () => {
+  it('does not apply to a dry run before its level is active', () => {
     const dryRun = (level: number): boolean => {
       const request: CommandRequest = { commandId: log.freshId(), data: long };
       return log.machine.dryRun('prod', 'TakeNote', request, log.stamp(level)).outcome.accepted;
@@ -40,10 +40,10 @@ describe('a rule that a feature level changed', () => {
   });
 });
 
-describe('a program that does not know the feature level', () => {
+describe('a release that does not support the feature level', () => {
   const tooOld = /cannot read feature level 2 \(it supports levels up to 1\).*: upgrade this node to/;
 
-  it('refuses an entry of it, and goes on with those before', () => {
+  it('rejects an entry of that level, and applies entries of earlier levels', () => {
     log.send('TakeNote', { id: 'old' }, { level: 1 });
     log.send('TakeNote', { id: 'new' }, { level: 2 });
     const older = new MachineLog(NEXT_KINDS, LAST_LEVELS).newMachine(() => undefined);
@@ -53,7 +53,7 @@ describe('a program that does not know the feature level', () => {
     expect([older.appliedIndex(), older.records.size]).toEqual([1, 1]);
   });
 
-  it('reads images of a newer program until the level is raised', async () => {
+  it('reads snapshots from a newer release until the level is raised', async () => {
     const restoredByOlder = async (): Promise<string> => {
       const older = new MachineLog(NEXT_KINDS, LAST_LEVELS).newMachine(() => undefined);
       const image = log.machine.capture();

@@ -17,8 +17,8 @@ function claimedLog(ttlMs = 5_000) {
   return { log, claim, record, wait };
 }
 
-describe('a time to live', () => {
-  it('ends by an entry, once it is over and not before', () => {
+describe('a TTL', () => {
+  it('is ended by a log entry, and only after it has run out', () => {
     const { log, claim, record, wait } = claimedLog();
     claim('a');
     wait(4_999);
@@ -31,7 +31,7 @@ describe('a time to live', () => {
     expect(log.applied.at(-1)?.changes).toMatchObject([{ type: 'OwnershipExpired' }]);
   });
 
-  it('counts from the last renewal, which is no change', () => {
+  it('restarts at each renewal, which does not count as a change', () => {
     const { log, claim, record, wait } = claimedLog();
     const first = replyOf(claim('a'));
     wait(4_000);
@@ -46,7 +46,7 @@ describe('a time to live', () => {
     expect(record()?.ownership?.owner).toBeUndefined();
   });
 
-  it('is shown to end later by tables once half of it has passed, and never too late', () => {
+  it('is extended in the tables once half of it has passed, and never shown too late', () => {
     const { log, claim, record, wait } = claimedLog(10_000);
     claim('a');
     const shown: [number, number][] = [];
@@ -63,7 +63,7 @@ describe('a time to live', () => {
     expect(shown).toEqual([5_000, 10_000, 15_000, 20_000].map((at) => [at, 10_000]));
   });
 
-  it('runs on when something else about the record changes', () => {
+  it('keeps running when other parts of the record change', () => {
     const { log, claim, wait } = claimedLog();
     claim('a');
     wait(3_000);
@@ -82,7 +82,7 @@ describe('a time to live', () => {
     expect(log.expire()).toBe(1);
   });
 
-  it('lets another claim as soon as it is over, also before the entry that says so', () => {
+  it('allows a new claim as soon as it has run out, even before the expiry entry', () => {
     const { log, claim, wait } = claimedLog();
     const first = replyOf(claim('a'));
     expect(errorOf(claim('b'))).toMatchObject({ code: 'ALREADY_OWNED', details: { owner: 'a' } });
@@ -92,14 +92,14 @@ describe('a time to live', () => {
     expect(log.expire()).toBe(0);
   });
 
-  it('is full again under a new leader, whose clock may be anywhere', () => {
+  it("restarts in full under a new leader, whatever that leader's clock reads", () => {
     const { log, claim, record, wait } = claimedLog();
     claim('a');
     wait(4_999);
     log.elect();
     log.now = 17; // Each process has a monotonic clock of its own.
     log.wallOffset = 3_600_000;
-    log.expire(); // Its first entry begins to measure.
+    log.expire(); // The new leader's first entry starts the lease clock.
     expect(record()?.ownership?.owner).toBe('a');
     expect(record()?.ownership?.lease?.endsAt).toBe(log.now + log.wallOffset + 5_000);
     wait(4_999);
@@ -108,7 +108,7 @@ describe('a time to live', () => {
     expect(log.expire()).toBe(1);
   });
 
-  it('is not ended by what an older leader saw', () => {
+  it('is not ended by an expiry entry from an earlier term', () => {
     const { log, claim, record, wait } = claimedLog();
     claim('a');
     wait(5_000);
@@ -118,7 +118,7 @@ describe('a time to live', () => {
     expect(record()?.ownership?.owner).toBe('a');
   });
 
-  it('is not ended when the record has changed since the leader looked', () => {
+  it('is not ended if the record changed after the leader proposed the expiry', () => {
     const { log, claim, record, wait } = claimedLog();
     claim('a');
     wait(5_000);
@@ -131,7 +131,7 @@ describe('a time to live', () => {
     expect(log.expire()).toBe(1);
   });
 
-  it('survives an image', async () => {
+  it('survives a snapshot', async () => {
     const { log, claim, wait } = claimedLog();
     claim('a');
     wait(2_000);
@@ -146,7 +146,7 @@ describe('a time to live', () => {
     );
   });
 
-  it('is proposed again only after a while, unless an entry ended it', () => {
+  it('has its expiry proposed again only after a delay, and not once it has ended', () => {
     const { log, claim, wait } = claimedLog();
     claim('a');
     wait(5_000);
@@ -166,7 +166,7 @@ describe('RenewInstances', () => {
   };
   const renewal = { service: 'api', instanceIds: ['i-1', 'gone', 'i-3'] };
 
-  it('keeps the known alive and reports the unknown', () => {
+  it('renews existing instances and reports missing ones', () => {
     const log = registered();
     log.now += 900;
     expect(replyOf(log.send('RenewInstances', renewal))).toMatchObject({
@@ -180,7 +180,7 @@ describe('RenewInstances', () => {
     expect(left.sort()).toEqual(['api/i-1', 'api/i-3']);
   });
 
-  it('is a noop when it knows none', () => {
+  it('is a noop if none of the instances exists', () => {
     const log = registered();
     const unknown = { service: 'api', instanceIds: ['gone'] };
     expect(replyOf(log.send('RenewInstances', unknown)).outcome).toBe('noop');

@@ -48,7 +48,7 @@ describe('a repeated command', () => {
     expect(log.machine.lookup('resource', 'prod', 'acme/db-1')?.version).toBe(2);
   });
 
-  it('gets the first refusal, also when it would be accepted now', () => {
+  it('gets the first rejection, even if it would be accepted now', () => {
     const log = newLog();
     const commandId = log.freshId();
     expect(errorOf(log.send('EvictTenant', { tenantId: 'acme' }, { commandId })).code).toBe(
@@ -60,7 +60,7 @@ describe('a repeated command', () => {
     );
   });
 
-  it('is refused when it says something else', () => {
+  it('is rejected if its content differs', () => {
     const log = newLog();
     const commandId = log.freshId();
     log.send('AssignResource', { ...db1, node: 'n1' }, { commandId });
@@ -69,7 +69,7 @@ describe('a repeated command', () => {
     expect(log.machine.lookup('resource', 'prod', 'acme/db-1')?.value['node']).toBe('n1');
   });
 
-  it('is refused when it differs only in what it removes', () => {
+  it('is rejected if it differs only in the fields that it removes', () => {
     const log = newLog();
     const commandId = log.freshId();
     log.send('AssignResource', { ...db1, node: 'n1' }, { commandId });
@@ -77,7 +77,7 @@ describe('a repeated command', () => {
     expect(errorOf(other).code).toBe('COMMAND_ID_REUSED');
   });
 
-  it('is shown the record that it is about, as it stands now', () => {
+  it('receives the current state of the record that it targets', () => {
     const log = newLog();
     const commandId = log.freshId();
     log.send('AssignResource', { ...db1, node: 'n1' }, { commandId });
@@ -116,7 +116,7 @@ describe('expect', () => {
     expect(replyOf(assign(log, 'n5', { version: 4, node: 'n4', labels: {} })).version).toBe(5);
   });
 
-  it('is refused as a version conflict with the record that stands', () => {
+  it('fails as a version conflict that includes the current record', () => {
     const log = newLog();
     assign(log, 'n1');
     const error = errorOf(assign(log, 'n2', { version: 7 }));
@@ -133,7 +133,7 @@ describe('expect', () => {
     [{ version: 1 }, 'VERSION_CONFLICT', 'expect-version'],
     [{ exists: true }, 'PRECONDITION_FAILED', 'expect-exists'],
     [{ node: 'n1' }, 'PRECONDITION_FAILED', 'expect-field'],
-  ])('is refused where there is no record: %j', (expected, code, rule) => {
+  ])('fails if the record does not exist: %j', (expected, code, rule) => {
     const error = errorOf(assign(newLog(), 'n1', expected));
     expect(error.code).toBe(code);
     expect(error.details).toMatchObject({ rule, version: 0, record: null });
@@ -143,7 +143,7 @@ describe('expect', () => {
     [{ absent: true }, 'expect-absent'],
     [{ node: 'n9' }, 'expect-field'],
     [{ constructor: 'x' }, 'expect-field'],
-  ])('is refused where the record is otherwise: %j', (expected, rule) => {
+  ])('fails if the record does not match: %j', (expected, rule) => {
     const log = newLog();
     assign(log, 'n1');
     expect(errorOf(assign(log, 'n2', expected)).details).toMatchObject({ rule });
@@ -152,7 +152,7 @@ describe('expect', () => {
 });
 
 describe('a deadline', () => {
-  it('refuses a command that is applied after it, in log time, and stays refused', () => {
+  it('rejects a command that is applied later in log time, and rejects its retries', () => {
     const log = newLog();
     const commandId = log.freshId();
     const late = { commandId, deadline: '1970-01-01T00:16:40Z' };
@@ -173,7 +173,7 @@ describe('a deadline', () => {
     );
   });
 
-  it('is refused beyond the deduplication window', () => {
+  it('is rejected if it is beyond the deduplication window', () => {
     const far = { deadline: '1970-01-02T00:16:41Z' };
     const error = errorOf(newLog().send('AssignResource', { ...db1, node: 'n1' }, far));
     expect(error.details).toMatchObject({ rule: 'deadline-within-window' });
@@ -181,7 +181,7 @@ describe('a deadline', () => {
 });
 
 describe('the deduplication window', () => {
-  it('forgets a command when the partition has aged by the window since', () => {
+  it('evicts a command once the partition has aged by the window', () => {
     const log = newLog();
     const commandId = log.freshId();
     const place = () => log.send('PlaceTenant', { tenantId: 'acme', cell: 'eu' }, { commandId });
@@ -192,7 +192,7 @@ describe('the deduplication window', () => {
     expect(replyOf(place()).outcome).toBe('noop');
   });
 
-  it('takes the same id once from every namespace, at feature level 1 from one alone', () => {
+  it('accepts an id once per namespace, but only once in total at feature level 1', () => {
     for (const level of [1, 2]) {
       const log = newLog();
       const commandId = log.freshId();
@@ -206,7 +206,7 @@ describe('the deduplication window', () => {
     }
   });
 
-  it('forgets the oldest early when the table is full', () => {
+  it('evicts the oldest command early when the table is full', () => {
     const log = newLog();
     log.settings({ commandsRememberedMax: 10 });
     const ids = Array.from({ length: 30 }, () => log.freshId());
@@ -218,8 +218,8 @@ describe('the deduplication window', () => {
   });
 });
 
-describe('an outcome beyond those kept in full', () => {
-  it('still keeps the command from being executed twice, and says where it landed', async () => {
+describe('a brief outcome', () => {
+  it('still prevents a second execution, and reports the position', async () => {
     const log = newLog();
     log.settings({ outcomesInFullMax: 2 });
     const commandId = log.freshId();
@@ -236,7 +236,7 @@ describe('an outcome beyond those kept in full', () => {
     expect(errorOf(other).details).toMatchObject({ version: 4, record: { data: { node: 'n4' } } });
   });
 
-  it('is one of 2 MiB from feature level 2 on, unless an entry has said otherwise', async () => {
+  it('replaces full outcomes beyond 2 MiB from feature level 2 on, unless configured otherwise', async () => {
     const bytesMax = async (set: number | null): Promise<readonly number[]> => {
       const log = newLog();
       if (set !== null) log.settings({ outcomeBytesMax: set });
@@ -253,7 +253,7 @@ describe('an outcome beyond those kept in full', () => {
     expect(await bytesMax(3 << 20)).toEqual([3, 3, 3]);
   });
 
-  it('does not say of a refusal what is no longer known', () => {
+  it('omits the details of a rejection that are no longer kept', () => {
     const log = newLog();
     log.settings({ outcomesInFullMax: 1 });
     const commandId = log.freshId();
@@ -266,7 +266,7 @@ describe('an outcome beyond those kept in full', () => {
     expect(details).toEqual({ rule: first['rule'], position: first['position'], brief: true });
   });
 
-  it('is not called brief while it is kept in full', () => {
+  it('is not reported while the full outcome is kept', () => {
     const log = newLog();
     const commandId = log.freshId();
     log.send('AssignResource', { ...db1, node: 'n1' });
@@ -278,7 +278,7 @@ describe('an outcome beyond those kept in full', () => {
 });
 
 describe('a dry run', () => {
-  it('tells what would happen, with the changes, and changes nothing', () => {
+  it('reports the outcome and the changes, and changes nothing', () => {
     const log = newLog();
     log.send('AssignResource', { ...db1, node: 'n1' });
     const before = log.machine.digest();
@@ -291,7 +291,7 @@ describe('a dry run', () => {
     expect(log.machine.outcomeOf('prod', request.commandId)).toBeNull();
   });
 
-  it('stands where the state was read: nobody writes the entry that it was decided as', () => {
+  it('has the position of the last applied entry, because no entry is written for it', () => {
     const log = newLog();
     log.send('AssignResource', { ...db1, node: 'n1' });
     const index = log.machine.appliedIndex();
@@ -304,7 +304,7 @@ describe('a dry run', () => {
     expect(tried('EvictTenant', { tenantId: 'nobody' })).toMatchObject({ accepted: false, index });
   });
 
-  it('is refused as the command would be', () => {
+  it('is rejected as the command would be', () => {
     const log = newLog();
     const request = { commandId: log.freshId(), data: { tenantId: 'acme' } };
     const { outcome } = log.machine.dryRun('prod', 'EvictTenant', request, log.stamp());
@@ -313,7 +313,7 @@ describe('a dry run', () => {
 });
 
 describe('limits at apply', () => {
-  it('refuses a change that makes a record too large', () => {
+  it('rejects a change that makes a record too large', () => {
     const log = newLog();
     const targets = Array.from({ length: 60 }, (_, at) => {
       return { backend: `${at}-${'x'.repeat(900)}`, weight: 1 };
@@ -328,7 +328,7 @@ describe('limits at apply', () => {
     expect(log.machine.lookup('routing-table', 'prod', 'web')?.version).toBe(1);
   });
 
-  it('stops at an entry that a newer program wrote', () => {
+  it('stops at an entry that a newer release wrote', () => {
     const log = newLog();
     expect(() => log.send('PlaceTenant', { tenantId: 'a', cell: 'b' }, { level: 99 })).toThrow(
       /feature level 99.*upgrade this node/,
@@ -340,7 +340,7 @@ describe('limits at apply', () => {
 });
 
 describe('replicas', () => {
-  it('agree after replay and after an image taken in the middle of the log', async () => {
+  it('agree after a replay and after a snapshot taken in the middle of the log', async () => {
     const log = newLog();
     for (let at = 0; at < 200; at += 1) {
       log.send('AssignResource', {

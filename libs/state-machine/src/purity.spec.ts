@@ -73,7 +73,7 @@ const isMember = ({ parent, text }: ts.Identifier): boolean =>
   (ts.isPropertyAccessExpression(parent) && parent.name.text === text) ||
   (ts.isPropertyAssignment(parent) && parent.name.getText() === text);
 
-/** A decider and the files of its folder that it gets values from, transitively. */
+/** Returns a decider's file and all files from which it imports values by relative path. */
 function reachedFrom(path: string, seen = new Set<string>()): Set<string> {
   if (seen.has(path)) return seen;
   seen.add(path);
@@ -111,7 +111,7 @@ describe('rules are pure', () => {
     ['const all = Object.keys(labels);', 'walks over properties'],
     ['const seen = new Map();', 'uses Map'],
     ['const answer = await ask();', 'waits'],
-  ])('would find: %s', (text, fault) => {
+  ])('detects: %s', (text, fault) => {
     const faults = faultsOf(join(KINDS, 'planted.decider.ts'), text);
     expect(faults).toContain(`libs/kinds/src/rules/planted.decider.ts:1 ${fault}`);
   });

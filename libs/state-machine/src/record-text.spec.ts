@@ -7,7 +7,7 @@ import { outcomes, records } from './testing/arbitrary-outcome.js';
 
 const asJson = (body: unknown): unknown => JSON.parse(JSON.stringify(body));
 
-describe('text put together from texts', () => {
+describe('JSON built by concatenation', () => {
   it('is the JSON of the record as clients see it', () => {
     fc.assert(
       fc.property(records, (drawn) => {
@@ -38,7 +38,7 @@ describe('text put together from texts', () => {
   });
 });
 
-/** Names of the outermost object, repetitions included. */
+/** Returns the property names of the outermost JSON object, including duplicates. */
 function namesIn(text: string): string[] {
   const names: string[] = [];
   let depth = 0;

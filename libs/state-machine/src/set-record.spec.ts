@@ -62,7 +62,7 @@ describe('SetRecord', () => {
     },
   );
 
-  it('answers a repetition as the first time, and holds to what is expected', () => {
+  it('answers a retry like the first attempt, and honours expect', () => {
     const commandId = log.freshId();
     const first = set('tenant', 'acme', acme, { commandId, expect: { absent: true } });
     const again = set('tenant', 'acme', acme, { commandId, expect: { absent: true } });
@@ -73,7 +73,7 @@ describe('SetRecord', () => {
     );
   });
 
-  it('leaves an owner alone, and takes nothing away that somebody owns', () => {
+  it('keeps the owner, and does not remove an owned record', () => {
     set('resource', 'acme/db-1', db1);
     log.send('ClaimOwnership', { tenantId: 'acme', resourceId: 'db-1', owner: 'ann' }, { level });
     set('resource', 'acme/db-1', { ...db1, node: 'n2' });
@@ -84,13 +84,13 @@ describe('SetRecord', () => {
     });
   });
 
-  it('takes no record away that others belong to', () => {
+  it('does not remove a record that has child records', () => {
     set('tenant', 'acme', acme);
     set('resource', 'acme/db-1', db1);
     expect(verdictOf(set('tenant', 'acme', null))).toBe('removed-without-dependents');
   });
 
-  it('makes no record larger, and no more of them, than there may be', () => {
+  it('respects the limits on record size and record count', () => {
     log.settings({ recordBytesMax: 200 });
     const large = { ...acme, tier: 'x'.repeat(200) };
     expect(verdictOf(set('tenant', 'acme', large))).toBe('record-bytes');
@@ -110,7 +110,7 @@ describe('SetRecord', () => {
     check('acme', null);
   });
 
-  it('is no command below its feature level', () => {
+  it('is an unknown command below its feature level', () => {
     const before = log.send('SetRecord', { kind: 'tenant', id: 'acme', data: acme }, { level: 1 });
     expect(before.outcome).toMatchObject({ rejection: { code: 'UNKNOWN_COMMAND' } });
   });
@@ -125,7 +125,7 @@ describe('SetRecord of a routing table', () => {
   });
   const table = (...routes: object[]) => ({ table: 'web', routes });
 
-  it('changes the routes that differ, and never ends the table between', () => {
+  it('changes the routes that differ, without removing the table in between', () => {
     set('routing-table', 'web', table(route('a', 1), route('b', 2)));
     const { createdAt } = log.machine.lookup('routing-table', 'prod', 'web') ?? {};
     log.now += 10;
@@ -141,7 +141,7 @@ describe('SetRecord of a routing table', () => {
     expect(valueOf('routing-table', 'web')).toEqual(next);
   });
 
-  it('refuses routes that are in conflict, or lead nowhere', () => {
+  it('rejects routes that conflict or have no weight', () => {
     const alike = table(route('a', 1), route('b', 1));
     expect(verdictOf(set('routing-table', 'web', alike))).toBe('routes-distinct');
     expect(verdictOf(set('routing-table', 'web', table(route('a', 1, 0))))).toBe(
@@ -151,14 +151,14 @@ describe('SetRecord of a routing table', () => {
 });
 
 describe('SetRecord of a shard map', () => {
-  it('refuses one with a gap', () => {
+  it('rejects a map with a gap', () => {
     const shards = [{ ...whole, start: 1 }];
     const map = { map: 'm', keyspace: 'hash', shards };
     expect(verdictOf(set('shard-map', 'm', map))).toBe('shards-cover-keyspace');
   });
 });
 
-describe('SetRecord of an applied kind', () => {
+describe('SetRecord of a dynamic kind', () => {
   const written = {
     kind: 'pool',
     about: 'Pools',
@@ -178,7 +178,7 @@ describe('SetRecord of an applied kind', () => {
   const pool = (id: string, slot: number, state: string) =>
     set('pool', `eu/${id}`, { region: 'eu', pool: id, slot, state });
 
-  it('holds to what is declared of records, not of steps', () => {
+  it('enforces record constraints but not enum transitions', () => {
     log.kinds({ type: 'ApplyKind', written });
     log.settleKinds();
     expect(verdictOf(pool('a', 1, 'ready'))).toBe('parent-exists');
@@ -191,7 +191,7 @@ describe('SetRecord of an applied kind', () => {
 });
 
 describe('SetRecord of a kind with rules', () => {
-  it('asks them about the record alone', () => {
+  it('calls only the record check of the rules', () => {
     const even: RuledKind = {
       kind: 'pair',
       about: 'Pairs',
@@ -215,7 +215,7 @@ describe('SetRecord of a kind with rules', () => {
   });
 });
 
-describe('SetRecord at the door of administration', () => {
+describe('validation of SetRecord', () => {
   const check = (data: Data, expected?: Data) => () =>
     checkSetRecord(KINDS, 'prod', { data, expect: expected }, ({ key }) => key.length);
   const faultsIn = (data: Data, expected?: Data): unknown => {
@@ -226,7 +226,7 @@ describe('SetRecord at the door of administration', () => {
     }
   };
 
-  it('goes where the record lies, and makes room where it takes away', () => {
+  it("routes to the record's partition, and treats a removal as not growing", () => {
     const steps = [{ registered: { definition: { name: 'SetRecord' } } }];
     const key = 'tenants/acme/resources'.length;
     expect(faultsIn({ kind: 'resource', id: 'acme/db-1', data: db1 })).toMatchObject({
@@ -252,7 +252,7 @@ describe('SetRecord at the door of administration', () => {
     expect(faultsIn(data)).toMatch(message);
   });
 
-  it('knows what can be expected of a record', () => {
+  it('validates expect against the kind', () => {
     expect(faultsIn({ kind: 'tenant', id: 'a', data: null }, { colour: 1 })).toMatch(/expect.col/);
   });
 });

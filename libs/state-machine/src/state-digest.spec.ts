@@ -8,7 +8,7 @@ import { MachineLog } from './testing/machine-log.js';
 const note = (log: MachineLog, agreed: StateMark | null): void =>
   void log.commit(encodeEntry('digest', log.stamp(), { agreed }));
 
-/** A log with a mark in it, and a replica that has applied all of it. */
+/** Returns a log that contains a digest entry, and a replica that has applied the whole log. */
 function markedLog() {
   const log = new MachineLog(KINDS);
   const place = (cell: string) => log.send('PlaceTenant', { tenantId: 'acme', cell });
@@ -18,14 +18,14 @@ function markedLog() {
   return { log, place, mark };
 }
 
-/** As a fault of memory would: one field of one record. */
+/** Corrupts one field of one record, as a memory error would. */
 function corrupt({ records }: PartitionMachine): void {
   const record = records.get('tenant', 'prod', 'acme') as StoredRecord;
   records.replace(record, { ...record, value: { ...record.value, cell: 'xx' } });
 }
 
 describe('the digest of a state', () => {
-  it('is noted by every replica at the same entry, and is the same', async () => {
+  it('is computed by every replica at the same entry, with the same result', async () => {
     const { log, place, mark } = markedLog();
     place('us');
     expect(log.replay().mark).toEqual(mark);
@@ -50,7 +50,7 @@ describe('the digest of a state', () => {
     expect([wrong.differs, log.machine.differs]).toEqual([true, false]);
   });
 
-  it('stops also the leader, whose own view has no weight of its own', () => {
+  it('also stops the leader if it differs from the majority', () => {
     const { log, mark } = markedLog();
     expect(() => note(log, { ...mark, digest: '00' })).toThrow(/differs/);
   });

@@ -38,8 +38,8 @@ const logOf = (changed: Partial<AnyRules> = {}, heard: unknown[] = []) => {
   return new MachineLog(registry);
 };
 
-describe('a kind with rules in code', () => {
-  it('has commands of its own, whose events carry the record', () => {
+describe('a custom kind with rules', () => {
+  it('has custom commands whose events carry the record', () => {
     const log = logOf();
     expect(errorOf(log.send('ReserveGpus', { ...name, count: 3 })).message).toBe(
       'there is no gpu-pool eu-1/a100',
@@ -55,7 +55,7 @@ describe('a kind with rules in code', () => {
     );
   });
 
-  it('refuses what the declaration would allow', () => {
+  it('can reject a command that the declaration would allow', () => {
     const log = logOf();
     log.send('PutGpuPool', { ...name, size: 8, reserved: 3 });
     expect(errorOf(log.send('DeleteGpuPool', name)).details).toMatchObject({
@@ -63,7 +63,7 @@ describe('a kind with rules in code', () => {
     });
   });
 
-  it('has no record that fails its check, whichever command would make it', () => {
+  it('rejects every command that would produce a record which fails its check', () => {
     const log = logOf();
     const fits = { rule: 'pool-fits' };
     const put = log.send('PutGpuPool', { ...name, size: 8, reserved: 9 });
@@ -73,7 +73,7 @@ describe('a kind with rules in code', () => {
     expect(errorOf(log.send('ReserveGpus', { ...name, count: 6 })).details).toMatchObject(fits);
   });
 
-  it('checks the form of its own commands at the door, and where they go', () => {
+  it('validates and routes its custom commands', () => {
     const { registry } = programKinds([{ ...pool, rules }]);
     const check = (data: object) =>
       checkCommand(registry, 'prod', 'ReserveGpus', { data } as never, ({ key }) => key.length);
@@ -87,14 +87,14 @@ describe('a kind with rules in code', () => {
   it.each([
     ['of another form', { size: 'large' }, /size must be 0 or more/],
     ['of another key', { pool: 'h100' }, /its key is not the one/],
-  ])('refuses records that its rules make %s', (_what, wrong, reason) => {
+  ])('rejects records %s that its rules produce', (_what, wrong, reason) => {
     const data = { ...name, size: 1, reserved: 0, labels: {}, ...wrong };
     const log = logOf({ decide: () => accept({ type: 'GpuPoolChanged', data }) });
     const error = errorOf(log.send('PutGpuPool', { ...name, size: 1, reserved: 0 }));
     expect(error.message).toMatch(reason);
   });
 
-  it('refuses the command that its rules fail on, and tells why on the node alone', () => {
+  it('rejects a command on which its rules throw, and reports the cause only on the node', () => {
     const fault = new TypeError('x is undefined');
     const heard: unknown[] = [];
     const decide = () => {
@@ -108,7 +108,7 @@ describe('a kind with rules in code', () => {
   });
 
   it.each([
-    [{ commands: { PutGpuPool: {} } }, /rules.commands.PutGpuPool kind gpu-pool has one/],
+    [{ commands: { PutGpuPool: {} } }, /rules.commands.PutGpuPool is already defined by kind gpu-pool/],
     [{ commands: { PlaceTenant: {} } }, /is already defined by kind tenant/],
     [{ commands: { reserve: {} } }, /must begin with a capital/],
     [{ events: ['GpuPoolDeleted'] }, /rules.events.GpuPoolDeleted/],
@@ -118,18 +118,18 @@ describe('a kind with rules in code', () => {
   });
 });
 
-describe('the kinds of a program', () => {
+describe('the kinds compiled into a binary', () => {
   const fingerprintOf = (...args: Parameters<typeof programKinds>) =>
     programKinds(...args).fingerprint;
 
-  it('can do without the built-in ones', () => {
+  it('can omit the built-in kinds', () => {
     const { registry, fingerprint } = programKinds([pool], false);
     expect(registry.kinds.map(({ kind }) => kind)).toEqual(['gpu-pool']);
     expect(fingerprint).toMatchObject({ tenant: 'left out', 'routing-table': 'left out' });
     expect(fingerprintOf([])).toEqual({});
   });
 
-  it('have a fingerprint that changes with the version and with what is written', () => {
+  it('have a fingerprint that changes with the rules version and the declaration', () => {
     const prints = [
       fingerprintOf([pool]),
       fingerprintOf([{ ...pool, rules }]),
@@ -141,7 +141,7 @@ describe('the kinds of a program', () => {
     expect(prints[2]?.['gpu-pool']).toMatch(/^rules 2, declaration [0-9a-f]{16}$/);
   });
 
-  it('have the same one however their text is laid out', () => {
+  it('have the same fingerprint regardless of how the declaration is laid out', () => {
     const { kind, about, ...rest } = pool;
     const decide: AnyRules['decide'] = (_state, _command) => null;
     expect(fingerprintOf([{ ...rest, about, kind, rules: { ...rules, decide } }])).toEqual(

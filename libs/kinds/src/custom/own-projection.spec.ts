@@ -47,14 +47,14 @@ const definitionsOf = (...projections: AnyProjection[]) =>
 const record = (value: object) =>
   recordOf({ kind: 'gpu-pool', key: 'eu/a', value: { region: 'eu', pool: 'a', ...value } });
 
-/** The rows of a record, by a projection. */
+/** Returns the rows that a projection produces for a record. */
 function rowsOf(projection: AnyProjection, value: object): unknown {
   const [definition] = definitionsOf(projection);
   return definition?.handler.rowsOf?.(record(value))[0]?.rows;
 }
 
-describe('a projection of an application', () => {
-  it('has a table whose columns are declared as fields are', () => {
+describe('a custom projection', () => {
+  it('has a table whose columns are declared like record fields', () => {
     const [sums, rows] = definitionsOf(perNode, nodes).map(({ tables }) => tables[0]);
     const columnsOf = (table: typeof sums) => table?.columns.map(({ name, type }) => [name, type]);
     expect(sums).toMatchObject({ writes: 'sum', revision: 3, keyColumns: 1, filters: ['node'] });
@@ -74,7 +74,7 @@ describe('a projection of an application', () => {
     ]);
   });
 
-  it('takes what the function gives, once for each key', () => {
+  it('stores the rows that its function returns, one per key', () => {
     const size = 2 ** 53 - 1;
     expect(rowsOf(perNode, { size, nodes: ['n1', 'n2'] })).toEqual([
       ['n1', 1, size],
@@ -93,7 +93,7 @@ describe('a projection of an application', () => {
     ]);
   });
 
-  it('gives the function a list also of a record that is older than the field', () => {
+  it('passes an empty list for a record that predates a list field', () => {
     expect(rowsOf(perNode, { size: 1 })).toEqual([]);
   });
 
@@ -120,16 +120,16 @@ describe('a projection of an application', () => {
       () => Array.from({ length: 1_001 }, () => ({ node: 'n1', gpus: 1 })),
       'ROWS_TOO_MANY: 1001',
     ],
-  ])('has no rows where the function %s', (_what, from, reason) => {
+  ])('fails if its function %s', (_what, from, reason) => {
     expect(() => rowsOf({ ...perNode, from: from as never }, {})).toThrow(reason);
   });
 
-  it('has no two rows of one record with the same key', () => {
+  it('fails if one record produces two rows with the same key', () => {
     const twice = { size: 1, nodes: ['n1', 'n1'] };
     expect(() => rowsOf(nodes, twice)).toThrow('ROWS_UNFIT: two rows have the key gpu-pool, prod');
   });
 
-  it('is refused with every fault of all of them', () => {
+  it('is rejected with the errors of all projections', () => {
     const faultsOf = (...wrong: object[]): string[] => {
       try {
         definitionsOf(...(wrong as AnyProjection[]));

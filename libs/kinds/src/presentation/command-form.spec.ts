@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { dataSchema, formOf, inWords, instance, resource, saidOf, textOf } from '../index.js';
 import type { FormField, KindDeclaration } from '../index.js';
 
-/** What a command says after somebody has changed some texts of its form. */
+/** Returns the command data after a user has edited some fields of its form. */
 function said(
   kind: KindDeclaration,
   verb: 'merge' | 'patch' | 'put' | 'claim',
@@ -36,13 +36,13 @@ describe('a form', () => {
     ]);
   });
 
-  it('says what was changed, and what the command cannot do without', () => {
+  it('sends the changed fields and the required fields', () => {
     expect(said(resource, 'merge', db, { node: 'b' })).toEqual({ ...key, node: 'b' });
     expect(said(resource, 'merge', db, { type: '' })).toEqual({ ...key, node: 'a', type: null });
     expect(said(resource, 'patch', db, { type: 'vm' })).toEqual({ ...key, type: 'vm' });
   });
 
-  it('says of labels which one came, changed or went', () => {
+  it('sends only the labels that were added, changed or removed', () => {
     const labels = 'zone=us\ntier=hot=1';
     expect(said(resource, 'patch', db, { labels })).toEqual({
       ...key,
@@ -51,18 +51,18 @@ describe('a form', () => {
     expect(said(resource, 'patch', db, { labels: '' })).toEqual({ ...key, labels: null });
   });
 
-  it('states a record as a whole where the command does', () => {
+  it('sends the whole record for a put command', () => {
     const one = { service: 's', instanceId: 'i', address: 'h', port: 80, tags: ['a'], ttlMs: 900 };
     expect(said(instance, 'put', one, { port: '81' })).toEqual({ ...one, port: 81 });
   });
 
-  it('takes what cannot be read for what it is: the service says what is wrong', () => {
+  it('passes invalid values on for the server to reject, and throws for malformed text', () => {
     expect(said(instance, 'put', {}, { port: 'http' })).toEqual({ port: 'http' });
     const [labels] = formOf(dataSchema(resource, 'put')).filter(({ name }) => name === 'labels');
     expect(() => saidOf(labels as FormField, 'put', '', 'zone')).toThrow('name=value');
   });
 
-  it('puts the fields of all forms of a command into one', () => {
+  it('merges the fields of all variants of a command', () => {
     const shape = (keyspace: string, bound: string) => ({
       required: ['keyspace', 'at'],
       properties: { keyspace: { const: keyspace }, at: { type: bound }, [keyspace]: {} },
@@ -76,7 +76,7 @@ describe('a form', () => {
     ]);
   });
 
-  it('has the name of its command in words', () => {
+  it('has a label derived from the command name', () => {
     expect(inWords('PatchGpuPool')).toBe('Patch gpu pool');
   });
 });

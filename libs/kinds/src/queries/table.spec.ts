@@ -18,14 +18,14 @@ const pool = readKind(
 const shape = changingTableOf(pool);
 const projection = new (projectionFor(pool, shape))();
 
-/** The first cells: namespace, key and fields. */
+/** Returns the leading cells of a row: the namespace, the key and the fields. */
 const cellsOf = (value: object) =>
   projection
     .rowsOf(recordOf({ kind: 'gpu-pool', key: 'a', value: value as Value }))
     .flatMap(({ rows }) => rows.map((row) => row.slice(1, 6)));
 
-describe('the table of a kind that may change', () => {
-  it('takes what records of another declaration hold', () => {
+describe('the table of a dynamic kind', () => {
+  it('accepts records that were written under another declaration', () => {
     const full = { region: 'eu', pool: 'a', size: 8, since: '1970-01-01T00:00:01Z', zones: ['z'] };
     expect(cellsOf(full)).toEqual([['eu', 'a', 8, 1_000, '["z"]']]);
     expect(cellsOf({ region: 'eu', pool: 'a' })).toEqual([['eu', 'a', null, null, '[]']]);
@@ -34,7 +34,7 @@ describe('the table of a kind that may change', () => {
     expect(shape.columns.filter(({ optional }) => optional !== true)).toHaveLength(3);
   });
 
-  it('has no row of an earlier kind of the same name, which had another key', () => {
+  it('has no row for a record of an earlier kind with the same name but another key', () => {
     expect(cellsOf({ region: 'eu', size: 8 })).toEqual([]);
   });
 });

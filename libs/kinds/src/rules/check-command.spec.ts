@@ -19,15 +19,15 @@ const faults = (command: string, data: Record<string, unknown>, expected?: unkno
   (refusal(command, data, expected).details['faults'] as FieldFault[]).map(({ field }) => field);
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
 
-describe('a command at the door', () => {
-  it('is known by name', () => {
+describe('command validation', () => {
+  it('looks up the command by name', () => {
     const error = refusal('PlaceTennant', {});
     expect(error.code).toBe('UNKNOWN_COMMAND');
     expect(error.message).toBe('there is no command PlaceTennant; did you mean PlaceTenant?');
     expect(error.details).toEqual({ nearest: 'PlaceTenant' });
   });
 
-  it('names every faulty field', () => {
+  it('names every invalid field', () => {
     expect(faults('AssignResource', { tenantId: '', node: 7, extra: 1 })).toEqual([
       'data.tenantId',
       'data.resourceId',
@@ -43,11 +43,11 @@ describe('a command at the door', () => {
     ['half a surrogate pair', 'a\ud800'],
     ['nothing', ''],
     ['513 bytes', 'é'.repeat(256) + 'x'],
-  ])('refuses an id with %s', (_what, tenantId) => {
+  ])('rejects an id with %s', (_what, tenantId) => {
     expect(faults('EvictTenant', { tenantId })).toContain('data.tenantId');
   });
 
-  it('takes an id of 512 bytes, but no key of more', () => {
+  it('accepts an id of 512 bytes, but no longer key', () => {
     expect(check('EvictTenant', { tenantId: 'é'.repeat(256) }).partition).toBe(2);
     const half = 'x'.repeat(256);
     expect(faults('ReleaseResource', { tenantId: half, resourceId: half })).toEqual([
@@ -76,14 +76,14 @@ describe('a command at the door', () => {
     [{ version: '7', node: 1 }, ['expect.version', 'expect.node']],
     [{ absent: true, version: 3 }, ['expect.absent']],
     [{ nod: 'n1' }, ['expect.nod']],
-  ])('judges what a command expects: %j has faults in %j', (expected, fields) => {
+  ])('validates expect: %j has errors in %j', (expected, fields) => {
     const moved = { ...db1, node: 'n2' };
     const found = fields.length === 0 ? [] : faults('AssignResource', moved, expected);
     expect(found).toEqual(fields);
     check('AssignResource', moved, fields.length === 0 ? expected : undefined);
   });
 
-  it('does not know the fields of other kinds in what a command expects', () => {
+  it('rejects fields of other kinds in expect', () => {
     const drop = { map: 'm' };
     expect(check('DropShardMap', drop, { exists: true }).partition).toBe(2);
     expect(faults('DropShardMap', drop, { owner: 'a' })).toEqual(['expect.owner']);
@@ -107,7 +107,7 @@ describe('a command at the door', () => {
     expect(one?.routing('prod', service)).toEqual(renew?.routing('prod', service));
   });
 
-  it('refuses an expectation for a command about many records', () => {
+  it('rejects expect on a multi-record command', () => {
     const data = { service: 'api', instanceIds: ['i'] };
     expect(faults('RenewInstances', data, { exists: true })).toEqual(['expect']);
   });
@@ -116,16 +116,16 @@ describe('a command at the door', () => {
     ['RegisterInstance', { service: 's', instanceId: 'i', address: 'a', port: 0, ttlMs: 5 }],
     ['PutRoute', { table: 't', routeId: 'r', match: { host: 'a..b' }, targets: [] }],
     ['CreateShardMap', { map: 'm', keyspace: 'hash', shards: [{ shardId: 's', start: '' }] }],
-  ])('refuses a malformed %s', (command, data) => {
+  ])('rejects a malformed %s', (command, data) => {
     expect(refusal(command, data).code).toBe('INVALID_ARGUMENT');
   });
 });
 
-describe('a batch at the door', () => {
+describe('batch validation', () => {
   const release = { command: 'ReleaseResource', data: db1 };
   const elsewhere = { command: 'EvictTenant', data: { tenantId: 'other' } };
 
-  it('is routed as its commands are', () => {
+  it('routes a batch like its commands', () => {
     expect(check('Batch', { commands: [release, release] })).toMatchObject({
       partition: 1,
       grows: false,
@@ -134,7 +134,7 @@ describe('a batch at the door', () => {
     expect(check('Batch', { commands: [release, assign] }).grows).toBe(true);
   });
 
-  it('tells which keys lie where when they are not together', () => {
+  it('reports the partition of each key if the partitions differ', () => {
     const error = refusal('Batch', { commands: [release, elsewhere] });
     expect(error.code).toBe('CROSS_PARTITION');
     expect(error.details['keys']).toEqual([
@@ -143,7 +143,7 @@ describe('a batch at the door', () => {
     ]);
   });
 
-  it('holds at most 128 commands, and the error says so', () => {
+  it('allows at most 128 commands, and states the limit in the error', () => {
     const commands = Array.from({ length: 129 }, () => release);
     expect(refusal('Batch', { commands })).toMatchObject({
       code: 'TOO_LARGE',
@@ -151,7 +151,7 @@ describe('a batch at the door', () => {
     });
   });
 
-  it('with a command that nobody knows is refused as that command is', () => {
+  it('rejects an unknown command with the same error as outside a batch', () => {
     const unknown = { command: 'PlaceTennant', data: { tenantId: 'acme' } };
     const faulty = { command: 'ReleaseResource', data: {} };
     const error = refusal('Batch', { commands: [faulty, release, unknown] });
@@ -159,7 +159,7 @@ describe('a batch at the door', () => {
     expect(error.details).toEqual({ at: 2, nearest: 'PlaceTenant' });
   });
 
-  it('knows what cannot be expected together, as the envelope does', () => {
+  it('rejects contradictory expect conditions as it does outside a batch', () => {
     const expecting = (expected: unknown) =>
       faults('Batch', { commands: [release, { ...release, expect: expected }] });
     const field = 'data.commands.1.expect';
@@ -172,7 +172,7 @@ describe('a batch at the door', () => {
     expect(check('Batch', { commands: [{ ...release, expect: { absent: true } }] })).toBeDefined();
   });
 
-  it('names faulty fields by their place', () => {
+  it('names invalid fields by their position in the batch', () => {
     expect(
       faults('Batch', {
         commands: [

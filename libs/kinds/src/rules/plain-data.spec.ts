@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { kindOf, KINDS, readKind } from './index.js';
 
-/** Every type that an application can declare. */
+/** A kind with a field of every type that an application can declare. */
 const written = readKind(
   {
     kind: 'own',
@@ -27,7 +27,7 @@ const definitions = [...KINDS.kinds, kindOf(written)]
     definition.plain === undefined ? [] : [{ ...definition, plain: definition.plain }],
   );
 
-/** Around every limit, plain and not. */
+/** Values around every limit, some that pass the fast check and some that do not. */
 const text = fc.oneof(
   fc.string({ maxLength: 8 }),
   fc.string({ unit: 'binary', maxLength: 4 }),
@@ -91,11 +91,11 @@ const data = fc.record(
   { requiredKeys: ['tenantId', 'resourceId', 'service', 'instanceId', ...ALWAYS] },
 );
 
-describe('data that pass without their schema', () => {
+describe('data that passes the fast check also passes the schema', () => {
   it.each(definitions.map((one) => [one.name, one] as const))('%s', (_name, definition) => {
     let passed = 0;
     const relevant = data.map((drawn) =>
-      // Fields of other commands only now and then: they are refused at once.
+      // Add fields of other commands only occasionally, because they always cause a rejection.
       Object.fromEntries(Object.entries(drawn).filter(([name]) => shapeOf(definition).has(name))),
     );
     fc.assert(

@@ -40,7 +40,7 @@ const assign = (id: string) => ({
 });
 
 describe('a quota', () => {
-  it('refuses a record too many in its namespace, and names the limit', () => {
+  it("rejects a record beyond the namespace's limit, and names the limit", () => {
     const error = refusal('prod', 'AssignResource', assign('r3').data);
     expect(error).toMatchObject({ code: 'QUOTA_EXCEEDED', status: 429 });
     expect(error.details).toMatchObject({ limit: 'records', max: 2 });
@@ -52,7 +52,7 @@ describe('a quota', () => {
     expect(refusal('dev', 'Batch', { commands: three }).details).toMatchObject({ max: 2 });
   });
 
-  it('refuses more bytes once a namespace has all that it may, and names the limit', () => {
+  it('rejects growth once the byte quota is used up, and names the limit', () => {
     const none = { recordBytes: 1 };
     const error = refusal('prod', 'AssignResource', assign('r3').data, none);
     expect(error).toMatchObject({ code: 'QUOTA_EXCEEDED' });
@@ -62,14 +62,14 @@ describe('a quota', () => {
     check('dev', 'AssignResource', assign('r3').data, none);
   });
 
-  it('lets changes pass that make no record larger, and removals', () => {
+  it('allows removals and changes that make no record larger', () => {
     const none = { recordBytes: 1 };
     check('prod', 'AssignResource', { ...resource('r1'), node: 'n9' }, none);
     check('prod', 'AssignResource', { ...resource('r1'), node: 'n' }, none);
     check('prod', 'ReleaseResource', resource('r1'), none);
   });
 
-  it('never refuses a change of what is there, nor a removal', () => {
+  it('never rejects an update or a removal because of the record count', () => {
     check('prod', 'AssignResource', assign('r1').data);
     check('prod', 'ClaimOwnership', { ...resource('r1'), owner: 'a' });
     check('prod', 'ReleaseResource', resource('r9'));

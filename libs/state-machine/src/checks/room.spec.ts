@@ -15,8 +15,8 @@ const check =
   () =>
     room.check(namespace, { left, latest: { usedBytes: Infinity } }, () => grown);
 
-describe('a namespace that grows', () => {
-  it('may take everything while it is alone, and then what it leaves for others', () => {
+describe('the memory share of a namespace', () => {
+  it('is unlimited for the only namespace, and otherwise at most the free memory', () => {
     place('prod', 100);
     const { bytes } = log.machine.records.shareOf('prod');
     expect(bytes).toBe(log.machine.records.bytes.live);
@@ -29,7 +29,7 @@ describe('a namespace that grows', () => {
     expect(check('new', 0)).not.toThrow();
   });
 
-  it('is counted once for each time that memory is measured', () => {
+  it('is computed once per memory measurement', () => {
     let counted = 0;
     const counting = new Room(() => {
       counted += 1;

@@ -36,8 +36,8 @@ function refusal(level: number, command: string, data: Data): MetadError {
   throw new Error('was not refused');
 }
 
-describe('the work of a command', () => {
-  it('is refused when it touches too many bytes of records, and named', () => {
+describe('the work limit of a command', () => {
+  it('rejects a command that touches too many bytes of records, and names the limit', () => {
     const error = refusal(2, ...batch(times(40, (at) => place(`t${at}`))));
     expect(error).toMatchObject({ code: 'TOO_LARGE', definite: true });
     expect(error.details).toMatchObject({ limit: 'work', max: workMax });
@@ -46,7 +46,7 @@ describe('the work of a command', () => {
     work(2, ...batch(times(128, (at) => place(`new${at}`))));
   });
 
-  it('counts every step on a record, and less what the batch joins', () => {
+  it('counts every step on a record, and counts merged steps less', () => {
     const same = batch(times(60, (at) => place('t1', { node: `n${at}` })));
     expect(refusal(1, ...same).code).toBe('TOO_LARGE');
     work(2, ...same);
@@ -61,7 +61,7 @@ describe('the work of a command', () => {
     expect(refusal(1, ...batch([place('new', { labels }), ...patches])).code).toBe('TOO_LARGE');
   });
 
-  it('counts renewals by the records they name, each once', () => {
+  it('counts each renewed record once', () => {
     const renew = (ids: string[]): [string, Data] => [
       'RenewInstances',
       { service: 'web', instanceIds: ids },

@@ -4,8 +4,8 @@ import { ForgottenCommands, type ForgottenImage } from './forgotten-commands.js'
 
 const HOUR = 3_600_000;
 
-describe('forgotten commands', () => {
-  it('may hold every id that was forgotten, also after an image', () => {
+describe('evicted command ids', () => {
+  it('cover every evicted id, also after a snapshot is restored', () => {
     const madeAt = fc.oneof(fc.integer({ min: 0, max: 2 ** 48 - 1 }), fc.nat(10 * HOUR));
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.constantFrom('a', 'b'), madeAt)), (forgotten) => {
@@ -23,7 +23,7 @@ describe('forgotten commands', () => {
     );
   });
 
-  it('keep the widest gaps between their runs', () => {
+  it('keep the widest gaps between their time ranges', () => {
     const commands = new ForgottenCommands();
     const prod = commands.numberOf('prod');
     for (let hour = 0; hour < 24; hour += 1) commands.add(prod, hour * HOUR);
@@ -32,7 +32,7 @@ describe('forgotten commands', () => {
     expect(commands.mayHold('prod', 10_000 * HOUR)).toBe(true);
   });
 
-  it('beyond so many namespaces keep one account for all that come later', () => {
+  it('share one set of ranges among the namespaces beyond the limit', () => {
     const commands = new ForgottenCommands();
     for (let nth = 0; nth < 5_000; nth += 1) commands.add(commands.numberOf(`n${nth}`), nth * HOUR);
     expect(commands.image().namespaces).toHaveLength(4_096);

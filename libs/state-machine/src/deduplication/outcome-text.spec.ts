@@ -14,13 +14,13 @@ const refusals: fc.Arbitrary<Outcome> = fc
     return { accepted: false, index, time, rejection, record };
   });
 
-/** What the row keeps. */
+/** Returns the brief outcome that a deduplication row stores. */
 const inBrief = (outcome: Outcome): Outcome =>
   outcome.accepted
     ? { ...outcome, events: [], record: null }
     : { ...outcome, rejection: { ...outcome.rejection, message: '' }, record: null };
 
-/** As most records are: changed by the very entry. */
+/** Makes the record look changed by the outcome's own entry, as most records are. */
 const changedHere = (outcome: Outcome): Outcome => {
   if (!outcome.accepted || outcome.record === null) return outcome;
   const { index, time, record, version } = outcome;
@@ -28,8 +28,8 @@ const changedHere = (outcome: Outcome): Outcome => {
   return { ...outcome, record: { ...changed, ownership: null, lease: null } };
 };
 
-describe('the text of an outcome', () => {
-  it('is read back, with its row, as the outcome that was remembered', () => {
+describe('an encoded outcome', () => {
+  it('decodes, together with its row, to the original outcome', () => {
     fc.assert(
       fc.property(fc.oneof(outcomes, refusals), fc.boolean(), (drawn, isOfEntry) => {
         const outcome = isOfEntry ? changedHere(drawn) : drawn;

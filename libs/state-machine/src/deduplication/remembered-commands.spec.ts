@@ -8,7 +8,7 @@ import type { RememberedCommand } from './command-rows.js';
 import { RememberedCommands, type RememberedImage } from './remembered-commands.js';
 
 const idOf = (n: number): string => {
-  // Many share three of four words, and small numbers differ in one bit: what probing must endure.
+  // To stress the hash table, many ids share three of four words or differ in a single bit.
   const text = n.toString(16).padStart(12, '0');
   return `0199d3a0-0000-7000-8000-${text}`;
 };
@@ -54,7 +54,7 @@ interface Sent {
 
 const NAMESPACES = ['prod', 'test', 'tool'];
 
-/** What the table promises, said as plainly as possible: each namespace has an account. */
+/** A simple reference model of the deduplication table, with a queue for each namespace. */
 class Model {
   commands: Sent[] = [];
 
@@ -116,8 +116,8 @@ function briefOf({ commandId, high, low, outcome }: RememberedCommand): object {
   };
 }
 
-describe('remembered commands', () => {
-  it('are what a plain list under the same limits holds, also after an image', () => {
+describe('the deduplication table', () => {
+  it('matches a simple list with the same limits, also after a snapshot is restored', () => {
     const step = fc.record({
       advance: fc.nat(40),
       count: fc.nat(12),
@@ -155,7 +155,7 @@ describe('remembered commands', () => {
     );
   });
 
-  it('are all found while their table grows and goes round, whatever a held image keeps', () => {
+  it('finds every command while it grows and wraps around, even with a snapshot pinned', () => {
     const table = new RememberedCommands(3);
     const settings = settingsOf({ commandsRememberedMax: 3_000, outcomesInFullMax: 300 });
     const held: { image: RememberedImage; from: number; count: number }[] = [];
@@ -183,7 +183,7 @@ describe('remembered commands', () => {
     }
   });
 
-  it('are found by those who sent them, each id once by every namespace', () => {
+  it('scopes command ids to their namespace', () => {
     const table = new RememberedCommands(7);
     table.add(commandAt(1, 5), 'prod', logAge(5), true);
     table.add(commandAt(1, 6), 'test', logAge(6), true);
@@ -192,7 +192,7 @@ describe('remembered commands', () => {
     expect(table.find(idOf(1), 'tool')).toBeNull();
   });
 
-  it('are forgotten a few at a time when a day has gone by', () => {
+  it('evicts expired commands in batches after a day has passed', () => {
     const table = new RememberedCommands(7);
     const settings = settingsOf({ deduplicationWindowMs: 100 });
     for (let n = 0; n < 25_000; n += 1) table.add(commandAt(n, 5), 'prod', logAge(5), true);
@@ -203,7 +203,7 @@ describe('remembered commands', () => {
     expect(sizes).toEqual([15_000, 5_000, 0]);
   });
 
-  it('are found also where all shared one account before', () => {
+  it('finds commands that were added while all namespaces shared one queue', () => {
     const table = new RememberedCommands(7);
     table.add(commandAt(1, 5), 'test', logAge(5), false);
     expect(table.find(idOf(1), 'test')).toEqual(commandAt(1, 5));
@@ -211,7 +211,7 @@ describe('remembered commands', () => {
     expect(table.find(idOf(1), null)).toEqual(commandAt(1, 5));
   });
 
-  it('are told in brief where too many namespaces are there to tell them apart', () => {
+  it('returns brief outcomes to namespaces that share a number', () => {
     const table = new RememberedCommands(7);
     for (let at = 0; at < 4_096; at += 1) table.forgotten.numberOf(`n${at}`);
     table.add(commandAt(1, 5), 'late', logAge(5), true);
@@ -219,20 +219,20 @@ describe('remembered commands', () => {
     expect(table.find(idOf(1), 'other')).toMatchObject({ bytes: 0, outcome: { brief: true } });
   });
 
-  it('are found whatever the case of the id', () => {
+  it('ignores the case of a command id', () => {
     const table = new RememberedCommands(7);
     const commandId = 'ABCDEF01-2345-7678-9ABC-DEF012345678';
     table.add({ ...commandAt(1, 5), commandId }, 'prod', logAge(5), true);
     expect(table.find('abcdef01-2345-7678-9abc-def012345678', 'prod')?.outcome.index).toBe(1);
   });
 
-  it('do not take what is no UUID', () => {
+  it('throws for an id that is not a UUID', () => {
     const table = new RememberedCommands(7);
     expect(() => table.find('not-a-uuid', 'prod')).toThrow(/UUID/);
     expect(() => table.find('0199d3a0-0000-7000-8000-00000000000g', 'prod')).toThrow(/UUID/);
   });
 
-  it('tell when an id of version 7 was made, and nothing of another', () => {
+  it('reads the timestamp of a UUIDv7, and none from other versions', () => {
     const at = Date.UTC(2026, 10, 25);
     const head = at.toString(16).padStart(12, '0');
     expect(timeOfCommandId(`${head.slice(0, 8)}-${head.slice(8)}-7abc-8000-000000000000`)).toBe(at);
@@ -242,7 +242,7 @@ describe('remembered commands', () => {
   });
 });
 
-/** By way of an image, which others may be held beside. */
+/** Copies the table through a snapshot. Other snapshots may be pinned at the same time. */
 function copyOf(table: RememberedCommands, seed: number): RememberedCommands {
   const copy = new RememberedCommands(seed);
   const image = table.image();

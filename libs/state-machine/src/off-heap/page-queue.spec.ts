@@ -17,15 +17,15 @@ function put(queue: PageQueue, row: number, value: number): void {
 const valueAt = (queue: PageQueue, row: number): number | undefined =>
   queue.pageOf(row).words[row & (PAGE_ROWS - 1)];
 
-describe('rows in pages', () => {
-  it.each([0, 100, ROW_MASK - 700])('stay where they were put, from row %i on', (start) => {
+describe('a page queue', () => {
+  it.each([0, 100, ROW_MASK - 700])('keeps rows in place, starting at row %i', (start) => {
     const queue = filled(start, 2_000);
     queue.dropBefore(nth(start, 1_500));
     for (let at = 2_000; at < 4_000; at += 1) put(queue, nth(start, at), at);
     for (let at = 1_500; at < 4_000; at += 1) expect(valueAt(queue, nth(start, at))).toBe(at);
   });
 
-  it('use a page again when its rows have left', () => {
+  it('reuses a page once its rows are removed', () => {
     const queue = filled(0, PAGE_ROWS * 2);
     const page = queue.pageOf(0);
     queue.dropBefore(PAGE_ROWS);
@@ -33,7 +33,7 @@ describe('rows in pages', () => {
     expect(queue.pageOf(PAGE_ROWS * 2)).toBe(page);
   });
 
-  it('do not use a page again while it is held', () => {
+  it('does not reuse a page while it is pinned', () => {
     const queue = filled(0, PAGE_ROWS * 2);
     const held = queue.hold(10, 20);
     const page = held.chunks[0];
@@ -46,14 +46,14 @@ describe('rows in pages', () => {
     expect(queue.pageOf(PAGE_ROWS * 3)).toBe(page);
   });
 
-  it('may all leave, and others begin anywhere', () => {
+  it('can be emptied and then start at any row', () => {
     const queue = filled(0, PAGE_ROWS);
     queue.dropBefore(PAGE_ROWS);
     put(queue, PAGE_ROWS, 7);
     expect(valueAt(queue, PAGE_ROWS)).toBe(7);
   });
 
-  it('come one after another', () => {
+  it('requires rows to be added consecutively', () => {
     const queue = filled(0, 1);
     expect(() => queue.extendTo(PAGE_ROWS * 2)).toThrow(/consecutively/);
   });

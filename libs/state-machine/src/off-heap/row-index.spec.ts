@@ -11,8 +11,8 @@ function found(index: RowIndex, hash: number): number[] {
   return rows.sort((a, b) => a - b);
 }
 
-describe('rows by their hash', () => {
-  it.each([0, 100, ROW_MASK - 700])('are found while they are held, from row %i on', (start) => {
+describe('the row hash index', () => {
+  it.each([0, 100, ROW_MASK - 700])('finds every stored row, starting at row %i', (start) => {
     const index = new RowIndex();
     const held = new Set<number>();
     for (let at = 0; at < 3_000; at += 1) {

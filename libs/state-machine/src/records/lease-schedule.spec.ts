@@ -14,11 +14,10 @@ const leaseTo = (end: number, ttlMs = 0): Lease => ({
 });
 const record = (key: string, end: number, ttlMs = 0): StoredRecord =>
   recordOf({ kind: 'instance', key, lease: leaseTo(end, ttlMs) });
-/** Rows with leases, as records have them. */
+/** Test fixture of record rows that have leases. */
 class Leases {
   readonly rows = new RecordRows();
   readonly held = new Map<number, StoredRecord>();
-  /** Of each record. */
   bytes = 100;
   readonly schedule = new LeaseSchedule(
     this.rows,
@@ -44,7 +43,7 @@ class Leases {
     this.numbers.delete(key);
   }
 
-  /** Keys of what has ended, by the plainest means. */
+  /** Returns the keys of the expired records, found by a simple scan. */
   over(now: number): string[] {
     const records = [...this.held.values()];
     return records.filter(({ lease }) => Number(lease?.end) <= now).map(({ key }) => key);
@@ -52,7 +51,7 @@ class Leases {
 }
 
 describe('the lease schedule', () => {
-  it('finds exactly what is over, whatever was added, moved and removed', () => {
+  it('finds exactly the expired leases after any additions, renewals and removals', () => {
     const change = fc.record({
       slot: fc.nat(9),
       to: fc.oneof(fc.integer({ min: 1, max: 1_000 }), fc.constant(null)),
@@ -74,7 +73,7 @@ describe('the lease schedule', () => {
     );
   });
 
-  it('takes fewer at a time when they are large, and the others next', () => {
+  it('returns large records in smaller batches', () => {
     const leases = new Leases();
     leases.bytes = 64 * 1024;
     for (let at = 0; at < 40; at += 1) leases.set(`i${at}`, at + 1);
@@ -82,7 +81,7 @@ describe('the lease schedule', () => {
     expect(taken).toEqual([16, 16, 8]);
   });
 
-  it('stays small where nobody takes from it: stale rows are swept', () => {
+  it('stays small on a follower, because stale rows are swept', () => {
     const leases = new Leases();
     for (let at = 0; at < 50_000; at += 1) {
       leases.set(`i${at}`, at + 1);
@@ -91,7 +90,7 @@ describe('the lease schedule', () => {
     expect(leases.schedule.size).toBeLessThanOrEqual(1_025);
   });
 
-  it('ends no lease before its full time has passed since all were granted anew', () => {
+  it('ends no lease until its full TTL has passed since the last leader change', () => {
     const { schedule } = new Leases();
     const held = record('i', 500, 500);
     const end = () => schedule.endOf(held.lease as Lease);

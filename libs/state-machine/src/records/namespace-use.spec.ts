@@ -6,13 +6,13 @@ const partition = (shares: Record<string, ReturnType<typeof share>>) => ({
   shares: new Map(Object.entries(shares)),
 });
 
-describe('what namespaces use', () => {
+describe('namespace usage', () => {
   const stores = [
     partition({ prod: share(2, 200), dev: share(1, 900) }),
     partition({ prod: share(5, 100) }),
   ];
 
-  it('is the sum of all partitions, and the most of one; who takes most memory comes first', () => {
+  it('has the sum and the maximum over all partitions, largest namespace first', () => {
     expect(namespaceUses(stores, ['idle', 'prod'])).toEqual([
       { namespace: 'dev', records: 1, bytes: 900, most: share(1, 900) },
       { namespace: 'prod', records: 7, bytes: 300, most: share(5, 200) },
@@ -20,7 +20,7 @@ describe('what namespaces use', () => {
     ]);
   });
 
-  it('is shown of so many, and of the others together', () => {
+  it('is listed for the largest namespaces and summed for the rest', () => {
     const uses = namespaceUses([...stores, partition({ test: share(3, 30) })]);
     expect(boundedUses(uses, 3)).toEqual(uses);
     const [first, others, ...none] = boundedUses(uses, 1);

@@ -39,7 +39,7 @@ const ownedUntil = (owner: string, fence: number, end: number) => ({
   lease: leaseUntil(end),
 });
 
-/** A store beside the plainest that does the same. */
+/** A record store paired with a simple reference model. */
 class Both {
   readonly store = new RecordStore(KINDS, 7);
   readonly model = new Map<string, StoredRecord>();
@@ -112,8 +112,8 @@ function fromBlocks(image: RecordImage): StoredRecord[] {
   return sorted(records);
 }
 
-describe('a store of records', () => {
-  it('holds, finds, counts and digests what was put, and images stay as they were', () => {
+describe('the record store', () => {
+  it('stores, finds, counts and digests records, and leaves snapshots unchanged', () => {
     fc.assert(
       fc.property(fc.array(change, { minLength: 1, maxLength: 150 }), (changes) => {
         const both = new Both();
@@ -153,7 +153,7 @@ describe('a store of records', () => {
     );
   });
 
-  it('holds the same when changes are written in one go', () => {
+  it('has the same content when writes are deferred', () => {
     const groups = fc.array(fc.array(change, { maxLength: 12 }), { maxLength: 12 });
     const isChange = ({ what }: Change): boolean => what !== 'image' && what !== 'release';
     fc.assert(
@@ -177,7 +177,7 @@ describe('a store of records', () => {
     );
   });
 
-  it('holds what was changed before a change in one go threw, and what comes after', () => {
+  it('keeps the deferred writes made before an exception, and later writes', () => {
     const both = new Both();
     const put: Change = {
       kind: 'tenant',
@@ -215,12 +215,12 @@ describe('a store of records', () => {
     expect(both.store.size).toBe(both.model.size);
   });
 
-  it('lets no more bytes lie dead than it says, whatever is replaced', () => {
+  it('keeps dead bytes within its limit, whatever is replaced', () => {
     const both = new Both();
     const blank = { kind: 'resource', namespace: 'prod', what: 'put', text: 'x' } as const;
     let most = 0;
     for (let n = 0; n < 60_000; n += 1) {
-      // Some change all the time, some hardly ever, and they lie side by side.
+      // Records that change constantly are stored next to records that rarely change.
       const key = n % 7 === 0 ? `cold-${n % 1_400}` : `hot-${n % 50}`;
       both.step({ ...blank, key, bytes: 100 + (n % 300), leased: false });
       const { live, dead } = both.store.bytes;

@@ -32,8 +32,8 @@ async function chunksOf(log: MachineLog): Promise<Uint8Array[]> {
   return chunks;
 }
 
-describe('an image', () => {
-  it('is of the moment of its capture, whatever is applied while it is read', async () => {
+describe('a snapshot', () => {
+  it('reflects the moment of its capture, whatever is applied while it is read', async () => {
     const log = filled();
     const digest = log.machine.digest();
     const first = log.applied[0]?.commandId as string;
@@ -56,7 +56,7 @@ describe('an image', () => {
     expect(copy.digest()).toBe(log.machine.digest());
   });
 
-  it('may be cut anywhere on its way', async () => {
+  it('can be split into chunks anywhere', async () => {
     const log = filled(20);
     const bytes = Buffer.concat(await chunksOf(log));
     const crumbs = Array.from({ length: Math.ceil(bytes.length / 7) }, (_, at) =>
@@ -75,7 +75,7 @@ describe('an image', () => {
     ['a lost command', (text: string) => text.replace('C{"count":5', 'C{"count":4')],
     ['a lost outcome', (text: string) => text.replace(/\nO.*/, '')],
     ['a newer level', (text: string) => text.replace('"level":1', '"level":99')],
-  ])('is refused with %s, and the state stays as it was', async (_what, damage) => {
+  ])('is rejected with %s, and the state is unchanged', async (_what, damage) => {
     const log = filled(5);
     const whole = Buffer.concat(await chunksOf(log)).toString('latin1');
     const text = damage(whole);
@@ -86,7 +86,7 @@ describe('an image', () => {
     expect(machine.digest()).toBe(log.machine.digest());
   });
 
-  it('is refused for another index than its snapshot names', async () => {
+  it('is rejected if its index differs from its metadata', async () => {
     const log = filled(5);
     await expect(restoredFrom(log, await chunksOf(log), 6)).rejects.toThrow(/index/);
   });

@@ -5,15 +5,15 @@ const members = ['n1', 'n2', 'n3'].map((node) => ({ node, disk: 'd' as const }))
 const first = { pool: 'rules 1' };
 const second = { pool: 'rules 2' };
 
-/** What a cluster of three agrees on after nodes have said this, in this order. */
+/** Returns the active rules of a three-node cluster after the nodes report these rules in order. */
 const after = (...said: [string, RulesFingerprint][]): AgreedRules | undefined =>
   said.reduce<AgreedRules | undefined>(
     (rules, [node, own]) => agreeOnRules({ members, ...(rules && { rules }) }, node, own),
     undefined,
   );
 
-describe('the rules that a cluster agrees on', () => {
-  it('are the built-in ones until most members have others', () => {
+describe('the active rules of a cluster', () => {
+  it('are the built-in rules until a majority reports others', () => {
     expect(after(['n1', first])).toEqual({ agreed: {}, others: { n1: first } });
     expect(after(['n1', first], ['n2', first])).toEqual({ agreed: first, others: { n3: {} } });
     expect(after(['n1', first], ['n2', first], ['n3', first])).toEqual({
@@ -22,7 +22,7 @@ describe('the rules that a cluster agrees on', () => {
     });
   });
 
-  it('stay while one node is alone with others, also if it says so twice', () => {
+  it('are unchanged if only one node reports other rules, even twice', () => {
     const three = ['n1', 'n2', 'n3'].map((node): [string, RulesFingerprint] => [node, first]);
     const changed = { agreed: first, others: { n3: second } };
     expect(after(...three, ['n3', second])).toEqual(changed);
@@ -30,7 +30,7 @@ describe('the rules that a cluster agrees on', () => {
     expect(after(...three, ['n3', second], ['n3', first])).toEqual({ agreed: first, others: {} });
   });
 
-  it('stay where no rules have a majority', () => {
+  it('are unchanged if no rules have a majority', () => {
     const halves = after(['n1', first], ['n2', first], ['n2', second], ['n3', { pool: 'rules 3' }]);
     expect(halves?.agreed).toEqual(first);
     expect(Object.keys(halves?.others ?? {})).toEqual(['n2', 'n3']);

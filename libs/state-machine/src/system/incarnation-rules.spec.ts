@@ -31,7 +31,7 @@ const begin: Extract<SystemCommand, { type: 'BeginIncarnation' }> = {
 };
 
 describe('a new incarnation', () => {
-  it('counts on the disks that hold its data, and knows the others as gone', () => {
+  it('keeps the disks that hold its data and retires the others', () => {
     expect(decideSystem(state, begin).state).toEqual({
       clusterId: 'c',
       incarnation: 'i3',
@@ -48,7 +48,7 @@ describe('a new incarnation', () => {
     });
   });
 
-  it('can go on with disks that had a part in the last one', () => {
+  it('can keep disks from the previous incarnation', () => {
     const survivor = { ...begin, disks: { n1: 'a1' } };
     expect(decideSystem(state, survivor).state).toMatchObject({
       forgotten: { n2: 'b2', n9: 'a9' },
@@ -56,7 +56,7 @@ describe('a new incarnation', () => {
     });
   });
 
-  it('begins once, behind the one that it names, and never at a lower level', () => {
+  it('starts once, only after the incarnation that it names, and never at a lower level', () => {
     const after = decideSystem(state, begin).state;
     expect(decideSystem(after, begin).state).toBe(after);
     const refused = (command: SystemCommand) => decideSystem(state, command).refusal;

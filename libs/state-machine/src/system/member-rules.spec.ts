@@ -9,14 +9,15 @@ const began = { disks: { n1: 'a', n2: 'b', n3: 'c' }, partitions: 4 };
 const begin = { type: 'InitCluster', clusterId: 'c', incarnation: 'i', began } as const;
 const one = partitionId(1);
 
-/** The state after these; the rule of the first that is refused. */
+/** Returns the state after the commands, or the rule id of the first rejection. */
 function after(...commands: readonly SystemCommand[]): SystemState | string {
   let state: SystemState | null = null;
   for (const command of [begin, ...commands]) {
     const decision = decideSystem(state, command);
     if (decision.refusal !== null) return decision.refusal.rule;
     ({ state } = decision);
-    expect(decideSystem(state, command).state ?? state).toEqual(state); // Twice is as once.
+    // Every command is idempotent.
+    expect(decideSystem(state, command).state ?? state).toEqual(state);
   }
   return state as unknown as SystemState;
 }
@@ -37,7 +38,7 @@ const forgotten = (node: string, disk: string): SystemCommand => ({
 });
 
 describe('members', () => {
-  it('come with an empty disk once they are expected, and then take part', () => {
+  it('join with an empty disk once they are expected, and then hold replicas', () => {
     const state = after(expected('n4'), admitted('n4', 'd')) as SystemState;
     expect(disksOf(state)).toEqual({ ...began.disks, n4: 'd' });
     const { voters, learners } = wantedReplicas(state, one);
@@ -46,14 +47,14 @@ describe('members', () => {
     expect(firstReplicas(state.began, one).voters).toEqual(['n1', 'n2', 'n3']);
   });
 
-  it('come only if they are expected, each with one disk', () => {
+  it('can join only if they are expected, each with one disk', () => {
     expect(after(admitted('n4', 'd'))).toBe('member-expected');
     expect(after(admitted('n3', 'd'))).toBe('member-expected');
     expect(after(expected('n3'))).toBe('member-known');
     expect(after(expected('n4'), admitted('n4', 'd'), admitted('n4', 'e'))).toBe('member-expected');
   });
 
-  it('are counted on until no partition has them any more', () => {
+  it('still count until they are removed from every partition', () => {
     const leaving = after(dismissed('n3')) as SystemState;
     expect(wantedReplicas(leaving, one)).toEqual({ voters: ['n1', 'n2'], learners: [] });
     expect(disksOf(leaving)).toHaveProperty('n3');
@@ -64,7 +65,7 @@ describe('members', () => {
     ]);
   });
 
-  it('return under their name with another disk, never with the old one', () => {
+  it('rejoin under the same name with a new disk, never with the old one', () => {
     const replaced = [dismissed('n3', true), forgotten('n3', 'c')];
     expect(disksOf(after(...replaced) as SystemState)).toEqual({ n1: 'a', n2: 'b' });
     const state = after(...replaced, admitted('n3', 'new')) as SystemState;
@@ -72,11 +73,11 @@ describe('members', () => {
     expect(state.forgotten).toEqual({ n3: 'c' });
   });
 
-  it('do not all go', () => {
+  it('cannot all be removed', () => {
     expect(after(dismissed('n1'), dismissed('n2'), dismissed('n3'))).toBe('cluster-keeps-a-member');
   });
 
-  it('say where they stand', () => {
+  it('report their zone', () => {
     const told = { type: 'SetRules', node: 'n2', rules: {}, zone: 'west' } as const;
     expect(members(after(told))[1]).toEqual({ node: 'n2', disk: 'b', zone: 'west' });
   });
@@ -89,7 +90,7 @@ describe('pinned voters', () => {
     voters,
   });
 
-  it('stand instead of the chosen ones until one of them leaves', () => {
+  it('replace the default voters until one of them leaves', () => {
     const state = after(pin(['n2'])) as SystemState;
     expect(wantedReplicas(state, one)).toEqual({ voters: ['n2'], learners: ['n1', 'n3'] });
     expect(wantedReplicas(after(pin(['n2']), pin(null)) as SystemState, one).voters).toHaveLength(
@@ -106,7 +107,7 @@ describe('pinned voters', () => {
     expect(after(pin(['n1'], 5))).toBe('partition-exists');
   });
 
-  it('keep who is needed for a majority of today, or of what comes after', () => {
+  it('require a majority of both the current and the desired voters', () => {
     const state = after(dismissed('n2', true)) as SystemState;
     const votes = (...names: readonly string[]) => ({
       voters: names.map(nodeName),
@@ -118,7 +119,7 @@ describe('pinned voters', () => {
         names.includes(name);
     expect(lacksMajority(state, one, votes('n1', 'n2', 'n3'), alive('n1', 'n3'))).toBe(false);
     expect(lacksMajority(state, one, votes('n1', 'n2', 'n3'), alive('n1', 'n2'))).toBe(true);
-    // n3 has a new disk and only learns yet.
+    // n3 has a new disk and is still a learner.
     expect(lacksMajority(state, one, votes('n1', 'n2'), alive('n1', 'n3'))).toBe(true);
     const changing = { ...votes('n1', 'n3'), votersOutgoing: votes('n1', 'n2').voters };
     expect(lacksMajority(state, one, changing, alive('n1', 'n3'))).toBe(true);

@@ -26,21 +26,21 @@ beforeEach(() => {
 });
 
 describe('the quota of a namespace', () => {
-  it('is the usual one but for what was stated, and what is left out stays', () => {
+  it('is the default except for its overrides, and keeps fields that an update omits', () => {
     set('prod', { records: 5 });
     set('prod', { watches: 7 });
     expect(quotaOf('prod')).toEqual({ ...DEFAULT_QUOTA, records: 5, watches: 7 });
     expect(quotaOf('dev')).toEqual(DEFAULT_QUOTA);
   });
 
-  it('follows what holds for every namespace, as far as it has nothing of its own', () => {
+  it('follows the wildcard quota for fields that it does not override', () => {
     set('prod', { records: 5 });
     set(EVERY_NAMESPACE, { records: 9, lists: 2 });
     expect(quotaOf('prod')).toMatchObject({ records: 5, lists: 2 });
     expect(quotaOf('dev')).toMatchObject({ records: 9, lists: 2 });
   });
 
-  it('is the usual one again when all is taken back, and leaves no trace', () => {
+  it('returns to the default when the override is removed, and leaves no state', () => {
     const before = state;
     set('prod', { records: 5 });
     set('prod', null);
@@ -48,7 +48,7 @@ describe('the quota of a namespace', () => {
     expect(state).toEqual(before);
   });
 
-  it('may belong to a namespace that is called like something every object has', () => {
+  it('can be set for a namespace that is named like a property of Object.prototype', () => {
     expect(quotaOf('constructor').records).toBe(DEFAULT_QUOTA.records);
     for (const name of ['__proto__', 'constructor']) set(name, { records: 3 });
     state = JSON.parse(JSON.stringify(state)) as SystemState;
@@ -57,20 +57,20 @@ describe('the quota of a namespace', () => {
     expect(quotaOf('dev').records).toBe(DEFAULT_QUOTA.records);
   });
 
-  it('is refused below its feature level, with what to do', () => {
+  it('is rejected below its feature level, with advice', () => {
     state = begin(1);
     const refusal = set('prod', { records: 5 });
     expect(refusal).toMatchObject({ rule: 'level-knows-quotas' });
     expect(refusal?.message).toMatch(/metactl cluster level --raise/);
   });
 
-  it('can be stated for a thousand of them', () => {
+  it('can be set for up to 1,000 namespaces', () => {
     for (let n = 0; n < 1_000; n += 1) expect(set(`n${n}`, { records: n })).toBeNull();
     expect(set('prod', { records: 5 })).toMatchObject({ rule: 'few-quotas' });
     expect(set('n7', { records: 5 })).toBeNull();
   });
 
-  it('stays when another history begins', () => {
+  it('is kept in a new incarnation', () => {
     set('prod', { records: 5 });
     const next = { incarnation: 'd001', clusterId: 'c1', disks: { n1: 'd9' }, expected: [] };
     const command = { type: 'BeginIncarnation', from: 'c7f3', featureLevel: 2, ...next } as const;

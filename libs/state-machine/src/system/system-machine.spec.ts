@@ -29,7 +29,7 @@ function newCluster() {
 }
 
 describe('partition 0', () => {
-  it('begins a cluster once', () => {
+  it('bootstraps a cluster only once', () => {
     const { machine, send } = newCluster();
     expect(machine.state()).toBeNull();
     expect(send(begin)).toEqual({ accepted: true, changed: true });
@@ -37,7 +37,7 @@ describe('partition 0', () => {
     expect(machine.state()).toMatchObject({ incarnation: 'c7f3', began: begin.began });
   });
 
-  it('refuses everything before that', () => {
+  it('rejects every command before the bootstrap', () => {
     const { send } = newCluster();
     expect(send({ type: 'ExpectMember', node: 'n1' })).toMatchObject({
       rule: 'cluster-exists',
@@ -51,7 +51,7 @@ describe('partition 0', () => {
     expect(() => send(raise)).toThrow(/level 99 .*: upgrade this node to metad 9.1.0/);
   });
 
-  it('knows of the newest backup from level 2 on, until another history begins', () => {
+  it('records the newest backup from level 2 on, until a new incarnation starts', () => {
     const { machine, send } = newCluster();
     const known = (): number | null => newestBackup(machine.state());
     expect(known()).toBeNull();
@@ -69,7 +69,7 @@ describe('partition 0', () => {
     expect(known()).toBe(0);
   });
 
-  it('stops where its state differs from the one that a majority had', () => {
+  it('stops if its state differs from that of the majority', () => {
     const { machine, send, note } = newCluster();
     send(begin);
     note(null);
@@ -80,7 +80,7 @@ describe('partition 0', () => {
     expect(machine.differs).toBe(true);
   });
 
-  it('is the same after an image, and says so to its listener', async () => {
+  it('has the same state after a snapshot is restored, and notifies its listener', async () => {
     const { machine, send } = newCluster();
     send(begin);
     send({ type: 'ExpectMember', node: 'n4' });

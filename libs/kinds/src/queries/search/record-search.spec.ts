@@ -14,7 +14,7 @@ function faultOf(filter: Filter): string {
   }
 }
 
-describe('a filter that no record can pass', () => {
+describe('a filter that no record can match', () => {
   it.each<[Filter, string]>([
     [{ kind: 'resuorce' }, 'kind must be one of tenant, resource, .*; did you mean resource\\?'],
     [{ kind: 7 }, 'kind must be one of tenant'],
@@ -36,12 +36,12 @@ describe('a filter that no record can pass', () => {
     [{ id: 'a/b/c' }, 'id must have the form tenantId or must have the form tenantId/resourceId'],
     [{ id: 'acme/db-1', tenantId: 'other' }, 'tenantId contradicts the id'],
     [{ tenantId: 'other', id: 'acme/db-1' }, 'id .* or contradicts tenantId'],
-  ])('%j is refused', (filter, fault) => {
+  ])('%j is rejected', (filter, fault) => {
     expect(faultOf(filter)).toMatch(new RegExp(`^filter\\.${fault}`));
   });
 });
 
-describe('a filter that some records can pass', () => {
+describe('a filter that some records can match', () => {
   it.each<[Filter, string, readonly string[] | null]>([
     [{}, 'tenant resource instance shard-map routing-table', null],
     [{ node: 'n1' }, 'tenant resource', null],
@@ -49,12 +49,12 @@ describe('a filter that some records can pass', () => {
     [{ id: 'acme/db-1' }, 'resource instance', ['tenants/acme/resources', 'services/prod/acme']],
     [{ service: 'api', port: '80' }, 'instance', ['services/prod/api']],
     [{ kind: 'shard-map', id: 'orders' }, 'shard-map', ['shard-maps/prod/orders']],
-  ])('%j leaves kinds and partitions possible', (filter, kinds, keys) => {
+  ])('%j narrows the possible kinds and partitions', (filter, kinds, keys) => {
     expect(faultOf(filter)).toBe(`passes ${kinds}`);
     expect(partitionKeysOf(searchedKinds(filter, 'filter', DECLARATIONS), 'prod')).toEqual(keys);
   });
 
-  it('leaves every partition possible where the namespace decides and is not known', () => {
+  it('matches every partition if routing depends on an unspecified namespace', () => {
     const keysOf = (filter: Filter) =>
       partitionKeysOf(searchedKinds(filter, 'filter', DECLARATIONS), null);
     expect(keysOf({ tenantId: 'acme' })).not.toBeNull();

@@ -35,8 +35,8 @@ const faultsOf = (changed: object): string[] => {
   return [];
 };
 
-describe('a kind that an application has written', () => {
-  it('is completed with its commands, events and place', () => {
+describe('a submitted kind declaration', () => {
+  it('gets derived commands, events and a partition key', () => {
     const read = readKind(pool, DECLARATIONS);
     expect(read).toMatchObject({
       partitionKey: 'kinds/gpu-pool/{namespace}/{region}',
@@ -57,7 +57,7 @@ describe('a kind that an application has written', () => {
     expect(Object.keys(read.events)).toContain('GpuPoolExpired');
   });
 
-  it('can have whole numbers in its key', () => {
+  it('can have integers in its key', () => {
     const read = readKind(
       { ...pool, fields: { pool: { type: 'integer', max: 9 } }, indexes: [], unique: [] },
       [],
@@ -75,7 +75,7 @@ describe('a kind that an application has written', () => {
     expect(recordKeyOf(read, { region: 'eu', pool: 7 })).toBe('eu/7');
   });
 
-  it('is listed by its plural, which no other query has', () => {
+  it('names its list query after its plural, which must be unique', () => {
     const policy = { ...pool, kind: 'policy', plural: 'policies' };
     expect(queryNames(readKind(policy, DECLARATIONS)).list).toBe('ListPolicies');
     expect(faultsOf({ plural: 'tenants' })).toEqual([
@@ -83,7 +83,7 @@ describe('a kind that an application has written', () => {
     ]);
   });
 
-  it('lies where its parent does', () => {
+  it('shares the partition of its parent', () => {
     const parent = { kind: 'tenant', by: ['region'], required: true };
     const read = readKind({ ...pool, parent }, DECLARATIONS);
     expect(read.partitionKey).toBe('tenants/{region}/resources');
@@ -128,7 +128,7 @@ describe('a kind that an application has written', () => {
     [{ together: ['pool'] }, 'together must be the fields that the key begins with: region, pool'],
     [{ parent: { kind: 'planet', by: ['region'] } }, 'parent.kind is not a known kind'],
     [{ parent: { kind: 'tenant', by: ['node'] } }, 'parent.by must be fields of the key'],
-  ])('is refused with %j', (changed, fault) => {
+  ])('is rejected with %j', (changed, fault) => {
     expect(faultsOf(changed).join('\n')).toContain(fault);
   });
 });

@@ -55,20 +55,21 @@ describe('a route is found', () => {
     expect(taken(routes, { path: '/a' })).toBe('high');
   });
 
-  it('is one route always: the smaller id when nothing else tells them apart', () => {
+  it('by the smaller id when nothing else distinguishes the routes', () => {
     const routes = [route('b', { headers: { one: '1' } }), route('a', { headers: { two: '2' } })];
     expect(taken(routes, { headers: { one: '1', two: '2' } })).toBe('a');
   });
 });
 
 describe('the weight of a route', () => {
-  it('is the sum of its targets, of which some may be off', () => {
+  it('is the sum of its target weights, some of which may be 0', () => {
     const targets = [0, 3, 1].map((weight) => ({ backend: `b${weight}`, weight }));
     expect(weightOf({ targets })).toBe(4);
   });
 });
 
-// Written from the words of the contract alone: every criterion filters the routes that are left.
+// Reference implementation of the documented precedence. Each criterion filters the remaining
+// routes.
 function reference(routes: readonly Route[], request: RouteRequest): string | null {
   const labelsOf = (host: string) => host.toLowerCase().split('.');
   const segments = (path: string) => path.split('/').filter((part) => part !== '');

@@ -11,7 +11,7 @@ const put = (route: typeof r1 | typeof r2) => event('RoutePut', { table: 'web', 
 const named = (routeId: string) => ({ table: 'web', routeId });
 
 describe('PutRoute', () => {
-  it('begins a table with its first route', () => {
+  it('creates the table with its first route', () => {
     table
       .given()
       .when('PutRoute', { ...named('r1'), match: { host: 'a.example.org' }, targets })
@@ -19,7 +19,7 @@ describe('PutRoute', () => {
       .thenRecord({ table: 'web', routes: [r1] });
   });
 
-  it('keeps matches in one form: lower case, no trailing slash', () => {
+  it('normalises matches to lower case without a trailing slash', () => {
     table
       .given()
       .when('PutRoute', {
@@ -45,14 +45,14 @@ describe('PutRoute', () => {
       .thenRecord({ table: 'web', routes: [r1, { ...r2, match: {}, priority: 7 }] });
   });
 
-  it('changes nothing when the route stands already', () => {
+  it('changes nothing if an identical route exists', () => {
     table
       .given(put(r1))
       .when('PutRoute', { ...named('r1'), match: { host: 'A.example.org' }, targets })
       .thenNothing();
   });
 
-  it('is refused when another route has the same match and priority', () => {
+  it('is rejected if another route has the same match and priority', () => {
     table
       .given(put(r2))
       .when('PutRoute', { ...named('r3'), match: { pathPrefix: '/v2/' }, targets })
@@ -66,7 +66,7 @@ describe('PutRoute', () => {
       .then(event('RoutePut', { table: 'web', ...r2, routeId: 'r3', priority: 1 }));
   });
 
-  it('is refused when all weights are 0', () => {
+  it('is rejected if all weights are 0', () => {
     table
       .given()
       .when('PutRoute', { ...named('r1'), match: {}, targets: [{ backend: 'b', weight: 0 }] })
@@ -75,7 +75,7 @@ describe('PutRoute', () => {
 });
 
 describe('RemoveRoute', () => {
-  it('removes one route, and with the last one the table', () => {
+  it('removes one route, and removes the table with its last route', () => {
     table
       .given(put(r1), put(r2))
       .when('RemoveRoute', named('r1'))
@@ -83,7 +83,7 @@ describe('RemoveRoute', () => {
     table.given(put(r1)).when('RemoveRoute', named('r1')).thenRecord(null);
   });
 
-  it('is refused for a route that is not there', () => {
+  it('is rejected for a route that does not exist', () => {
     table
       .given(put(r1), event('RouteRemoved', named('r1')))
       .when('RemoveRoute', named('r1'))

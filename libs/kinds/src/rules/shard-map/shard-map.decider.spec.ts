@@ -21,7 +21,7 @@ const halves = rangeMap(shard('a', '', 'm'), shard('b', 'm', ''));
 const given = () => shardMap.given(event('ShardMapCreated', halves));
 
 describe('CreateShardMap', () => {
-  it('takes shards in any order that cover the keyspace', () => {
+  it('accepts shards in any order if they cover the keyspace', () => {
     create(rangeMap(shard('b', 'm', ''), shard('a', '', 'm'))).thenRecord(halves);
     const hashed = hashMap(shard('a', 0, 7), shard('b', 7, HASH_END));
     create(hashed).thenRecord(hashed);
@@ -40,18 +40,18 @@ describe('CreateShardMap', () => {
     ['a hash gap', hashMap(shard('a', 0, 9), shard('b', 10, HASH_END))],
     ['a hash end too low', hashMap(shard('a', 0, HASH_END - 1))],
     ['bounds of the other keyspace', hashMap(shard('a', '', ''))],
-  ])('is refused with %s', (_what, data) => {
+  ])('is rejected with %s', (_what, data) => {
     create(data).thenRefused('RULE_VIOLATED', 'shards-cover-keyspace');
   });
 
-  it('is refused when an id is used twice', () => {
+  it('is rejected if a shard id is used twice', () => {
     create(rangeMap(shard('a', '', 'm'), shard('a', 'm', ''))).thenRefused(
       'RULE_VIOLATED',
       'shard-id-unique',
     );
   });
 
-  it('is refused for a map that is there, unless it is the same', () => {
+  it('is rejected for an existing map, unless the content is identical', () => {
     given()
       .when('CreateShardMap', halves as never)
       .thenNothing();
@@ -79,11 +79,11 @@ describe('SplitShard', () => {
     expect(value?.shards[2]).toMatchObject({ shardId: 'c', node: 'n9', replicas: ['n8'] });
   });
 
-  it.each(['m', 'a', '', 17])('is refused at %p, which is not inside', (at) => {
+  it.each(['m', 'a', '', 17])('is rejected at %p, which is outside the shard', (at) => {
     split(at).thenRefused('RULE_VIOLATED', 'split-inside-shard');
   });
 
-  it('is refused for unknown shards and taken ids', () => {
+  it('is rejected for unknown shards and for ids that are in use', () => {
     split('t', { shardId: 'z' }).thenRefused('NOT_FOUND', 'shard-exists');
     split('t', { newShardId: 'a' }).thenRefused('RULE_VIOLATED', 'shard-id-unique');
   });
@@ -98,7 +98,7 @@ describe('MergeShards', () => {
     merge('b', 'a').thenRecord(rangeMap(shard('b', '', '')));
   });
 
-  it('is refused for shards that are not neighbours', () => {
+  it('is rejected for shards that are not neighbours', () => {
     shardMap
       .given(
         event(
