@@ -47,14 +47,14 @@ const definitionsOf = (...projections: AnyProjection[]) =>
 const record = (value: object) =>
   recordOf({ kind: 'gpu-pool', key: 'eu/a', value: { region: 'eu', pool: 'a', ...value } });
 
-/** The rows of a record, by a projection. */
+/** Returns the rows that a projection produces for a record. */
 function rowsOf(projection: AnyProjection, value: object): unknown {
   const [definition] = definitionsOf(projection);
   return definition?.handler.rowsOf?.(record(value))[0]?.rows;
 }
 
-describe('a projection of an application', () => {
-  it('has a table whose columns are declared as fields are', () => {
+describe('a custom projection', () => {
+  it('has a table whose columns are declared like record fields', () => {
     const [sums, rows] = definitionsOf(perNode, nodes).map(({ tables }) => tables[0]);
     const columnsOf = (table: typeof sums) => table?.columns.map(({ name, type }) => [name, type]);
     expect(sums).toMatchObject({ writes: 'sum', revision: 3, keyColumns: 1, filters: ['node'] });
@@ -74,7 +74,7 @@ describe('a projection of an application', () => {
     ]);
   });
 
-  it('takes what the function gives, once for each key', () => {
+  it('stores the rows that its function returns, one per key', () => {
     const size = 2 ** 53 - 1;
     expect(rowsOf(perNode, { size, nodes: ['n1', 'n2'] })).toEqual([
       ['n1', 1, size],
@@ -93,7 +93,7 @@ describe('a projection of an application', () => {
     ]);
   });
 
-  it('gives the function a list also of a record that is older than the field', () => {
+  it('passes an empty list for a record that predates a list field', () => {
     expect(rowsOf(perNode, { size: 1 })).toEqual([]);
   });
 
@@ -108,28 +108,28 @@ describe('a projection of an application', () => {
     [
       'gives no list',
       () => ({ node: 'n1', gpus: 1 }),
-      'ROWS_UNFIT: the function must return a list',
+      "ROWS_UNFIT: the projection's from function must return a list of rows",
     ],
     ['gives NaN', () => [{ node: 'n1', gpus: Number.NaN }], 'ROWS_UNFIT: gpus must be'],
     ['gives half a GPU', () => [{ node: 'n1', gpus: 0.5 }], 'ROWS_UNFIT: gpus must be'],
     ['gives no node', () => [{ gpus: 1 }], 'ROWS_UNFIT: node is required'],
     ['gives too much', () => [{ node: 'n1', gpus: 1, gpu: 2 }], 'ROWS_UNFIT: gpu is not a known'],
-    ['gives a promise', async () => [], 'ROWS_UNFIT: the function must return a list'],
+    ['gives a promise', async () => [], "ROWS_UNFIT: the projection's from function must return a list of rows"],
     [
       'never ends',
       () => Array.from({ length: 1_001 }, () => ({ node: 'n1', gpus: 1 })),
       'ROWS_TOO_MANY: 1001',
     ],
-  ])('has no rows where the function %s', (_what, from, reason) => {
+  ])('fails if its function %s', (_what, from, reason) => {
     expect(() => rowsOf({ ...perNode, from: from as never }, {})).toThrow(reason);
   });
 
-  it('has no two rows of one record with the same key', () => {
+  it('fails if one record produces two rows with the same key', () => {
     const twice = { size: 1, nodes: ['n1', 'n1'] };
     expect(() => rowsOf(nodes, twice)).toThrow('ROWS_UNFIT: two rows have the key gpu-pool, prod');
   });
 
-  it('is refused with every fault of all of them', () => {
+  it('is rejected with the errors of all projections', () => {
     const faultsOf = (...wrong: object[]): string[] => {
       try {
         definitionsOf(...(wrong as AnyProjection[]));
@@ -154,17 +154,17 @@ describe('a projection of an application', () => {
       'gpus_per_node.version must be 1 or more',
       'gpus_per_node.from must be a function',
       'gpus_per_node.sum is not a known field; did you mean sums?',
-      'GpusPerNode.name must be small letters, digits and _, as node_load',
-      'gpus_per_node.of names gpu-pools, which is no kind of this program',
-      'gpus_per_node.key.load must be there in any case, as id, text, integer, boolean, time, enum',
-      'gpus_per_node.indexes.0 names gpus, which is no column to search by',
+      'GpusPerNode.name must consist of lower-case letters, digits and underscores, such as node_load',
+      'gpus_per_node.of names gpu-pools, which is not a built-in or custom kind of this server',
+      'gpus_per_node.key.load must not be optional, and must have one of the types id, text, integer, boolean, time, enum',
+      'gpus_per_node.indexes.0 names gpus, which is not in key or columns',
       'gpus_per_node.name is the name of another table',
-      'gpus_per_node.sums must be there, or columns, and not both',
-      'gpus_per_node.sums.node is in the key, too',
-      'gpus_per_node.sums.records is there in every row',
+      'gpus_per_node.sums or columns must be set, but not both',
+      'gpus_per_node.sums.node is already a key column',
+      'gpus_per_node.sums.records is a reserved column name',
       'gpu_pool.name is the name of another table',
-      'gpu_pool.columns.id is there in every row',
-      "history.name is a name of the service's",
+      'gpu_pool.columns.id is a reserved column name',
+      "history.name is a reserved name",
     ]);
   });
 });

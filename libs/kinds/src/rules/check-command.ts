@@ -11,15 +11,15 @@ import { isObject } from '@metad/foundation';
 import type { Routing } from './kind.js';
 import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
 
-/** The command that holds others; it belongs to no kind. */
+/** Name of the command that runs several commands atomically. It belongs to no kind. */
 export const BATCH = 'Batch';
 
-/** A command whose form has been checked, and what it means for its way through the service. */
+/** A validated command, with the partition that it goes to and its individual steps. */
 export interface CheckedCommand {
   readonly partition: number;
-  /** False for removals, which are admitted also over quota and on a nearly full disk. */
+  /** False for removals, which are accepted even over quota or when the disk is nearly full. */
   readonly grows: boolean;
-  /** One for a plain command, in order for a batch. */
+  /** The commands to run: one for a single command, or those of a batch in order. */
   readonly steps: readonly CheckedStep[];
 }
 
@@ -32,10 +32,10 @@ type Data = Readonly<Record<string, unknown>>;
 type PartitionOf = (routing: Routing) => number;
 
 /**
- * Checks the data of a command or a batch and finds its partition. Pure.
+ * Validates a command or a batch and finds its partition. Has no side effects.
  *
- * Throws INVALID_ARGUMENT with every faulty field, UNKNOWN_COMMAND, TOO_LARGE beyond
- * `batchCommandsMax`, and CROSS_PARTITION with the partition of every key.
+ * Throws INVALID_ARGUMENT with every invalid field, UNKNOWN_COMMAND, TOO_LARGE for a batch above
+ * `batchCommandsMax`, or CROSS_PARTITION with the partition of every key.
  */
 export function checkCommand(
   registry: KindRegistry,
@@ -50,7 +50,10 @@ export function checkCommand(
   return checkOne(registered, namespace, request, partitionOf);
 }
 
-/** The same for `SetRecord`, which no client can send. Throws UNKNOWN_KIND and INVALID_ARGUMENT. */
+/**
+ * Validates an internal `SetRecord` command, which clients cannot send, and finds its partition.
+ * Throws UNKNOWN_KIND or INVALID_ARGUMENT.
+ */
 export function checkSetRecord(
   registry: KindRegistry,
   namespace: string,
@@ -98,7 +101,7 @@ function checkBatch(
   });
   const partition = keys[0]?.partition ?? 0;
   if (keys.some((key) => key.partition !== partition)) {
-    const message = 'a batch lies in one partition; send one batch for each partition';
+    const message = 'the commands of this batch belong to different partitions; send one batch for each partition';
     throw new MetadError('CROSS_PARTITION', message, { keys });
   }
   const grows = checked.some(({ registered }) => registered.definition.grows);
@@ -111,7 +114,7 @@ function batchOf(request: { readonly data: Data; readonly expect?: unknown }): u
     unknownField(`data.${name}`, ['commands']),
   );
   if (request.expect !== undefined) {
-    faults.push({ field: 'expect', reason: 'belongs to each command of a batch' });
+    faults.push({ field: 'expect', reason: 'must be set on the individual commands, not on the batch' });
   }
   if (!Array.isArray(commands) || commands.length === 0) {
     faults.push({ field: 'data.commands', reason: 'must be a list of at least one command' });
@@ -144,7 +147,7 @@ function checkStep(
     throw unknownName('UNKNOWN_COMMAND', command, namesIn(registry), { at });
   }
   if (registered === null || registered.definition.report !== undefined) {
-    faults.push({ field: `${path}.command`, reason: 'is not a command that a batch can hold' });
+    faults.push({ field: `${path}.command`, reason: 'is not a command that is allowed in a batch' });
     return null;
   }
   faults.push(...expectationFaults(registered, expect, `${path}.expect`));
@@ -152,7 +155,7 @@ function checkStep(
   return { registered, data: data as Data };
 }
 
-/** Every fault of a command's data, by path from the request's root; at most 20. */
+/** Returns up to 20 validation errors in a command's data, with paths from the request's root. */
 function dataFaults({ definition }: RegisteredCommand, data: unknown, path: string): FieldFault[] {
   return definition.plain?.(data) === true ? [] : faultsOf(definition.schema, data, path);
 }

@@ -9,8 +9,9 @@ const isTrue = z.literal(true, 'can only be true').optional();
 const orNone = (schema: z.ZodType): z.ZodType => schema.nullable().optional();
 
 /**
- * What a command may `expect` of a record: the same by itself and inside a batch. What can never
- * hold is refused at the door, rather than as a conflict that nobody can resolve.
+ * Builds the schema of a command's `expect` conditions, which is the same inside a batch.
+ * Conditions that can never hold fail validation, instead of causing a conflict that no client
+ * could resolve.
  */
 export function expectationOf({
   fields,
@@ -30,6 +31,6 @@ export function expectationOf({
     const names = Object.keys(expect);
     if (names.length === 0) context.addIssue('must name at least one field');
     if (names.length < 2 || !('absent' in expect)) return;
-    context.addIssue({ code: 'custom', path: ['absent'], message: 'must stand alone' });
+    context.addIssue({ code: 'custom', path: ['absent'], message: 'cannot be combined with other conditions' });
   });
 }

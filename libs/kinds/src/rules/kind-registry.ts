@@ -9,7 +9,7 @@ export interface RegisteredCommand {
   readonly kind: KindDefinition;
 }
 
-/** All kinds of metadata this program knows. Refuses two kinds, commands or events of one name. */
+/** Looks up kinds and commands by name. Names of kinds, commands and events must be unique. */
 export class KindRegistry {
   private readonly byKind = new Map<string, KindDefinition>();
   private readonly byCommand = new Map<string, RegisteredCommand>();
@@ -17,14 +17,14 @@ export class KindRegistry {
   constructor(readonly kinds: readonly KindDefinition[]) {
     const events = new Set<string>();
     for (const kind of kinds) {
-      invariant(!this.byKind.has(kind.kind), 'every kind has a name of its own');
+      invariant(!this.byKind.has(kind.kind), 'kind names must be unique');
       this.byKind.set(kind.kind, kind);
       for (const definition of kind.commands) {
-        invariant(!this.byCommand.has(definition.name), 'every command has a name of its own');
+        invariant(!this.byCommand.has(definition.name), 'command names must be unique');
         this.byCommand.set(definition.name, { definition, kind });
       }
       for (const event of Object.keys(kind.declaration.events)) {
-        invariant(!events.has(event), 'every event has a name of its own');
+        invariant(!events.has(event), 'event names must be unique');
         events.add(event);
       }
     }
@@ -38,7 +38,7 @@ export class KindRegistry {
     return this.byCommand.get(name) ?? null;
   }
 
-  /** `SetRecord`, of the kind that its data name; no name of a command leads there. */
+  /** Returns the `SetRecord` command for the kind in `data`. `command()` never returns it. */
   setting(data: Value): RegisteredCommand | null {
     const kind = this.kind(data['kind'] as string);
     if (kind === null) return null;

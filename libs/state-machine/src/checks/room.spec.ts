@@ -15,21 +15,21 @@ const check =
   () =>
     room.check(namespace, { left, latest: { usedBytes: Infinity } }, () => grown);
 
-describe('a namespace that grows', () => {
-  it('may take everything while it is alone, and then what it leaves for others', () => {
+describe('the memory share of a namespace', () => {
+  it('is unlimited for the only namespace, and otherwise at most the free memory', () => {
     place('prod', 100);
     const { bytes } = log.machine.records.shareOf('prod');
     expect(bytes).toBe(log.machine.records.bytes.live);
     expect(check('prod', 0)).not.toThrow();
     place('test', 1);
     expect(check('prod', bytes)).not.toThrow();
-    expect(check('prod', bytes - 1)).toThrow(/prod take more of this node's memory/);
+    expect(check('prod', bytes - 1)).toThrow(/prod use more of this node's memory/);
     expect(check('prod', bytes - 1, 0)).not.toThrow();
     expect(check('test', bytes - 1)).not.toThrow();
     expect(check('new', 0)).not.toThrow();
   });
 
-  it('is counted once for each time that memory is measured', () => {
+  it('is computed once per memory measurement', () => {
     let counted = 0;
     const counting = new Room(() => {
       counted += 1;
@@ -37,7 +37,7 @@ describe('a namespace that grows', () => {
     });
     const [first, second] = [{ usedBytes: 2 }, { usedBytes: 2 }];
     for (const latest of [first, first, second]) {
-      expect(() => counting.check('prod', { left: 1, latest }, () => 1)).toThrow(/prod take more/);
+      expect(() => counting.check('prod', { left: 1, latest }, () => 1)).toThrow(/prod use more/);
     }
     counting.check('prod', { left: 2, latest: { usedBytes: 2 } }, () => 1);
     expect(counted).toBe(2);

@@ -2,7 +2,7 @@ import { invariant } from '@metad/foundation';
 
 const NEWLINE = 0x0a;
 
-/** Reads lines and runs of bytes from chunks that were cut anywhere. */
+/** Reads lines and byte ranges from a snapshot stream whose chunks may be split anywhere. */
 export class ImageReader {
   private readonly chunks: AsyncIterator<Uint8Array>;
   private held: Buffer = Buffer.alloc(0);
@@ -11,12 +11,12 @@ export class ImageReader {
     this.chunks = chunks[Symbol.asyncIterator]();
   }
 
-  /** The next line without its end. */
+  /** Returns the next line without its newline. */
   async line(): Promise<string> {
     let end = this.held.indexOf(NEWLINE);
     while (end < 0) {
       const searched = this.held.length;
-      invariant(await this.more(), 'an image ends with a whole line');
+      invariant(await this.more(), 'a snapshot must end with a complete line');
       end = this.held.indexOf(NEWLINE, searched);
     }
     const text = this.held.toString('utf8', 0, end);
@@ -26,7 +26,7 @@ export class ImageReader {
 
   async bytes(count: number): Promise<Buffer> {
     while (this.held.length < count) {
-      invariant(await this.more(), 'an image holds all its commands');
+      invariant(await this.more(), 'a snapshot must not end in the middle of its binary data');
     }
     const bytes = this.held.subarray(0, count);
     this.held = this.held.subarray(count);

@@ -15,23 +15,23 @@ import {
 
 const kindsMax = 200;
 
-/** What can be done with the kinds that applications bring. */
+/** A command that creates, changes or removes a dynamic kind. */
 export type KindCommand =
   | { readonly type: 'ApplyKind'; readonly written: Written }
   | { readonly type: 'RemoveKind'; readonly kind: string; readonly withRecords: boolean }
   | {
-      /** Every partition has said whether its records allow what the kind is to become. */
+      /** Ends a pending kind change once every partition has checked its records against it. */
       readonly type: 'SettleKind';
       readonly kind: string;
-      /** In which the change began. */
+      /** Generation of the kinds in which the pending change began. */
       readonly generation: number;
-      /** Null: it comes about. */
+      /** The reason why the change is rejected, or null if the change takes effect. */
       readonly refused: RefusedChange | null;
     };
 
 /**
- * The kinds after a command about them; the same object where it changes nothing. Throws why it is
- * refused. Pure.
+ * Returns the dynamic kinds after a kind command, or the same object if nothing changes. Throws if
+ * the command is rejected. Has no side effects.
  */
 export function decideKinds(state: AppliedKinds, command: KindCommand): KindsState {
   switch (command.type) {
@@ -58,7 +58,7 @@ function applyKind(state: AppliedKinds, { written }: CommandOf<'ApplyKind'>): Ki
   const { kind } = after;
   if (known === undefined) {
     if (state.applied.length >= kindsMax) {
-      const message = `there are ${kindsMax} applied kinds already; kindsMax is ${kindsMax}`;
+      const message = `cannot add a kind: the cluster already has ${kindsMax} dynamic kinds (kindsMax)`;
       throw new MetadError('TOO_LARGE', message, { limit: 'kindsMax', max: kindsMax });
     }
     return becomes(state, { kind, written, since: generation, generation });
@@ -74,14 +74,14 @@ function applyKind(state: AppliedKinds, { written }: CommandOf<'ApplyKind'>): Ki
     : becomes(state, { kind, written, since, generation });
 }
 
-/** What belongs to records that end by themselves would stay. */
+/** Rejects a TTL on a parent kind, because expiring a parent would orphan its child records. */
 function endingFaults(
   { kind, ttl }: KindDeclaration,
   others: readonly KindDeclaration[],
 ): readonly FieldFault[] {
   const child = others.find(({ parent }) => parent?.kind === kind);
   if (ttl === undefined || child === undefined) return [];
-  return [{ field: 'ttl', reason: `would end records to which those of ${child.kind} belong` }];
+  return [{ field: 'ttl', reason: `is not allowed, because this kind is the parent of ${child.kind}` }];
 }
 
 function removeKind(
@@ -92,14 +92,14 @@ function removeKind(
   if (known === undefined) {
     const names = state.applied.map((one) => one.kind);
     if (state.builtIn.kind(kind) === null) throw unknownName('UNKNOWN_KIND', kind, names);
-    const message = `${kind} is a kind of the program: it stays`;
+    const message = `cannot remove kind ${kind}: it is built into the server`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-was-applied', kind });
   }
   if (known.next === null && (known.withRecords ?? false) === withRecords) return state;
   mustRest(known);
   const child = state.registry.kinds.find(({ declaration }) => declaration.parent?.kind === kind);
   if (child !== undefined) {
-    const message = `${child.kind} belongs to ${kind}; remove ${child.kind} first`;
+    const message = `cannot remove kind ${kind}: it is the parent of ${child.kind}; remove ${child.kind} first`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-without-children' });
   }
   const { written, since } = known;
@@ -108,7 +108,7 @@ function removeKind(
   return becomes(state, withRecords ? { ...going, withRecords } : going);
 }
 
-/** Ends a change that was prepared: of the generation in which it began, and no other. */
+/** Commits or rejects a kind's pending change, but only if it began in the given generation. */
 function settleKind(
   state: KindsState,
   { kind, generation: begun, refused }: CommandOf<'SettleKind'>,
@@ -124,7 +124,7 @@ function settleKind(
 
 function mustRest({ kind, next }: AppliedKind): void {
   if (next === undefined) return;
-  const message = `another change of ${kind} is under way; wait until it is done`;
+  const message = `another change to kind ${kind} is in progress; wait until it has finished`;
   throw new MetadError('RULE_VIOLATED', message, { rule: 'one-change-at-a-time', kind });
 }
 

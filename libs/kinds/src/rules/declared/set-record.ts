@@ -6,19 +6,19 @@ import { keyFieldsOf, partitionKeyOf, recordKeyOf } from '../../index.js';
 import type { CommandDefinition, KindDefinition } from '../kind.js';
 
 /**
- * Makes a record exactly what it says, or takes it away, whatever steps would lead there. It is of
- * every kind, and comes through administration alone.
+ * Name of the command that overwrites or removes a record of any kind directly, bypassing the usual
+ * transitions. Only administrative operations can issue it.
  */
 export const SET_RECORD = 'SetRecord';
 
 export interface SetRecord extends Value {
   readonly kind: string;
   readonly id: string;
-  /** All that the record is to hold; null: there is to be none. */
+  /** The record's complete new data, or null to remove the record. */
   readonly data: Value | null;
 }
 
-/** `SetRecord` as a command of the kind that its data name. */
+/** Returns the definition of the `SetRecord` command for one kind. */
 export const settingOf = (
   kind: KindDefinition,
   { data: record }: SetRecord,
@@ -44,9 +44,9 @@ const schemaFor = madeOnce(({ declaration, form }: KindDefinition): z.ZodType =>
   return z.strictObject(shape).superRefine(({ id: said, data }, context) => {
     const fault = (path: string, message: string): void =>
       context.addIssue({ code: 'custom', path: [path], message });
-    if (keyFieldsOf(declaration, said) === null) fault('id', `is not ${idForm}`);
+    if (keyFieldsOf(declaration, said) === null) fault('id', `must have the form ${idForm}`);
     else if (data !== null && recordKeyOf(declaration, data as Value) !== said) {
-      fault('data', `is of another record than ${said}`);
+      fault('data', `must have key fields that match the id ${said}`);
     }
   });
 });

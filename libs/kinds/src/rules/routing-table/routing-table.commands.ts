@@ -10,7 +10,9 @@ const targetsMax = 64;
 const priorityMax = 1_000_000;
 const hostCharsMax = 253;
 
-/** ASCII only, so that lower case means the same on every engine. */
+/**
+ * Pattern for host names. It allows only ASCII, so that lower-casing is the same on every engine.
+ */
 const HOST = /^(\*\.)?[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*$/;
 const PATH = /^(\/|(\/[^/?#]+)+\/?)$/;
 const HEADER_NAME = /^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/;
@@ -19,14 +21,14 @@ const match = z.strictObject({
   host: z
     .string()
     .max(hostCharsMax)
-    .regex(HOST, 'must be a host name, or *. before one')
+    .regex(HOST, 'must be a host name, optionally prefixed with *.')
     .optional(),
   pathPrefix: text
     .regex(PATH, 'must begin with a slash and have neither empty segments nor ? or #')
     .optional(),
   headers: labels
     .refine((headers) => Object.keys(headers).every((name) => HEADER_NAME.test(name)), {
-      message: 'must have header names for names',
+      message: 'must contain only valid HTTP header names',
     })
     .refine((headers) => distinctLower(Object.keys(headers)), {
       message: 'must not name a header twice in different case',
@@ -48,7 +50,7 @@ const route = {
   priority: z.int().min(-priorityMax).max(priorityMax).optional(),
 };
 const putRoute = z.strictObject({ table: id, ...route });
-/** A table with all of its routes. */
+/** Schema of a whole routing table with all its routes. */
 export const wholeTable = z.strictObject({
   table: id,
   routes: z
