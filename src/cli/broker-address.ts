@@ -14,7 +14,7 @@ import { CannotConnect } from './errors.js';
 
 export interface BrokerAddress {
   readonly servers: readonly string[];
-  /** Paths of files. */
+  /** Path of the NATS credentials file. The NKey and TLS options below are also file paths. */
   readonly creds?: string;
   readonly nkey?: string;
   readonly tlsCa?: string;
@@ -23,11 +23,13 @@ export interface BrokerAddress {
   readonly user?: string;
   readonly password?: string;
   readonly token?: string;
-  /** Where the broker lets this user be answered; default `_INBOX`. */
+  /** Prefix of the reply subjects that the broker permits for this user. Defaults to `_INBOX`. */
   readonly inboxPrefix?: string;
 }
 
-/** The broker at `urls`, with commas, and how to get in there; what is empty is left out. */
+/**
+ * Builds a broker address from comma-separated URLs and credentials, omitting empty credentials.
+ */
 export function brokerAt(
   urls: string,
   access: { readonly [N in keyof Omit<BrokerAddress, 'servers'>]: string | undefined },
@@ -36,7 +38,10 @@ export function brokerAt(
   return { servers: brokerUrls(urls), ...Object.fromEntries(given) };
 }
 
-/** The same, by what NATS_CREDS, NATS_NKEY, NATS_TLS_… and NATS_INBOX_PREFIX say. */
+/**
+ * Builds a broker address with the credentials in the environment variables NATS_CREDS, NATS_NKEY,
+ * NATS_TLS_* and NATS_INBOX_PREFIX.
+ */
 export const brokerOf = (urls: string, env: NodeJS.ProcessEnv): BrokerAddress =>
   brokerAt(urls, {
     creds: env['NATS_CREDS'],
@@ -47,14 +52,17 @@ export const brokerOf = (urls: string, env: NodeJS.ProcessEnv): BrokerAddress =>
     inboxPrefix: env['NATS_INBOX_PREFIX'],
   });
 
-/** Throws CannotConnect; after the first success it reconnects for ever. */
+/**
+ * Connects to NATS, or throws `CannotConnect`. Once established, the connection reconnects
+ * indefinitely.
+ */
 export async function connectBroker(address: BrokerAddress, name: string): Promise<NatsConnection> {
   const { creds, nkey, user, password, token, tlsCa, tlsCert, tlsKey } = address;
   const options: NodeConnectionOptions = {
     ...brokerLogin(address.servers),
     name,
     maxReconnectAttempts: -1,
-    timeout: 5_000, // For the greeting: a server may go away in it.
+    timeout: 5_000, // Limits the handshake, during which a server may stop responding.
     reconnectTimeWait: 250,
     noAsyncTraces: true,
   };
@@ -77,7 +85,7 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
   }
 }
 
-/** The seed alone: editors end a file with a newline. */
+/** Strips whitespace from an NKey seed, because editors end a file with a newline. */
 const trimmed = (text: Uint8Array): Uint8Array => Buffer.from(Buffer.from(text).toString().trim());
 
 function authenticatorOf(file: string, make: (text: Uint8Array) => Authenticator): Authenticator {

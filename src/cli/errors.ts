@@ -1,6 +1,6 @@
 import { MetadError } from '@metad/contract';
 
-/** What a script may conclude from metactl's exit code. Part of the public contract. */
+/** Exit codes of metactl. Scripts depend on them, so they must not change. */
 export const EXIT = {
   done: 0,
   usage: 1,
@@ -14,22 +14,24 @@ export const EXIT = {
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-/** An error that knows what a script is to conclude from it. */
+/** Base class of errors that determine the exit code of metactl. */
 export abstract class CliError extends Error {
   abstract readonly exitCode: ExitCode;
 }
 
-/** The user asked for something that cannot be meant; `message` says what to write instead. */
+/** The command line or its input is invalid. The message explains how to correct it. */
 export class UsageError extends CliError {
   readonly exitCode = EXIT.usage;
 }
 
-/** The broker cannot be reached, or turned us away. Nothing was sent. */
+/** The broker is unreachable or rejected the connection. No request was sent. */
 export class CannotConnect extends CliError {
   readonly exitCode = EXIT.cannotConnect;
 }
 
-/** Nobody serves this subject: NATS says so at once. Nothing was delivered. */
+/**
+ * The request was not delivered, usually because NATS reported that the subject has no subscriber.
+ */
 export class NobodyAnswers extends CliError {
   readonly exitCode = EXIT.cannotConnect;
 }
@@ -39,7 +41,7 @@ export class NotPermitted extends CliError {
   readonly exitCode = EXIT.notAllowed;
 }
 
-/** No answer in time: what was asked may or may not have happened. */
+/** The request timed out, so the operation may or may not have taken effect. */
 export class NoAnswer extends CliError {
   readonly exitCode = EXIT.serverFault;
 }
@@ -49,21 +51,24 @@ export class OutcomeUnknown extends CliError {
   readonly exitCode = EXIT.outcomeUnknown;
 }
 
-/** The service refused what it was given; the message says where that was written. */
+/** The input was rejected. For a declaration file, the message gives the location of each error. */
 export class Refused extends CliError {
   readonly exitCode = EXIT.rejected;
 }
 
-/** A check that found something wrong, already printed. */
+/** A check found a problem. The details have already been printed. */
 export class Degraded extends CliError {
   readonly exitCode = EXIT.degraded;
 }
 
-/** Whether asking again may help: leadership moves, or the node that was asked goes. */
+/** True if a retry may succeed, for example after a leader change or a timeout. */
 export const isPassing = (error: unknown): boolean =>
   error instanceof MetadError ? error.toBody().error.retryable : error instanceof NoAnswer;
 
-/** A refusal that the same request would get again. */
+/**
+ * True if the error is a permanent rejection of this request, so a retry would fail in the same
+ * way.
+ */
 export function isFinal(error: unknown): error is MetadError {
   if (!(error instanceof MetadError)) return false;
   if (error.code === 'UNAUTHENTICATED' || error.code === 'FORBIDDEN') return false;

@@ -11,15 +11,16 @@ import { gather } from '../config/sources.js';
 import { systemClock } from '@metad/client';
 import { Progress } from './metactl/output/progress.js';
 
-/** What `metad restore` is told. */
+/** Options of `metad restore`, parsed from its arguments and environment. */
 type WantedRestore = Pick<
   RestoreOptions,
   'backup' | 'secret' | 'moment' | 'directory' | 'node' | 'expected' | 'cluster'
 >;
 
 /**
- * `<backup> [--at <time>]`, then settings as a node reads them; METAD_BACKUP and its secret as
- * metactl does. Throws `UnknownFlagError` and `ConfigurationError`.
+ * Parses the arguments of `metad restore`: `<backup> [--at <time>]`, followed by node settings.
+ * Reads METAD_BACKUP and METAD_BACKUP_SECRET as metactl does. Throws `UnknownFlagError` or
+ * `ConfigurationError`.
  */
 export function restoreFlags(args: readonly string[], process: NodeJS.ProcessEnv): WantedRestore {
   const flags = [...args];
@@ -27,14 +28,14 @@ export function restoreFlags(args: readonly string[], process: NodeJS.ProcessEnv
   const backup = named ?? process['METAD_BACKUP'] ?? '';
   if (backup === '') {
     throw new UnknownFlagError(
-      'which backup? metad restore <backup> --node …, or set METAD_BACKUP',
+      'no backup location was given: run metad restore <backup> --node …, or set METAD_BACKUP',
     );
   }
   const at = flags.indexOf('--at');
   const time = at < 0 ? null : (flags.splice(at, 2)[1] ?? '');
   const moment = time === null ? null : parseIsoTime(time);
   if (time !== null && moment === null) {
-    throw new UnknownFlagError('--at needs a time with its zone, such as 2026-12-22T12:00:00Z');
+    throw new UnknownFlagError('--at requires a time with a time zone, such as 2026-12-22T12:00:00Z');
   }
   const { environment } = gather(flags, process);
   const { node, members, dataDir } = readPlace(environment);
@@ -49,7 +50,7 @@ export function restoreFlags(args: readonly string[], process: NodeJS.ProcessEnv
   };
 }
 
-/** Restores, and says what became of it. */
+/** Restores a backup and returns whether it succeeded, with the message to print. */
 export async function restoreBackup(
   wanted: WantedRestore,
   program: ProgramKinds,

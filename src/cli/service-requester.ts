@@ -15,15 +15,18 @@ import { connectBroker, type BrokerAddress } from './broker-address.js';
 import { NoAnswer, NobodyAnswers, NotPermitted } from './errors.js';
 
 /**
- * JSON requests over NATS, one attempt each. A service error becomes a `MetadError`; everything
- * else says what is known.
+ * Sends JSON requests over NATS without retries. An error reply is thrown as a `MetadError`; other
+ * errors state whether the request was delivered.
  */
 export interface Requester {
   request(subject: string, body: unknown, timeoutMs: number): Promise<unknown>;
   close(): Promise<void>;
 }
 
-/** The command line's requester: the client library's wire, with errors for people. */
+/**
+ * Sends metactl's requests through the client library's NATS transport and converts failures into
+ * CLI errors.
+ */
 export class ServiceRequester implements Requester {
   private readonly wire: NatsRequester;
   private readonly clients: MetadClient[] = [];
@@ -42,17 +45,20 @@ export class ServiceRequester implements Requester {
       restored: () => undefined,
       refused: (subject) => this.wire.refuse(subject),
     });
-    void follower.follow(); // Ends with the connection.
+    void follower.follow(); // The follower stops when the connection closes.
   }
 
-  /** Throws CannotConnect. `name` is what the broker shows of this connection. */
+  /**
+   * Connects to the broker, or throws `CannotConnect`. `name` is the connection name that the
+   * broker displays.
+   */
   static async open(address: BrokerAddress, name: string): Promise<ServiceRequester> {
     return new ServiceRequester(await connectBroker(address, name), address.inboxPrefix);
   }
 
   /**
-   * Throws MetadError, NobodyAnswers, NoAnswer, NotPermitted. `namespace`: which it is about, if it
-   * is about one.
+   * Sends one request. `namespace` is the namespace that it applies to, if any. Throws
+   * `MetadError`, `NoRespondersError`, `CliTimeoutError` or `NotPermitted`.
    */
   async request(
     subject: string,
@@ -68,8 +74,8 @@ export class ServiceRequester implements Requester {
   }
 
   /**
-   * The client library over the same connection, for what takes more than a request. Ends with the
-   * requester. Asks any node unless `options` say otherwise: an operator may not reach leaders.
+   * Creates a `MetadClient` that shares this connection and closes with it. By default it sends to
+   * any node, because an operator may lack permission for the leaders' subjects.
    */
   async client(
     namespace: string,
@@ -95,13 +101,16 @@ export class ServiceRequester implements Requester {
   }
 }
 
-/** For the audit and for history: who says to have asked. */
+/**
+ * Returns `user@host` for this process, which the audit log and history record as the claimed
+ * actor.
+ */
 export function whoRuns(): string {
   const printable = (text: string): string => text.replace(/[^\x21-\x7e]/g, '_').slice(0, 100);
   try {
     return `${printable(userInfo().username)}@${printable(hostname())}`;
   } catch {
-    return `unknown@${printable(hostname())}`; // A user id without a name.
+    return `unknown@${printable(hostname())}`; // The user id has no name on this system.
   }
 }
 
@@ -111,13 +120,13 @@ function unanswered(
   timeoutMs: number,
 ): Error {
   if (outcome.kind === 'timeout') {
-    return new NoAnswer(`no answer on ${subject} within ${timeoutMs} ms`);
+    return new NoAnswer(`no reply on ${subject} within ${timeoutMs} ms`);
   }
   if (outcome.reason === 'forbidden') {
-    return new NotPermitted(`the broker does not permit ${subject}`);
+    return new NotPermitted(`the broker does not permit this user to publish to ${subject}`);
   }
   if (outcome.reason === 'nobody') {
-    return new NobodyAnswers(`nobody answers on ${subject}: is a node running there?`);
+    return new NobodyAnswers(`no node is listening on ${subject}: check that a node is running`);
   }
   return new NobodyAnswers(`the request on ${subject} was not sent (${outcome.reason})`);
 }

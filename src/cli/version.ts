@@ -1,6 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 
-/** Of the package that this file is part of, wherever in it a build has put it. */
+/**
+ * Returns the version in the nearest package.json above this file, wherever the build has placed
+ * the file.
+ */
 export function versionOfPackage(): string {
   let folder = new URL('.', import.meta.url);
   while (!existsSync(new URL('package.json', folder)) && folder.pathname !== '/') {

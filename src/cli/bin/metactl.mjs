@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** The operator's command line. */
+/** Entry point of `metactl`, the command-line tool for operators. */
 import { run } from './run.mjs';
 
 await run('src/cli/metactl/main.js', 'if missing');

@@ -1,5 +1,8 @@
 #!/usr/bin/env -S node --max-semi-space-size=16 --min-semi-space-size=4 --initial-old-space-size=64 --heap-growing-percent=100
-/** `metad start` runs a whole cluster on this machine; the program of a node does all else. */
+/**
+ * Entry point of `metad`. `metad start` runs the launcher of a local cluster; all other subcommands
+ * run the server binary.
+ */
 import { run } from './run.mjs';
 
 if (process.argv[2] === 'start') {

@@ -1,7 +1,7 @@
 /**
- * Installs and builds what is missing, so that one command is enough on a machine with only Node.
- * Runs before anything is installed: plain JavaScript, no dependencies. Quick when nothing is to
- * do.
+ * Installs dependencies and builds the project if necessary, so that one command is enough on a
+ * machine that has only Node.js. This script runs before anything is installed, so it is plain
+ * JavaScript without dependencies. It returns quickly if the build is up to date.
  */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -36,13 +36,13 @@ const SETTINGS = [
  */
 export const NESTED_INSTALL = 'METAD_NESTED_INSTALL';
 
-/** The folder of the whole project, seen from this file. */
+/** Root directory of the project, resolved relative to this file. */
 export const projectRoot = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** Makes the project runnable. Throws an error that says what failed. */
+/** Installs and builds the project if necessary. Throws an error that names the failed step. */
 export function prepare(root = projectRoot) {
   if (isInstalled(root) && isBuilt(root)) return;
-  alone(root, () => {
+  withLock(root, () => {
     if (!isInstalled(root)) install(root);
     if (isBuilt(root)) return;
     const wanted = fingerprint(root);
@@ -58,12 +58,14 @@ function isBuilt(root) {
   return existsSync(stamp) && readFileSync(stamp, 'utf8') === fingerprint(root);
 }
 
-/** Two that install at once would delete each other's files: the second one waits. */
-function alone(root, work) {
+/**
+ * Runs `work` under a lock, because two concurrent installations would delete each other's files.
+ */
+function withLock(root, work) {
   const name = createHash('sha256').update(root).digest('hex').slice(0, 16);
   const claim = join(tmpdir(), `metad-prepare-${name}`);
-  for (let waits = 0; !isClaimed(claim); waits += 1) {
-    if (waits === 0) say(`another process installs or builds (else remove ${claim}): waiting`);
+  for (let waits = 0; !tryLock(claim); waits += 1) {
+    if (waits === 0) say(`waiting for another process to install or build (if there is none, remove ${claim})`);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 250);
   }
   try {
@@ -73,8 +75,11 @@ function alone(root, work) {
   }
 }
 
-/** A claim whose process is gone is taken over. */
-function isClaimed(claim) {
+/**
+ * Tries to take the lock file. Removes a stale lock whose process has exited, so that the next
+ * attempt succeeds.
+ */
+function tryLock(claim) {
   try {
     symlinkSync(String(process.pid), claim);
     return true;
@@ -89,7 +94,10 @@ function isClaimed(claim) {
   return false;
 }
 
-/** Every package that package.json names is there in the version that the lock file names. */
+/**
+ * True if every dependency in package.json is installed in the version that the lock file
+ * specifies.
+ */
 export function isInstalled(root) {
   const wanted = readJson(join(root, 'package.json'));
   const locked = readJson(join(root, 'package-lock.json'))?.packages ?? {};
@@ -101,7 +109,7 @@ export function isInstalled(root) {
   });
 }
 
-/** Changes whenever a source file is added, removed or written. */
+/** Returns a hash that changes whenever a source file is added, removed or modified. */
 export function fingerprint(root) {
   const hash = createHash('sha256');
   for (const name of SETTINGS) visit(join(root, name), hash);
@@ -109,7 +117,10 @@ export function fingerprint(root) {
   return hash.digest('hex');
 }
 
-/** Texts, results of measurements and packages that were made lie beside what is built. */
+/**
+ * Excludes Markdown files, benchmark results and built packages, which are stored among the
+ * sources.
+ */
 const isSource = (name) => !['results', 'dist'].includes(name) && !name.endsWith('.md');
 
 function visit(path, hash) {
@@ -125,10 +136,10 @@ function visit(path, hash) {
 function install(root) {
   const modules = lstatSync(join(root, 'node_modules'), { throwIfNoEntry: false });
   if (modules?.isSymbolicLink()) {
-    throw new Error('node_modules is a link and lacks packages: install where it points to');
+    throw new Error('node_modules is a symbolic link and some packages are missing: install them in the directory that it points to');
   }
   say('installing dependencies (once)');
-  // A lock file that does not fit this machine's npm is no reason to give up.
+  // Fall back to `npm install` if the local npm version cannot use the lock file.
   const flags = [
     '--include=dev',
     '--include=optional',
@@ -139,7 +150,7 @@ function install(root) {
   if (npm(root, ['ci', ...flags])) return;
   say('npm ci failed, trying npm install');
   if (!npm(root, ['install', '--no-save', ...flags])) {
-    throw new Error('dependencies could not be installed: see the messages of npm above');
+    throw new Error('failed to install the dependencies: see the npm output above');
   }
 }
 

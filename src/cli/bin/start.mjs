@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** `npm start`: a whole cluster on this machine. */
+/** Entry point of `npm start`, which runs a complete cluster on the local machine. */
 import { run } from './run.mjs';
 
 await run('tools/dev-cluster/launcher/main.js', 'always');

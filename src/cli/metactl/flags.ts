@@ -1,21 +1,27 @@
 import { readByteSize } from '@metad/foundation';
 import { UsageError } from '../errors.js';
 
-/** One flag of a verb. Its long name follows from its name in the code: `maxLag` → `--max-lag`. */
+/**
+ * A flag of a subcommand. Its long name is derived from its property name: `maxLag` becomes
+ * `--max-lag`.
+ */
 export interface Flag<T> {
   readonly about: string;
-  /** `<ms>`; a switch has none. */
+  /** Placeholder for the flag's value in the help, such as `<ms>`. Boolean flags have none. */
   readonly value?: string;
-  /** One letter. */
+  /** One-letter alias of the flag. */
   readonly short?: string;
   readonly isRequired?: true;
-  /** Throws `UsageError`. `before` is what the same flag has given already. */
+  /**
+   * Parses the flag's value, or throws `UsageError`. If the flag is repeated, `before` is its value
+   * so far.
+   */
   read(text: string, flag: string, before?: T): T;
 }
 
 export type Flags = Readonly<Record<string, Flag<unknown>>>;
 
-/** What was given on the command line. */
+/** Parsed values of the flags that were given on the command line. */
 export type ValuesOf<F extends Flags> = {
   readonly [N in keyof F]?: F[N] extends Flag<infer T> ? T : never;
 };
@@ -29,7 +35,7 @@ export const text = (value: string, about: string, short?: string): Flag<string>
 
 export const toggle = (about: string): Flag<true> => ({ about, read: () => true });
 
-/** May be repeated, and takes several values at once. */
+/** Defines a string flag that can be repeated and can take several values at once. */
 export const texts = (value: string, about: string): Flag<readonly string[]> => ({
   value,
   about,
@@ -68,7 +74,7 @@ export const oneOf = <const T extends string>(
   },
 });
 
-/** Throws `UsageError`, which names the flag or argument. */
+/** Parses an integer within a range. Throws a `UsageError` that names the flag or argument. */
 export function wholeNumber(name: string, given: string, min: number, max: number): number {
   const value = /^\d+$/.test(given) ? Number(given) : Number.NaN;
   if (value >= min && value <= max) return value;

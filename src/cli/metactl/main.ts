@@ -1,6 +1,6 @@
 import { metactl } from './metactl.js';
 
-/** A reader that has seen enough (`metactl … | head`) is no fault of ours. */
+/** A closed pipe, as in `metactl … | head`, is not an error. */
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit(0);
   throw error;

@@ -1,7 +1,12 @@
 import { CommanderError, type Command } from 'commander';
 import { program } from './program.js';
 
-/** Does what the command line of this process asks for, and sets its exit code. */
+/**
+ * Runs metactl with the arguments of this process and sets the exit code.
+ *
+ * `words.ts` lists the subcommands. Results go to stdout; notes, progress and errors go to stderr.
+ * The exit codes in `errors.ts` are part of the public interface.
+ */
 export async function metactl(): Promise<void> {
   const [first, ...rest] = process.argv.slice(2);
   const words = first === 'help' ? [...rest, '--help'] : process.argv.slice(2);
@@ -9,7 +14,7 @@ export async function metactl(): Promise<void> {
   try {
     await root.parseAsync(isKnown(root, words) ? words : words.filter(isNoFlag), { from: 'user' });
   } catch (error) {
-    // Commander has said what is wrong with the words.
+    // Commander has already printed the usage error.
     if (error instanceof CommanderError) process.exitCode = error.exitCode;
     else (await import('./output/error-text.js')).refuse(error);
   }
@@ -17,7 +22,10 @@ export async function metactl(): Promise<void> {
 
 const isNoFlag = (word: string): boolean => !word.startsWith('-');
 
-/** Of a word that does not exist there is no help: without its flags it is refused. */
+/**
+ * True unless the arguments name an unknown subcommand. The caller then drops the flags, so that
+ * `--help` cannot hide the error.
+ */
 function isKnown({ commands }: Command, [word = '-', ...rest]: readonly string[]): boolean {
   if (commands.length === 0 || !isNoFlag(word)) return true;
   const next = commands.find((command) => command.name() === word);

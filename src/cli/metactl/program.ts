@@ -4,28 +4,28 @@ import type { Action } from './action.js';
 import type { Flag } from './flags.js';
 import { WORDS, type Word } from './words.js';
 
-/** What loads the action of a verb, until that has been done. */
+/** Loader functions of the subcommands that have not been loaded yet. */
 const loaders = new WeakMap<Command, () => Promise<Action>>();
 
 /**
- * All of metactl's words. What a verb does is loaded when that verb is asked for, and so are its
- * flags: `metactl --help` loads none.
+ * Builds the Commander program for metactl. The code and flags of a subcommand are loaded only when
+ * it is invoked, so `metactl --help` loads none of them.
  */
 export function program(): Command {
   const root = new Command('metactl')
-    .description('The command line of metad')
-    .version(versionOfPackage(), '-V, --version', 'the version of metactl')
-    .showHelpAfterError('All words: metactl --help')
+    .description('Command-line client and administration tool for metad')
+    .version(versionOfPackage(), '-V, --version', 'print the version of metactl')
+    .showHelpAfterError('Run metactl --help to list all commands')
     .exitOverride()
     .configureOutput({ outputError: (text, write) => write(text.replace(/^error/, 'metactl')) });
   addAll(root, WORDS);
   root
     .command('version')
-    .description('the same as --version')
+    .description('print the version of metactl')
     .action(() => void process.stdout.write(`${versionOfPackage()}\n`));
   root
     .command('completion <shell>')
-    .description('a script for bash, zsh or fish: source <(metactl completion bash)')
+    .description('print a completion script for bash, zsh or fish: source <(metactl completion bash)')
     .action(async (shell: string) => {
       if (shell === 'kinds') {
         await (await import('./kinds/kind-names.js')).printKindNames();
@@ -48,23 +48,23 @@ function addAll(parent: Command, words: readonly Word[]): void {
     }
     loaders.set(command, (next as (() => Promise<Action>) | undefined) ?? serviceVerb(command));
     const path = [parent.parent === null ? '' : `${parent.name()} `, command.name()].join('');
-    command.showHelpAfterError(`What it takes: metactl ${path} --help`);
+    command.showHelpAfterError(`For usage, run metactl ${path} --help`);
   }
   const names = parent.commands.map((command) => command.name());
   if (parent.parent !== null) {
-    parent.showHelpAfterError(`metactl ${parent.name()}: one of ${names.join(', ')}`);
+    parent.showHelpAfterError(`metactl ${parent.name()}: expected one of ${names.join(', ')}`);
   }
   parent.hook('preSubcommand', (_parent, command) => equip(command));
 }
 
-/** What the service does by itself needs no code here. */
+/** Returns the loader of a subcommand that only forwards its arguments to the admin API. */
 const serviceVerb = (command: Command) => async (): Promise<Action> => {
   const { verbOf } = await import('./cluster/admin.js');
   const names = command.registeredArguments.map((argument) => argument.name());
   return verbOf(command.parent?.name() ?? '', command.name(), names);
 };
 
-/** Gives a verb its flags, and what it does. */
+/** Loads a subcommand and registers its flags and handler. */
 async function equip(verb: Command): Promise<void> {
   const load = loaders.get(verb);
   if (load === undefined) return;
@@ -74,7 +74,7 @@ async function equip(verb: Command): Promise<void> {
   verb.action(() => run(verb.args, verb.opts()));
 }
 
-/** For what shows every flag of every verb. */
+/** Loads all subcommands, for output that lists every flag, such as completion scripts. */
 export async function equipAll(command: Command): Promise<void> {
   await equip(command);
   for (const each of command.commands) await equipAll(each);
@@ -84,7 +84,7 @@ function optionOf(name: string, flag: Flag<unknown>): Option {
   const long = `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
   const short = flag.short === undefined ? '' : `-${flag.short}, `;
   const option = new Option(`${short}${long} ${flag.value ?? ''}`.trimEnd(), flag.about);
-  option.negate = false; // `--no-activate` is a switch like any other.
+  option.negate = false; // Treat `--no-activate` as an ordinary boolean flag, not as a negation.
   if (flag.value === undefined) return option;
   option.makeOptionMandatory(flag.isRequired === true);
   return option.argParser((given, before: unknown) => flag.read(given, long, before));

@@ -1,8 +1,8 @@
 import type { Action } from './action.js';
 
 /**
- * A verb with its arguments, or a noun with its verbs. A verb that names no action is the
- * service's own: its arguments are the fields of the request.
+ * A subcommand with its arguments, or a group of subcommands. A subcommand without an action is
+ * forwarded to the admin API, with its arguments as the fields of the request.
  */
 export type Word = readonly [
   words: string,
@@ -10,7 +10,7 @@ export type Word = readonly [
   next?: (() => Promise<Action>) | readonly Word[],
 ];
 
-/** An action that is loaded when its verb is asked for. */
+/** Returns a loader that imports a subcommand's action when the subcommand is invoked. */
 const from =
   <Name extends string>(file: () => Promise<Readonly<Record<Name, Action>>>, name: Name) =>
   async (): Promise<Action> =>
@@ -31,237 +31,237 @@ const applying = () => import('./kinds/apply.js');
 const backup = () => import('./cluster/backup.js');
 const recover = () => import('./cluster/recover.js');
 
-/** What names a record also where it may be gone. */
-const ID = 'its whole id: <tenant>/<resource>, <service>/<instance>, <map> …';
+/** Help text for the id argument, which also identifies records that have been deleted. */
+const ID = 'its full id, such as <tenant>/<resource>, <service>/<instance> or <map>';
 
-/** What metactl understands, in the order in which its help shows it. */
+/** The subcommands of metactl, in the order in which the help lists them. */
 export const WORDS: readonly Word[] = [
   [
     'cmd <Command>',
-    'send a command and wait for its outcome; retried with the same id until it is known',
-    from(() => import('./sending/cmd.js'), 'cmd'),
+    'send a command and wait for its outcome, retrying with the same command id',
+    from(() => import('./sending/cmd.js'), 'runCommand'),
   ],
-  ['get <kind> <id>', `one record, by ${ID}`, from(reading, 'get')],
-  ['list <kind>', 'records, by the fields that are indexed', from(reading, 'list')],
-  ['resolve <shard|route> <map> [key]', 'where a key goes', from(reading, 'resolve')],
-  ['history <kind> <id>', `every change of a record, by ${ID}`, from(reading, 'history')],
-  ['as-of <kind> <id>', `a record as it was then, by ${ID}`, from(reading, 'asOf')],
-  ['query <Query>', 'any query by its name', from(reading, 'query')],
-  ['watch', 'print changes as they are committed', from(watching, 'watch')],
+  ['get <kind> <id>', `print a record by ${ID}`, from(reading, 'getRecord')],
+  ['list <kind>', 'list the records of a kind, optionally filtered by indexed fields', from(reading, 'listRecords')],
+  ['resolve <shard|route> <map> [key]', 'look up the shard of a key or the route of a request', from(reading, 'resolveShardOrRoute')],
+  ['history <kind> <id>', `list the changes of a record by ${ID}`, from(reading, 'showRecordHistory')],
+  ['as-of <kind> <id>', `print a past state of a record by ${ID}`, from(reading, 'getRecordAsOf')],
+  ['query <Query>', 'run any query by name', from(reading, 'runQuery')],
+  ['watch', 'print changes as they are committed', from(watching, 'watchChanges')],
   [
     'undo',
-    'change records back to what they were; shows it only, unless told to --apply it',
-    from(() => import('./records/undo.js'), 'undo'),
+    'revert records to an earlier state; shows a preview unless --apply is given',
+    from(() => import('./records/undo.js'), 'undoChanges'),
   ],
   [
     'import <file>',
-    'send every command of a file (- for stdin), in order per record; resumable',
+    'send the commands in a file (- for stdin), in order per record; can be resumed',
     from(() => import('./import/import.js'), 'importFile'),
   ],
   [
     'mirror <etcd|consul> <url>',
-    'keep records equal to the keys of another store, until you switch over',
-    from(() => import('./import/mirror.js'), 'mirror'),
+    'copy keys from etcd or Consul into records and keep them in sync until you switch over',
+    from(() => import('./import/mirror.js'), 'mirrorStore'),
   ],
   [
     'export [kinds...]',
-    'write records (NDJSON or CSV), or the commands that would make them again',
+    'export records as NDJSON or CSV, or as commands that recreate them',
     from(() => import('./records/export.js'), 'exportRecords'),
   ],
   [
     'kind',
-    'kinds of record, also those that applications bring',
+    'manage record kinds',
     [
-      ['list', 'every kind of the cluster', from(kinds, 'list')],
-      ['show <kind>', 'its declaration, as it was written', from(kinds, 'show')],
+      ['list', 'list all kinds in the cluster', from(kinds, 'listKinds')],
+      ['show <kind>', 'print the declaration of a kind', from(kinds, 'showKind')],
       [
         'apply',
-        'bring kinds into force, or change them, while all goes on',
-        from(applying, 'apply'),
+        'create or change kinds without downtime',
+        from(applying, 'applyKinds'),
       ],
-      ['diff', 'what apply would change; exit code 7: something', from(applying, 'diff')],
-      ['remove <kind>', 'take an applied kind away', from(kinds, 'remove')],
+      ['diff', 'show what apply would change; exits with code 7 if there are differences', from(applying, 'diffKinds')],
+      ['remove <kind>', 'remove a kind that was created with kind apply', from(kinds, 'removeKind')],
       [
         'types [kinds...]',
-        'types of applied kinds, for programs',
-        from(() => import('./kinds/types.js'), 'types'),
+        'generate TypeScript types or JSON Schema for applied kinds',
+        from(() => import('./kinds/types.js'), 'generateKindTypes'),
       ],
     ],
   ],
   [
     'cluster',
-    'the cluster as a whole',
+    'show the cluster status and manage the feature level',
     [
-      ['status', 'nodes, leaders, and what is missing', from(cluster, 'status')],
+      ['status', 'show nodes, partition leaders and problems', from(cluster, 'showClusterStatus')],
       [
         'level',
-        'the feature level in force, and those that each program knows',
-        from(() => import('./cluster/level.js'), 'level'),
+        'show the active feature level and the level that each node supports, or raise it',
+        from(() => import('./cluster/level.js'), 'showOrRaiseFeatureLevel'),
       ],
     ],
   ],
   [
     'node',
-    'the running processes',
+    'manage running nodes',
     [
-      ['list', 'the nodes of the cluster', from(cluster, 'nodes')],
-      ['drain <node>', 'move leadership away and refuse new work, before stopping it'],
-      ['undrain <node>', 'let a drained node lead again'],
+      ['list', 'list the nodes of the cluster', from(cluster, 'listNodes')],
+      ['drain <node>', 'prepare a node for shutdown: transfer its leadership and reject new requests'],
+      ['undrain <node>', 'let a drained node accept requests and lead partitions again'],
       [
         'log-level <node> <level>',
-        'how much a node logs until it starts again: trace, debug, info, warn, error …',
-        from(admin, 'logLevel'),
+        'set the log level of a node until it restarts: trace, debug, info, warn, error …',
+        from(admin, 'setLogLevel'),
       ],
     ],
   ],
   [
     'member',
-    'nodes that come, go and are replaced',
+    'add, remove and replace cluster members',
     [
-      ['list', 'members, and nodes that ask to become one', from(members, 'members')],
-      ['add <node>', 'accept a node: it may be started before or after', from(members, 'add')],
-      ['remove <node>', 'take its replicas and votes away, for good', from(members, 'remove')],
+      ['list', 'list the members and the nodes that have asked to join', from(members, 'listMembers')],
+      ['add <node>', 'add a node to the cluster, before or after starting it', from(members, 'addMember')],
+      ['remove <node>', 'permanently remove a node and its replicas from the cluster', from(members, 'removeMember')],
       [
         'replace <node>',
-        'its disk is lost: let it begin anew with an empty one',
-        from(members, 'replace'),
+        'let a node whose disk was lost rejoin with an empty data directory',
+        from(members, 'replaceMember'),
       ],
     ],
   ],
   [
     'quota',
-    'what each namespace may take of what all share',
+    'manage the resource limits of namespaces',
     [
-      ['list', 'what each namespace has, and what it may have', from(quotas, 'list')],
-      ['set <namespace>', "change what one may take, or with '*' every one", from(quotas, 'set')],
+      ['list', 'show the usage and quota of each namespace', from(quotas, 'listQuotas')],
+      ['set <namespace>', "set the quota of a namespace, or of all namespaces with '*'", from(quotas, 'setQuota')],
     ],
   ],
   [
     'partition',
-    'Raft groups',
+    'inspect and manage partitions (Raft groups)',
     [
-      ['list', 'partitions with leader, commit and lag', from(cluster, 'partitions')],
-      ['describe <partition>', 'every replica, as its node sees it', from(cluster, 'replicas')],
-      ['replicas <partition>', 'who votes in it, and who should', from(members, 'replicas')],
+      ['list', 'list the partitions with their leader, commit index and lag', from(cluster, 'listPartitions')],
+      ['describe <partition>', 'show the Raft state of each replica of a partition', from(cluster, 'describePartition')],
+      ['replicas <partition>', 'show the current and target voters of a partition, or pin them', from(members, 'showOrPinReplicas')],
       [
         'transfer <partition> <to>',
-        'hand its leadership over (it returns while one node leads all)',
-        from(admin, 'transfer'),
+        'transfer the leadership of a partition (it moves back while one node leads all partitions)',
+        from(admin, 'transferLeadership'),
       ],
     ],
   ],
   [
     'projection',
-    'read models in SQL',
+    'manage projections (SQL read models)',
     [
-      ['list', 'projections of every node, with state and lag', from(projections, 'list')],
-      ['status [name]', 'how far each is, by partition', from(projections, 'status')],
+      ['list', 'list the projections of each node with their state and lag', from(projections, 'listProjections')],
+      ['status [name]', 'show the progress of projections; with a name, also per partition', from(projections, 'showProjectionStatus')],
       [
         'rebuild <name>',
-        'build a new version from the log beside the live one, compare, and switch',
-        from(projections, 'rebuild'),
+        'build a new version from the log next to the live one, verify it and switch to it',
+        from(projections, 'rebuildProjection'),
       ],
-      ['pause <name>', 'stop absorbing events; the log waits within its budget'],
-      ['resume <name>', 'go on absorbing events'],
-      ['activate <name>', 'make the rebuilt version the live one', from(projections, 'activate')],
-      ['rollback <name>', 'go back to the version before', from(projections, 'rollback')],
-      ['verify <name>', 'compare its rows; exit code 7: they differ', from(projections, 'verify')],
+      ['pause <name>', 'stop applying events to a projection; the log retains them up to its size limit'],
+      ['resume <name>', 'resume applying events to a paused projection'],
+      ['activate <name>', 'switch a projection to its rebuilt version', from(projections, 'activateProjection')],
+      ['rollback <name>', 'switch a projection back to its previous version', from(projections, 'rollBackProjection')],
+      ['verify <name>', 'compare the rows of a projection with the state machine; exits with code 7 if they differ', from(projections, 'verifyProjection')],
     ],
   ],
   [
     'schema',
-    'where the tables of the read models are',
+    'manage the database schema that contains the projection tables',
     [
-      ['show', 'the schema of every node, and which nodes write it'],
-      ['print', 'the statements that make it, for a DBA', from(projections, 'printSchema')],
+      ['show', 'show the schema of each node and which nodes write to it'],
+      ['print', 'print the SQL statements that create the schema, for a DBA to run', from(projections, 'printSchema')],
       [
         'adopt',
-        'take over a schema that holds the tables of another cluster; they are built anew',
+        'take over a schema that contains the tables of another cluster, and rebuild them',
         from(projections, 'adoptSchema'),
       ],
     ],
   ],
   [
     'job',
-    'long work',
+    'manage background jobs',
     [
       [
         'list',
-        'rebuilds and verifications of projections, the newest first',
-        from(projections, 'jobs'),
+        'list projection rebuilds and verifications, newest first',
+        from(projections, 'listJobs'),
       ],
-      ['show <jobId>', 'how far a job is'],
-      ['pause <jobId>', 'let a job rest; it keeps what it has done'],
-      ['resume <jobId>', 'let it go on'],
-      ['cancel <jobId>', 'stop a job; what it made is removed'],
+      ['show <jobId>', 'show the progress of a job'],
+      ['pause <jobId>', 'pause a job and keep its progress'],
+      ['resume <jobId>', 'resume a paused job'],
+      ['cancel <jobId>', 'cancel a job and discard its results'],
     ],
   ],
   [
     'dead-letter',
-    'events that a projection could not absorb',
+    'manage events that a projection failed to apply',
     [
-      ['list', 'keys that a projection has parked'],
-      ['show <id>', 'one parked key with its error and the events behind it'],
-      ['retry <id>', 'hand its events to the projection again'],
-      ['skip <id>', 'drop its events for good'],
+      ['list', 'list the keys whose events a projection has set aside'],
+      ['show <id>', 'show the error and the pending events of a dead letter'],
+      ['retry <id>', 'apply the events of a dead letter again'],
+      ['skip <id>', 'permanently discard the events of a dead letter'],
     ],
   ],
   [
     'audit',
-    'who did what, and what was refused',
+    'read and verify the audit log',
     [
-      ['list', 'acts and refusals, the newest first', from(audit, 'list')],
-      ['verify', 'whether it is as it was written; exit code 7: it is not', from(audit, 'verify')],
+      ['list', 'list administrative actions and rejected requests, newest first', from(audit, 'listAuditEvents')],
+      ['verify', 'check the hash chains of the audit log; exits with code 7 if the check fails', from(audit, 'verifyAuditLog')],
     ],
   ],
   [
     'backup',
-    'copies of the cluster that it can be restored from; METAD_BACKUP names the usual one',
+    'create and check backups; METAD_BACKUP sets the default location',
     [
-      ['create [place]', 'make one in a folder, or bring it up to date', from(backup, 'create')],
-      ['follow [place]', 'keep it up to date until Ctrl-C', from(backup, 'follow')],
-      ['verify [place]', 'read every byte of it by its checksums', from(backup, 'verify')],
-      ['status [place]', 'which moments can be restored from it', from(backup, 'status')],
+      ['create [place]', 'create a backup in a directory or S3 bucket, or update an existing one', from(backup, 'createBackup')],
+      ['follow [place]', 'keep a backup up to date until Ctrl-C', from(backup, 'runContinuousBackup')],
+      ['verify [place]', 'read a whole backup and verify its checksums', from(backup, 'runBackupVerification')],
+      ['status [place]', 'show the time range that a backup can restore', from(backup, 'showBackupStatus')],
     ],
   ],
   [
     'recover',
-    'when a majority of nodes is lost for good',
+    'recover a cluster that has permanently lost a majority of its nodes',
     [
-      ['inspect', 'what is left, asked of every living node', from(recover, 'inspect')],
-      ['plan', 'whose log each partition would go on from; changes nothing', from(recover, 'plan')],
+      ['inspect', 'list the surviving replicas and the partitions without a majority', from(recover, 'inspectSurvivors')],
+      ['plan', 'choose the surviving log to recover each partition from; changes nothing', from(recover, 'printRecoveryPlan')],
       [
         'apply <plan> <place>',
-        'save what is left, for metad restore to begin anew with',
-        from(recover, 'apply'),
+        'write the surviving data to a backup for metad restore',
+        from(recover, 'applyRecoveryPlan'),
       ],
     ],
   ],
   [
     'log',
-    'the log of a stopped node, read offline',
+    'inspect the data directory of a stopped node',
     [
       [
         'verify <data-dir>',
-        'read every byte of a stopped node and its identity; say what its start would do, what ' +
-          'to do next, and whether a process runs there',
-        from(() => import('./log/verify.js'), 'verify'),
+        'check the log and identity of a stopped node; report what a start would do, what ' +
+          'to do next, and whether a process is using the directory',
+        from(() => import('./log/verify.js'), 'verifyLog'),
       ],
       [
         'dump <data-dir>',
-        'every record of a stopped node, one line of JSON each',
-        from(() => import('./log/dump.js'), 'dump'),
+        'print the log records of a stopped node as JSON, one per line',
+        from(() => import('./log/dump.js'), 'printLogDump'),
       ],
     ],
   ],
   [
     'check',
-    'for monitoring: exit code 7 if something is wrong',
+    'run health checks for monitoring; exits with code 7 if a check fails',
     [
-      ['health', 'every node is up, every partition led and complete', from(check, 'health')],
-      ['lag', 'replicas and projections are close to the leaders', from(check, 'lag')],
-      ['digest', 'replicas at the same index hold the same state', from(check, 'digest')],
+      ['health', 'check that all nodes are up and every partition has a leader and healthy replicas', from(check, 'checkHealth')],
+      ['lag', 'check that replicas and projections are not too far behind', from(check, 'checkLag')],
+      ['digest', 'check that replicas at the same index have the same state', from(check, 'checkDigests')],
     ],
   ],
-  ['bench', 'a simple closed loop of assignments and look-ups', from(benching, 'bench')],
+  ['bench', 'run a simple closed-loop benchmark of writes and reads', from(benching, 'runBenchmark')],
 ];

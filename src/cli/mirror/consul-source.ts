@@ -9,7 +9,7 @@ import {
   type MirroredKeys,
 } from './key-source.js';
 
-/** Consul answers when something has changed, or after this time. */
+/** Timeout of a Consul blocking query, which returns earlier if a key changes. */
 const waitSeconds = 55;
 /** Number of missing keys that are looked up at the same time. */
 const lookupsMax = 16;
@@ -26,14 +26,15 @@ interface Reading {
 }
 
 interface ConsulOptions {
-  /** `http://127.0.0.1:8500`. */
+  /** Base URL of Consul, such as `http://127.0.0.1:8500`. */
   readonly url: string;
   readonly prefix: string;
   readonly token: string | null;
 }
 
 /**
- * Consul tells that something has changed below a prefix, not what: each batch is whole.
+ * Reads keys from Consul. Consul reports that something has changed under a prefix but not which
+ * keys, so every batch is a full listing.
  *
  * A listing silently omits the keys that the token may not read, and is a 404 if none is left, just
  * as for an empty prefix. A read of a single key distinguishes the two cases with 403 and 404, so
@@ -53,7 +54,8 @@ export class ConsulSource implements KeySource {
       const waiting = index === 0 ? 'consistent' : `index=${index}&wait=${waitSeconds}s`;
       const listing = await this.read(prefix, `recurse&${waiting}`, signal);
       if (listing.index === index) continue;
-      // It can go back, after a restore: then the next question must not wait for the old one.
+      // Consul's index can decrease after a restore. The next query must then not wait for the old
+      // index.
       index = listing.index < index ? 0 : listing.index;
       const listed = new Set(listing.entries.map(({ key }) => key));
       const missing = [...mirrored.entries()].filter(
@@ -61,18 +63,22 @@ export class ConsulSource implements KeySource {
       );
       if (listed.size === 0) await this.checkRoot(signal);
       if (listed.size === 0 && missing.length === 0 && prefix !== '') {
-        await this.read(prefix, 'consistent', signal); // Throws if the token may not read here.
+        // Throws if the token may not read the prefix.
+        await this.read(prefix, 'consistent', signal);
       }
       const entries = [...listing.entries, ...(await this.stillPresent(missing, signal))];
       yield {
         standing: `index ${listing.index}${listing.isFiltered ? ' (ACLs hide some keys)' : ''}`,
         isWhole: true,
-        entries: entries.filter(({ key }) => !key.endsWith('/')), // Consul's folders.
+        entries: entries.filter(({ key }) => !key.endsWith('/')), // Skip Consul's folder entries.
       };
     }
   }
 
-  /** Returns the keys that exist after all. Throws unless each of the others was deleted. */
+  /**
+   * Reads each key that a listing omitted and returns those that still exist. Throws unless all
+   * others were deleted.
+   */
   private async stillPresent(
     missing: readonly (readonly [key: string, revision: string])[],
     signal: AbortSignal,
@@ -107,7 +113,7 @@ export class ConsulSource implements KeySource {
     const response = await this.get(`${path}?${query}`, signal, 403, 404);
     const body = await response.text().catch((error: unknown) => {
       if (signal.aborted) throw error;
-      throw new SourceFault(`the answer of ${url} was cut off`);
+      throw new SourceFault(`the response from ${url} was truncated`);
     });
     if (response.status === 403) {
       throw new SourceFault(
@@ -116,7 +122,7 @@ export class ConsulSource implements KeySource {
       );
     }
     const index = Number(response.headers.get('x-consul-index') ?? 0);
-    if (!(index > 0)) throw new SourceFault(`${url} does not say X-Consul-Index: is it Consul?`);
+    if (!(index > 0)) throw new SourceFault(`the response from ${url} has no X-Consul-Index header: check that the URL points to Consul`);
     return {
       index,
       entries: response.status === 404 ? [] : entriesIn(body, url),
@@ -139,6 +145,6 @@ function entriesIn(body: string, url: string): Entry[] {
       value: Buffer.from(Value ?? '', 'base64').toString('utf8'),
     }));
   } catch {
-    throw new SourceFault(`the answer of ${url} is not a list of keys: is it Consul?`);
+    throw new SourceFault(`the response from ${url} is not a list of keys: check that the URL points to Consul`);
   }
 }

@@ -9,9 +9,9 @@ import {
   type MirroredKeys,
 } from './key-source.js';
 
-/** From the end of one watch to the next. */
+/** Delay before reopening an etcd watch that has ended. */
 const reopenMs = 500;
-/** Keys in one answer; etcd sends at most so much as fits into its own limits. */
+/** Maximum number of keys per page. etcd also applies its own size limits. */
 const pageKeysMax = 1_000;
 
 interface KeyValue {
@@ -40,13 +40,13 @@ interface Watched {
 }
 
 interface EtcdOptions {
-  /** `http://127.0.0.1:2379`. */
+  /** Base URL of etcd, such as `http://127.0.0.1:2379`. */
   readonly url: string;
   readonly prefix: string;
   readonly login: { readonly user: string; readonly password: string } | null;
 }
 
-/** Through the JSON gateway that every etcd server from 3.4 on has: no client library is needed. */
+/** Reads keys through the JSON gateway of etcd 3.4 or later, so no client library is needed. */
 export class EtcdSource implements KeySource {
   readonly name: string;
   private readonly range: { readonly key: string; readonly range_end: string };
@@ -79,7 +79,7 @@ export class EtcdSource implements KeySource {
       for await (const line of linesOf(body as AsyncIterable<Uint8Array>)) {
         const { result, error } = JSON.parse(line) as Watched;
         if (result === undefined || result.canceled === true) {
-          // Such as: what comes next has been compacted.
+          // etcd cancels a watch if, for example, the next revision has been compacted.
           throw new SourceFault(error?.message ?? result?.cancel_reason ?? 'etcd ended the watch');
         }
         const current = BigInt(result.header?.revision ?? reached);
@@ -101,7 +101,7 @@ export class EtcdSource implements KeySource {
     }
   }
 
-  /** Every page is read at the revision of the first. */
+  /** Lists all keys under the prefix. Every page is read at the revision of the first page. */
   private async all(
     post: (path: string, body: object) => Promise<Response>,
   ): Promise<{ entries: Entry[]; revision: string }> {
@@ -113,7 +113,7 @@ export class EtcdSource implements KeySource {
       const response = await post('kv/range', asked);
       const page = (await response.json().catch(() => null)) as Range | null;
       if (page?.header?.revision === undefined) {
-        throw new SourceFault(`the answer of ${this.options.url} has no revision: is it etcd?`);
+        throw new SourceFault(`the response from ${this.options.url} has no revision: check that the URL points to etcd`);
       }
       revision ??= page.header.revision;
       const { kvs = [] } = page;
@@ -132,14 +132,17 @@ export class EtcdSource implements KeySource {
     const body = JSON.stringify({ name: login.user, password: login.password });
     const reply = await ask(`${url}/v3/auth/authenticate`, { method: 'POST', body, signal });
     const { token } = (await reply.json()) as { token?: string };
-    if (token === undefined) throw new SourceFault('etcd gave no token for this user');
+    if (token === undefined) throw new SourceFault('etcd did not return an authentication token for this user');
     return { authorization: token };
   }
 }
 
 const encoded = (text: string): string => Buffer.from(text).toString('base64');
 
-/** The first key behind all that begin with `prefix`; without one, there is no end. */
+/**
+ * Returns the exclusive end of the etcd key range for `prefix`. An empty prefix gives an unbounded
+ * range.
+ */
 function endOf(prefix: string): string {
   const bytes = Buffer.from(prefix);
   for (let at = bytes.length - 1; at >= 0; at -= 1) {
@@ -156,7 +159,10 @@ const entryOf = ({ key, value = '', mod_revision }: KeyValue, isRemoved: boolean
   value: isRemoved ? null : Buffer.from(value, 'base64').toString('utf8'),
 });
 
-/** Ends with the connection, which is cut when nothing has changed for minutes. */
+/**
+ * Yields the lines of a watch stream until the connection closes, which happens after a few idle
+ * minutes.
+ */
 async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   const decoder = new TextDecoder();
   let rest = '';

@@ -4,24 +4,33 @@ import type { Entry } from './key-source.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-const command = z.string().regex(/^[A-Za-z]\w{0,63}$/, 'is no name of a command');
-/** How keys of one form become records. */
+const command = z.string().regex(/^[A-Za-z]\w{0,63}$/, 'is not a valid command name');
+/** Schema of a mapping, which turns the keys that match a pattern into records. */
 const mapping = z.strictObject({
-  /** `/placements/{tenantId}/{resourceId}`: in braces stands a field, up to the next slash. */
+  /**
+   * Key pattern such as `/placements/{tenantId}/{resourceId}`. Each name in braces captures a
+   * field, up to the next slash.
+   */
   keys: z.string().min(1),
-  /** Sent when a key appears or changes. */
+  /** Command to send when a key is created or changed. */
   put: command,
-  /** Sent when it is removed, with the fields of the key alone. */
+  /** Command to send when a key is deleted. It contains only the fields captured from the key. */
   remove: command,
-  /** Field → where it stands in the value, which is JSON; `.` is the whole value as a text. */
+  /**
+   * Maps each field to its path in the key's JSON value. The path `.` selects the whole value as a
+   * string.
+   */
   fields: z.record(z.string(), z.string()).optional(),
-  /** Fields that are the same in all of them. */
+  /** Constant fields that are added to every record of this mapping. */
   set: z.record(z.string(), z.unknown()).optional(),
 });
 export const mappings = z.array(mapping).min(1).max(100);
 type KeyMapping = z.infer<typeof mapping>;
 
-/** What a key means here. `place` is that of its mapping: those that stand first go first. */
+/**
+ * The command that a key maps to. `place` is the index of its mapping; puts of earlier mappings are
+ * sent first.
+ */
 export interface Meant {
   readonly place: number;
   readonly isRemoval: boolean;
@@ -40,7 +49,7 @@ export class KeyMappings {
     this.forms = mappings.map(({ keys }) => formOf(keys));
   }
 
-  /** What all keys begin with that a mapping is about. */
+  /** Longest prefix that all mapped keys have in common. */
   get prefix(): string {
     const [first = '', ...others] = this.mappings.map(({ keys }) => keys.split('{')[0] ?? '');
     const isShared = (length: number): boolean =>
@@ -50,7 +59,10 @@ export class KeyMappings {
     return first.slice(0, length);
   }
 
-  /** Null where no mapping is about the key. Throws `UnreadableValue`. */
+  /**
+   * Returns the command for a key, or null if no mapping matches. Throws `UnreadableValue` if the
+   * value cannot be parsed.
+   */
   meant({ key, value }: Pick<Entry, 'key' | 'value'>): Meant | null {
     for (const [place, mapping] of this.mappings.entries()) {
       const named = this.forms[place]?.exec(key)?.groups;
@@ -72,14 +84,17 @@ function formOf(keys: string): RegExp {
   return new RegExp(`^${source.join('')}$`, 'u');
 }
 
-/** Without `fields`, the members of the value are the fields. */
+/**
+ * Extracts record fields from a value. If the mapping has no `fields`, all properties of the JSON
+ * value are used.
+ */
 function fieldsOf({ fields }: KeyMapping, value: string): Data {
   const wanted = Object.entries(fields ?? {});
   const isText = fields !== undefined && wanted.every(([, path]) => path === '.');
   const read: unknown = isText ? null : parsed(value);
   if (fields === undefined) {
     if (isObject(read)) return read;
-    throw new UnreadableValue('the value is no JSON object: say with `fields` what it holds');
+    throw new UnreadableValue('the value is not a JSON object: use `fields` in the mapping to describe it');
   }
   const found = wanted.map(([field, path]) => [field, path === '.' ? value : at(read, path)]);
   return Object.fromEntries(found.filter(([, each]) => each !== undefined)) as Data;
@@ -89,7 +104,7 @@ function parsed(value: string): unknown {
   try {
     return JSON.parse(value);
   } catch (error) {
-    throw new UnreadableValue(`the value is no JSON: ${(error as Error).message}`);
+    throw new UnreadableValue(`the value is not valid JSON: ${(error as Error).message}`);
   }
 }
 

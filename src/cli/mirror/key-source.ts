@@ -1,16 +1,19 @@
-/** A key of another store, as it was when that store was at its `revision`. */
+/** A key and its value in the source store (etcd or Consul) at one revision. */
 export interface Entry {
   readonly key: string;
-  /** Changes with the value, and never repeats for a key. */
+  /** Revision of the key. It changes with the value and never repeats for the same key. */
   readonly revision: string;
-  /** Null: the key was removed. */
+  /** The value, or null if the key was deleted. */
   readonly value: string | null;
 }
 
 export interface Batch {
-  /** Where the other store stands after it, in its own words. */
+  /** Position of the source store after this batch, for display, such as `revision 42`. */
   readonly standing: string;
-  /** Whether these are all the keys that there are, or what has changed since the batch before. */
+  /**
+   * True if the batch lists all keys; false if it contains only the changes since the previous
+   * batch.
+   */
   readonly isWhole: boolean;
   readonly entries: readonly Entry[];
 }
@@ -20,19 +23,20 @@ export interface MirroredKeys {
   entries(): Iterable<readonly [key: string, revision: string]>;
 }
 
-/** Another store, followed from now on. */
+/** An external key-value store whose keys and changes can be mirrored. */
 export interface KeySource {
-  /** How a person would name it. */
+  /** Display name of the store. */
   readonly name: string;
   /**
-   * All keys first, then changes as they come. Ends with `signal`. Throws when the other store
-   * refuses or cannot be reached: who calls it again gets all keys again. A whole batch removes the
-   * record of every `mirrored` key that it omits, so a source first checks that the key was deleted.
+   * Yields all keys, and then changes as they occur, until `signal` aborts. Throws if the store
+   * rejects a request or is unreachable; the next call starts with all keys again. A full batch
+   * removes the record of every `mirrored` key that it omits, so a source first checks that the key
+   * was deleted.
    */
   follow(signal: AbortSignal, mirrored: MirroredKeys): AsyncGenerator<Batch>;
 }
 
-/** What the other store said instead of what it was asked for. */
+/** The source store is unreachable or returned an error or an unexpected response. */
 export class SourceFault extends Error {
   override readonly name = 'SourceFault';
 }
@@ -67,5 +71,5 @@ export async function ask(
   }
   if (response.ok || alsoStatuses.includes(response.status)) return response;
   const text = (await response.text()).trim().slice(0, 300);
-  throw new SourceFault(`${url} answers ${response.status}: ${text}`);
+  throw new SourceFault(`${url} responded with status ${response.status}: ${text}`);
 }

@@ -2,8 +2,8 @@ import { appendFile, readFile, rename, writeFile } from 'node:fs/promises';
 import type { KnownKeys } from './mirror.js';
 
 /**
- * What was carried over, in a file: its first line says from where, each other one that a key now
- * stands at a revision, or with null that it is gone.
+ * State file of a mirror. The first line identifies the source. Each later line records the copied
+ * revision of a key, or null if the key was deleted.
  */
 export class KeysFile implements KnownKeys {
   private readonly keys = new Map<string, string>();
@@ -11,7 +11,10 @@ export class KeysFile implements KnownKeys {
 
   private constructor(private readonly path: string) {}
 
-  /** `from` says what is carried over. Throws when the file is about something else. */
+  /**
+   * Opens the state file for the source described by `from`. Throws if the file belongs to a
+   * different source.
+   */
   static async open(path: string, from: string): Promise<KeysFile> {
     const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return '';
@@ -21,11 +24,11 @@ export class KeysFile implements KnownKeys {
     const head = JSON.stringify({ version: 1, from });
     const [first, ...lines] = text.split('\n');
     if (first !== '' && first !== head) {
-      throw new Error(`${path} is about ${first}, not ${head}: name another file`);
+      throw new Error(`the state file ${path} belongs to ${first}, not ${head}: choose another file with --state`);
     }
-    lines.pop(); // Nothing, or what a crash cut off.
+    lines.pop(); // The last line is empty or was truncated by a crash.
     for (const line of lines) file.apply(...(JSON.parse(line) as [string, string | null]));
-    // Whole or not at all, and each key once.
+    // Compact the file to one line per key, and replace it atomically.
     const kept = Array.from(file.keys, (entry) => `${JSON.stringify(entry)}\n`);
     await writeFile(`${path}.new`, `${head}\n${kept.join('')}`);
     await rename(`${path}.new`, path);

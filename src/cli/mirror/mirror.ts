@@ -1,45 +1,54 @@
 import { UnreadableValue, type KeyMappings, type Meant } from './key-mapping.js';
 import type { Batch, Entry, KeySource, MirroredKeys } from './key-source.js';
 
-/** Commands under way at once. */
+/** Maximum number of commands in flight. */
 const underWayMax = 64;
-/** Of what was refused, so much is tried again after each batch, the oldest refusals first. */
+/** Maximum number of rejected keys that are retried after each batch, oldest first. */
 const againMax = 100;
 
-/** A key whose meaning was refused, and why. */
+/** A key that could not be mirrored, and the reason. */
 export interface Refusal {
   readonly key: string;
   readonly reason: string;
 }
 
 interface MirrorCounts {
-  /** Keys that are here as they are there. */
+  /** Number of keys that have been copied from the source store. */
   readonly keys: number;
   readonly refused: number;
-  /** Keys that no mapping is about. */
+  /** Number of keys that match no mapping. */
   readonly leftOut: number;
 }
 
 interface MirrorEvents {
-  /** Of the changes of one batch. */
+  /** Reports progress through the changes of one batch. */
   onProgress(done: number, total: number): void;
-  /** All that the other store had then is here, but for what was refused. */
+  /** Called after each batch, when all its keys except the rejected ones have been copied. */
   onLevel(standing: string, changes: number, counts: MirrorCounts): void;
 }
 
-/** Sends one command until its fate is known, and resolves with why it was refused, or null. */
+/**
+ * Sends one command and waits for its outcome. Returns the reason for a rejection, or null on
+ * success.
+ */
 type Carry = (meant: Meant) => Promise<string | null>;
 
-/** What was carried over already, so that a restart finds what was removed meanwhile. */
+/**
+ * Persistent set of the copied keys, which lets a restarted mirror detect the keys deleted in the
+ * meantime.
+ */
 export interface KnownKeys extends MirroredKeys {
   get(key: string): string | undefined;
-  /** Null: it is gone. */
+  /** Records the copied revision of a key. A null revision means that the key was deleted. */
   set(key: string, revision: string | null): void;
-  /** After each batch. */
+  /** Persists the changes. Called after each batch. */
   save(): Promise<void>;
 }
 
-/** Keeps records equal to the keys of another store. */
+/**
+ * Keeps records in sync with the keys of an external store. A key counts as copied only after its
+ * command has succeeded. Rejected keys are retried after later batches.
+ */
 export class Mirror {
   private readonly refusals = new Map<string, { readonly entry: Entry; readonly reason: string }>();
   private readonly leftOut = new Set<string>();
@@ -63,12 +72,15 @@ export class Mirror {
     return Array.from(this.refusals, ([key, { reason }]) => ({ key, reason }));
   }
 
-  /** Until `signal`; with `isOnce`, until all is here that there is now. */
+  /**
+   * Mirrors the source until `signal` aborts. With `isOnce`, stops after copying the current keys.
+   */
   async run(source: KeySource, signal: AbortSignal, isOnce = false): Promise<void> {
     for await (const batch of source.follow(signal, this.known)) {
       const changes = this.changesIn(batch);
       await this.bring(changes);
-      // What it needed, or what needed it, may have come or gone by now.
+      // Retry rejected keys, because this batch may have created or removed the records that
+      // blocked them.
       const refused = Array.from(this.refusals.values(), ({ entry }) => entry);
       await this.bring(refused.slice(0, againMax));
       await this.known.save();
@@ -77,7 +89,10 @@ export class Mirror {
     }
   }
 
-  /** What was refused as it is now comes by itself, and not with each batch. */
+  /**
+   * Returns the changed and deleted keys of a batch. Omits keys already rejected at the same
+   * revision, which are retried separately.
+   */
   private changesIn({ isWhole, entries }: Batch): Entry[] {
     const isNews = ({ key, revision }: Entry): boolean =>
       this.known.get(key) !== revision && this.refusals.get(key)?.entry.revision !== revision;
@@ -94,8 +109,8 @@ export class Mirror {
   }
 
   /**
-   * What belongs to something comes after it, and goes before it: puts in the order of the
-   * mappings, removals in the opposite one.
+   * Sends the commands for the changes. Parents must be created before their children and removed
+   * after them, so puts follow the order of the mappings and removals the reverse order.
    */
   private async bring(changes: readonly Entry[]): Promise<void> {
     const steps = new Map<number, (readonly [Entry, Meant])[]>();
@@ -130,7 +145,7 @@ export class Mirror {
     }
   }
 
-  /** It goes behind the others that are refused. */
+  /** Records a rejected key and moves it to the end of the retry queue. */
   private refuse(entry: Entry, reason: string): void {
     this.refusals.delete(entry.key);
     this.refusals.set(entry.key, { entry, reason });
@@ -146,7 +161,7 @@ export class Mirror {
   }
 }
 
-/** Of several changes of a key, the last. */
+/** Keeps only the last change of each key. */
 const latest = (changes: readonly Entry[]): Iterable<Entry> =>
   new Map(changes.map((entry) => [entry.key, entry])).values();
 

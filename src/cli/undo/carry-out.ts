@@ -3,12 +3,12 @@ import type { ChangedRecord } from './changed-record.js';
 import type { Conflict, UndoPlan } from './plan.js';
 
 /**
- * Makes a record what it was before. Returns why that was refused for good, or null; throws what
- * ends the whole undo.
+ * Reverts one record. Returns the error if the change was permanently rejected, or null on success.
+ * A thrown error aborts the whole undo.
  */
 export type Attempt = (record: ChangedRecord) => Promise<MetadError | null>;
 
-/** As many as the audit keeps up with. */
+/** Maximum number of concurrent reverts, chosen so that the audit log can keep up. */
 const atOnceMax = 8;
 
 interface Refused {
@@ -16,7 +16,10 @@ interface Refused {
   readonly error: MetadError;
 }
 
-/** Does what is planned. `onSettled` is called for each record once. Returns what was refused. */
+/**
+ * Executes an undo plan and returns the records that were rejected. Calls `onSettled` once per
+ * record.
+ */
 export async function carryOut(
   { rounds }: Pick<UndoPlan, 'rounds'>,
   attempt: Attempt,
@@ -24,7 +27,7 @@ export async function carryOut(
 ): Promise<readonly Conflict[]> {
   const refused: Refused[] = [];
   for (const round of rounds) refused.push(...(await oneRound(round, attempt, onSettled)));
-  // What stood in the way of one may have changed back since: a value that no two may share.
+  // Retry rule violations, because reverting another record may have freed a unique value.
   let [waiting, final] = parted(refused);
   for (let before = Infinity; waiting.length < before && waiting.length > 0;) {
     before = waiting.length;
@@ -51,7 +54,7 @@ async function oneRound(
     for (let record = records[next]; record !== undefined; record = records[next]) {
       next += 1;
       const error = await attempt(record).catch((fault: unknown) => {
-        next = records.length; // Nobody begins another one.
+        next = records.length; // Stop the other workers from starting more records.
         throw fault;
       });
       if (error !== null) refused.push({ record, error });

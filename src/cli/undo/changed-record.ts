@@ -1,21 +1,24 @@
 import type { RecordBody } from '@metad/contract';
 
-/** A record that changed after a moment, as `ChangedSince` tells of it. */
+/** A record that has changed since a given time, as returned by the `ChangedSince` query. */
 export interface ChangedRecord {
   readonly kind: string;
   readonly namespace: string;
   readonly id: string;
-  /** Before the first change that is meant; null when there was none. */
+  /** The record before the first change to undo, or null if it did not exist. */
   readonly before: RecordBody | null;
-  /** What was before is not known: the history began later, with a snapshot. */
+  /** True if the earlier state is unknown, because the history begins with a later snapshot. */
   readonly isUnknown?: true;
   readonly now: RecordBody | null;
   readonly last: ToldChange;
-  /** What somebody else made of it since. */
+  /** A later change to the record by a different actor. */
   readonly other?: ToldChange;
 }
 
-/** What `SetRecord` has to say so that a record is as before, unless it has changed again. */
+/**
+ * Builds the `SetRecord` request that reverts a record, with a precondition that it has not changed
+ * again.
+ */
 export const settingBack = ({ kind, id, before, now }: ChangedRecord) => ({
   data: { kind, id, data: before?.data ?? null },
   expect: now === null ? { absent: true as const } : { version: now.version },
@@ -24,6 +27,6 @@ export const settingBack = ({ kind, id, before, now }: ChangedRecord) => ({
 interface ToldChange {
   readonly type: string;
   readonly at: string;
-  /** Left out for what nobody asked for. */
+  /** Actor of the change. Absent if the cluster made the change itself. */
   readonly actor?: string;
 }

@@ -2,7 +2,10 @@ import type { KindDeclaration } from '@metad/kinds';
 
 type Find = (kind: string) => Promise<KindDeclaration | null>;
 
-/** The declarations of these kinds, and of those that they belong to, as far as there are any. */
+/**
+ * Fetches the declarations of the given kinds and their ancestors, skipping kinds that no longer
+ * exist.
+ */
 export async function declarationsOf(
   kinds: Iterable<string>,
   find: Find,

@@ -2,24 +2,26 @@ import { sameContent } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ChangedRecord } from './changed-record.js';
 
-/** A record that stays as it is, and why. */
+/** A record that cannot be reverted, and the reason. */
 export interface Conflict {
   readonly record: ChangedRecord;
   readonly reason: string;
 }
 
 export interface UndoPlan {
-  /** What is to change back, round by round: records of one round may go at once. */
+  /**
+   * Records to revert, grouped into rounds. The records of one round may be reverted concurrently.
+   */
   readonly rounds: readonly (readonly ChangedRecord[])[];
   readonly conflicts: readonly Conflict[];
-  /** Their owner was another one. Ownership is never undone. */
+  /** Records whose owner has changed. An undo never reverts ownership. */
   readonly owners: readonly ChangedRecord[];
 }
 
 /**
- * How records become again what they were: what came is taken away first, children before their
- * parents; then the rest changes back and returns, parents before their children. What is back
- * already is left out, so that an undo can be repeated.
+ * Plans an undo. Newly created records are deleted first, children before parents. Then changed and
+ * deleted records are restored, parents before children. Records that are already in their earlier
+ * state are skipped, so an undo can be repeated.
  */
 export function planUndo(
   changed: readonly ChangedRecord[],
@@ -58,7 +60,7 @@ function reasonAgainst(record: ChangedRecord, kind: KindDeclaration | undefined)
   return before === null && now?.owner !== undefined ? `${now.owner} owns it` : null;
 }
 
-/** How many kinds stand above one. */
+/** Returns the number of ancestors of a kind. */
 function depthOf(kind: string, kinds: ReadonlyMap<string, KindDeclaration>): number {
   const parent = kinds.get(kind)?.parent?.kind;
   return parent === undefined ? 0 : 1 + depthOf(parent, kinds);

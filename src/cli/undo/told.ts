@@ -4,27 +4,34 @@ import type { Conflict, UndoPlan } from './plan.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** What people are told of one record. */
+/** One record in the report of an undo. */
 export interface ToldRecord extends Data {
   readonly kind: string;
   readonly namespace: string;
   readonly id: string;
-  /** The fields that differ, as they are and as they were; null where there is no record. */
+  /**
+   * Current values of the fields that differ (`then` has the earlier ones), or null if the record
+   * does not exist.
+   */
   readonly now: Data | null;
   readonly then: Data | null;
-  /** Why it stays as it is. */
+  /** Reason why the record is not reverted. */
   readonly conflict?: string;
-  /** What stays of it in any case. */
+  /** Note that the record keeps its current owner. */
   readonly owner?: string;
 }
 
-/** All that a plan says: what changes back, in order, then what does not; `refused` did not. */
+/**
+ * Builds the report of an undo: the reverted records in order, followed by the conflicts and the
+ * `refused` records.
+ */
 export function told(
   { rounds, conflicts, owners }: UndoPlan,
   refused: readonly Conflict[] = [],
 ): readonly ToldRecord[] {
   const [stay, owned] = [new Set(refused.map(({ record }) => record)), new Set(owners)];
-  const all = new Set([...rounds.flat(), ...owners]); // In this order, each once.
+  // The set keeps this order and removes duplicates.
+  const all = new Set([...rounds.flat(), ...owners]);
   const changing = [...all].filter((record) => !stay.has(record));
   return [
     ...changing.map((record) => ({

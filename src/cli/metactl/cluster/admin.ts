@@ -5,8 +5,9 @@ import type { Row } from '../output/table.js';
 import { rowsByNode, rowsOf } from '../session/session.js';
 
 /**
- * What the service does by itself: the arguments are the fields of the request, or, called `node`,
- * the node that is asked. Without that and without `--node` every node is.
+ * Defines a subcommand that passes its arguments to the admin API as the fields of the request. An
+ * argument named `node`, or the `--node` flag, selects the node to ask. Otherwise all nodes are
+ * asked.
  */
 export function verbOf(noun: string, verb: string, names: readonly string[]): Action {
   const bodyOf = (args: readonly string[]): Row => {
@@ -30,14 +31,14 @@ function show(printer: Printer, reply: Row): void {
   else printer.record(reply);
 }
 
-export const logLevel = asking({}, async (session, _values, node = '', level) =>
+export const setLogLevel = asking({}, async (session, _values, node = '', level) =>
   session.printer.record(await session.admin(node, 'log-level', 'set', { level })),
 );
 
 export const partitionNumber = (text = ''): number =>
   wholeNumber('<partition>', text, 0, 1_000_000);
 
-export const transfer = asking({ node: NODE }, async (session, { node }, partition, to) => {
+export const transferLeadership = asking({ node: NODE }, async (session, { node }, partition, to) => {
   const body = { partition: partitionNumber(partition), to };
   session.printer.record(await session.admin(node ?? '_any', 'partition', 'transfer', body));
 });

@@ -11,53 +11,58 @@ const timeOf = ({ at }: Row): string => (typeof at === 'string' ? at : '');
 const COLUMNS: readonly Column[] = [
   time('at'),
   field('node'),
-  // Nobody can claim a name that looks proved.
+  // Both names can share a column, because a client cannot claim a name that looks like an
+  // authenticated identity.
   { title: 'by', of: ({ provedBy, actor }) => provedBy ?? actor },
   ...fields('action', 'namespace', 'outcome'),
   yielding(field('details')),
 ];
 
 const FLAGS = {
-  kind: text('<kind>', 'administration, command or access'),
-  actor: text('<actor>', 'of this one only, as claimed or as proved'),
-  limit: whole('<n>', 'at most so many from each node (default 100)', 1, 1_000),
-  cursor: text('<cursor>', 'go on behind a page; needs --node'),
+  kind: text('<kind>', 'show only this kind of event: administration, command or access'),
+  actor: text('<actor>', 'show only events of this actor (claimed or authenticated name)'),
+  limit: whole('<n>', 'maximum number of events from each node (default: 100)', 1, 1_000),
+  cursor: text('<cursor>', 'continue after a previous page; requires --node'),
   node: NODE,
 };
 
-/** Each node keeps what it saw itself: without `--node` all are asked, newest first. */
-export const list = asking(FLAGS, async (session, { node, kind, actor, limit, cursor }) => {
+/**
+ * Lists audit events, newest first. Each node has its own audit log, so all nodes are asked unless
+ * `--node` is given.
+ */
+export const listAuditEvents = asking(FLAGS, async (session, { node, kind, actor, limit, cursor }) => {
   const answers = await session.each(node, 'audit', 'list', { kind, actor, limit, cursor });
   const rows = rowsByNode(answers).map(({ error, ...row }): Row => ({ details: error, ...row }));
   rows.sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
   session.printer.rows(rows, COLUMNS);
   const next = node === undefined ? undefined : answers[0]?.reply['cursor'];
-  if (typeof next === 'string') session.printer.note(`more with --cursor ${next}`);
+  if (typeof next === `to see the next page, add --cursor ${next}`) session.printer.note(`more with --cursor ${next}`);
 });
 
 const VERIFYING = {
-  against: text('<file>', 'JSON of rows, or of an earlier verify, that was kept elsewhere'),
+  against: text('<file>', 'also compare with the saved JSON output of an earlier audit list or audit verify'),
   node: NODE,
 };
 
-/** What of a row is enough to know it again. */
+/** Fields that identify a saved audit row: its node, chain, position and hash. */
 type Known = Pick<ChainVerdict, 'kind' | 'place' | 'hash'> & { readonly node: string };
 
-/** Reads all that nodes have kept, and computes each hash anew. */
-export const verify = asking(VERIFYING, async (session, { node, against }) => {
+/** Reads the complete audit log of each node and recomputes its hash chains. */
+export const verifyAuditLog = asking(VERIFYING, async (session, { node, against }) => {
   const known = against === undefined ? [] : knownIn(against);
   const verdicts: Row[] = [];
   for (const { node: each, error } of await session.each(node, 'audit', 'list', { limit: 1 })) {
     const read = (): Promise<Row[]> => chainsOf(session, each, known);
     const found = error === null ? await read() : [{ node: each, fault: error }];
-    // The oldest rows may have gone, as they do, while the others were read.
+    // Read again after a failure, because retention may have deleted the oldest rows during the
+    // first read.
     verdicts.push(...(error === null && found.some(isFaulty) ? await read() : found));
   }
   const columns = fields('node', 'kind', 'rows', 'place');
   session.printer.rows(verdicts, [...columns, yielding(field('hash')), field('fault')]);
   if (verdicts.some(isFaulty))
-    throw new Degraded('the audit is not, or not known to be, as it was written');
-  session.printer.note('the chains are whole');
+    throw new Degraded('audit verification failed: the audit log was modified or could not be read');
+  session.printer.note('the audit hash chains are intact');
 });
 
 const isFaulty = ({ fault }: Row): boolean => fault !== null;
@@ -79,7 +84,9 @@ async function chainsOf(session: Session, node: string, known: readonly Known[])
   return checks.map((check) => ({ node, ...check.end() }));
 }
 
-/** A list, or a line for each. */
+/**
+ * Reads saved audit rows from a file that holds either a JSON array or one JSON object per line.
+ */
 function knownIn(file: string): readonly Known[] {
   try {
     const told = readFileSync(file, 'utf8').trim();
@@ -90,5 +97,5 @@ function knownIn(file: string): readonly Known[] {
   } catch (error) {
     throw new UsageError(`${file}: ${(error as Error).message}`);
   }
-  throw new UsageError(`${file} holds something else than rows of the audit`);
+  throw new UsageError(`${file} does not contain audit rows: each row needs "place" and "hash"`);
 }

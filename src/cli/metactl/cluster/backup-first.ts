@@ -2,19 +2,22 @@ import { text, toggle } from '../flags.js';
 import type { Session } from '../session/session.js';
 import { placeOf } from './backup-place.js';
 
-/** Flags of what cannot be taken back. */
+/** Flags of irreversible subcommands, which create a backup before they change anything. */
 export const BACKUP_FIRST = {
-  backup: text('<place>', 'where to make a backup before (default: METAD_BACKUP)'),
-  noBackup: toggle('make no backup before'),
+  backup: text('<place>', 'location of the backup to create first (default: METAD_BACKUP)'),
+  noBackup: toggle('do not create a backup first'),
 };
 
-/** Throws `UsageError` where nobody has said where, nor that there shall be none. */
+/**
+ * Creates a backup before an irreversible change. Throws `UsageError` if neither a backup location
+ * nor `--no-backup` is given.
+ */
 export async function backUpFirst(
   session: Session,
   { backup, noBackup }: { readonly backup?: string; readonly noBackup?: true },
 ): Promise<void> {
   if (noBackup === true) return;
-  const hint = 'This cannot be taken back: write --backup <place>, or --no-backup, or';
+  const hint = 'This change cannot be undone: pass --backup <place> or --no-backup, or';
   const place = placeOf(backup, hint);
   const { makeIn } = await import('./backup.js');
   await makeIn(session, place);

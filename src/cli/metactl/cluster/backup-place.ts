@@ -1,8 +1,11 @@
 import { UsageError } from '../../errors.js';
 
-/** A path or `s3://bucket/prefix`: the one that was named, else METAD_BACKUP. */
-export function placeOf(given: string | undefined, hint = 'Name its place, or'): string {
+/**
+ * Returns the backup location, a path or `s3://bucket/prefix`, from the argument or else from
+ * METAD_BACKUP.
+ */
+export function placeOf(given: string | undefined, hint = 'Pass it as an argument, or'): string {
   const place = given ?? process.env['METAD_BACKUP'] ?? '';
   if (place !== '') return place;
-  throw new UsageError(`which backup? ${hint} set METAD_BACKUP`);
+  throw new UsageError(`no backup location was given. ${hint} set METAD_BACKUP`);
 }

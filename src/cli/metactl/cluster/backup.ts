@@ -23,11 +23,11 @@ import { placeOf } from './backup-place.js';
 
 const MAKING = {
   node: NODE,
-  withoutHistory: toggle('begin at the newest snapshots: smaller, and no earlier moments'),
+  withoutHistory: toggle('start from the latest snapshots: the backup is smaller but cannot restore earlier times'),
 };
 const followEveryMs = 10_000;
 
-/** Seals what is written, and is asked of what is read. */
+/** Reads the secret that signs new backups and authenticates existing ones. */
 const sealing = () => ({ secret: process.env['METAD_BACKUP_SECRET'] ?? '' });
 
 interface Making {
@@ -54,12 +54,12 @@ function makingOf(
     ...(survivors && { survivors }),
   });
   const withHistory = withoutHistory !== true;
-  process.umask(0o077); // It holds every record.
+  process.umask(0o077); // Keep the backup files private, because they contain every record.
   const { secret } = sealing();
   return { secret, ...madeIn(place, secret), source, clock: systemClock, withHistory };
 }
 
-/** Makes or continues one, and shows how far it is. */
+/** Creates or updates a backup and displays its progress. */
 export function makeIn(
   session: Session,
   place: string,
@@ -73,23 +73,26 @@ export function makeIn(
     .catch(refuse);
 }
 
-/** `metactl backup create /backups/prod`: a whole one, or what is new since the last. */
-export const create = connected(MAKING, async (session, values, place) =>
+/**
+ * `metactl backup create /backups/prod` creates a full backup, or adds the new entries to an
+ * existing one.
+ */
+export const createBackup = connected(MAKING, async (session, values, place) =>
   tell(session.printer, placeOf(place), await makeIn(session, placeOf(place), values)),
 );
 
 const every: Flag<number> = {
   value: '<time>',
-  about: 'how often (default: 10s)',
+  about: 'interval between backups (default: 10s)',
   read(given, flag) {
     const read = duration.safeParse(given);
     if (read.success && read.data > 0) return read.data;
-    throw new UsageError(`${flag} must be a time such as 10s or 5m, not "${given}"`);
+    throw new UsageError(`${flag} must be a duration such as 10s or 5m, not "${given}"`);
   },
 };
 
-/** `metactl backup follow /backups/prod --every 10s`: goes on until Ctrl-C. */
-export const follow = connected({ ...MAKING, every }, async (session, values, place) => {
+/** `metactl backup follow /backups/prod --every 10s` keeps a backup up to date until Ctrl-C. */
+export const runContinuousBackup = connected({ ...MAKING, every }, async (session, values, place) => {
   const { printer } = session;
   const signal = untilInterrupted();
   const making = makingOf(session, placeOf(place), values, signal);
@@ -98,12 +101,12 @@ export const follow = connected({ ...MAKING, every }, async (session, values, pl
     signal,
     everyMs: values.every ?? followEveryMs,
     onMade: (made) => tell(printer, placeOf(place), made),
-    onTrouble: (fault) => printer.note(`no backup now, trying again: ${fault.message}`),
+    onTrouble: (fault) => printer.note(`the backup failed and will be retried: ${fault.message}`),
   }).catch(refuse);
 });
 
-/** `metactl backup status /backups/prod`: what can be restored from it. */
-export const status = offline({ verbose: toggle('by partition') }, async (printer, values, place) =>
+/** `metactl backup status /backups/prod` prints the time range that a backup can restore. */
+export const showBackupStatus = offline({ verbose: toggle('show details for each partition') }, async (printer, values, place) =>
   tell(
     printer,
     placeOf(place),
@@ -112,10 +115,12 @@ export const status = offline({ verbose: toggle('by partition') }, async (printe
   ),
 );
 
-const VERIFYING = { replay: toggle('also run every entry again, and compare the states') };
+const VERIFYING = { replay: toggle('also replay every log entry and compare the resulting state') };
 
-/** `metactl backup verify /backups/prod --replay`: whether all of it is as it was written. */
-export const verify = offline(VERIFYING, async (printer, { replay }, place) => {
+/**
+ * `metactl backup verify /backups/prod --replay` checks that a backup is complete and undamaged.
+ */
+export const runBackupVerification = offline(VERIFYING, async (printer, { replay }, place) => {
   const checking = new Progress('checksums', 'bytes');
   const replaying = new Progress('replay', 'entries');
   const verified = await verifyBackup(placeOf(place), {
@@ -139,7 +144,10 @@ function tell(printer: Printer, place: string, made: BackupManifest, isVerbose =
   if (isVerbose) printer.rows(partitions);
 }
 
-/** With its code, and what a script may conclude. */
+/**
+ * Rethrows a backup error as the CLI error with the matching exit code, and adds its code to the
+ * message.
+ */
 function refuse(fault: unknown): never {
   if (!(fault instanceof BackupFault)) throw fault;
   const { code, message } = fault;

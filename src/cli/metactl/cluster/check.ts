@@ -5,7 +5,10 @@ import { whole } from '../flags.js';
 import type { Session } from '../session/session.js';
 import { lagOf, surveyOf, type Survey } from './survey.js';
 
-/** Checks end with one line, `ok` or what is wrong, and exit code 0 or 7: made for monitoring. */
+/**
+ * Prints the result of a check as one line for monitoring tools. The exit code is 0, or 7 if there
+ * are problems.
+ */
 function verdict({ printer }: Session, check: string, faults: readonly string[]): void {
   const ok = faults.length === 0;
   if (printer.format !== 'table') printer.value({ check, ok, faults });
@@ -13,7 +16,10 @@ function verdict({ printer }: Session, check: string, faults: readonly string[])
   if (!ok) throw new Degraded(`check ${check} failed`);
 }
 
-/** A node that starts is not there yet: whoever stops the next one now may be one too early. */
+/**
+ * Lists the health problems of a cluster. A node that is still starting counts as a problem, so
+ * that a rolling restart does not stop the next node too early.
+ */
 export function faultsOf({ away, nodes, partitions }: Omit<Survey, 'reports'>): readonly string[] {
   const starting = nodes.filter(({ state }) => state === 'starting');
   const faults = away.map((node) => `${node} is not reachable`);
@@ -26,14 +32,14 @@ export function faultsOf({ away, nodes, partitions }: Omit<Survey, 'reports'>): 
   return faults;
 }
 
-export const health = asking({}, async (session) =>
+export const checkHealth = asking({}, async (session) =>
   verdict(session, 'health', faultsOf(await surveyOf(session))),
 );
 
-const most = (unit: string) => whole('<n>', `${unit} (default: 10000)`, 0, Number.MAX_SAFE_INTEGER);
+const most = (unit: string) => whole('<n>', `maximum acceptable lag in ${unit} (default: 10000)`, 0, Number.MAX_SAFE_INTEGER);
 const LAG_FLAGS = { maxEntries: most('entries'), maxMs: most('milliseconds') };
 
-export const lag = asking(LAG_FLAGS, async (session, { maxEntries = 10_000, maxMs = 10_000 }) => {
+export const checkLag = asking(LAG_FLAGS, async (session, { maxEntries = 10_000, maxMs = 10_000 }) => {
   const { partitions, reports } = await surveyOf(session);
   const faults = partitions
     .map((view) => [view.partition, lagOf([view])] as const)
@@ -51,11 +57,12 @@ export const lag = asking(LAG_FLAGS, async (session, { maxEntries = 10_000, maxM
 const comparisonsMax = 20;
 const comparisonPauseMs = 250;
 
-export const digest = asking({}, async (session) => {
+export const checkDigests = asking({}, async (session) => {
   const compared = new Set<number>();
   const faults: string[] = [];
   let missed = 0;
-  // Under load replicas are rarely caught at the same index: try again, and add up.
+  // Under load, replicas are rarely at the same index, so retry until every partition has been
+  // compared once.
   for (let attempt = 0; attempt < comparisonsMax; attempt += 1) {
     if (attempt > 0) await sleep(comparisonPauseMs);
     const { partitions } = await surveyOf(session);
@@ -69,6 +76,6 @@ export const digest = asking({}, async (session) => {
     missed = partitions.length - compared.size;
     if (faults.length > 0 || missed === 0) break;
   }
-  if (missed > 0) session.printer.note(`${missed} partitions were never at the same index`);
+  if (missed > 0) session.printer.note(`${missed} partitions were not compared, because their replicas were never at the same index`);
   verdict(session, 'digest', faults);
 });

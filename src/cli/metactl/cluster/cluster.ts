@@ -14,7 +14,10 @@ const REPLICA_COLUMNS = [
   yielding(field('digest')),
 ];
 
-/** Where a node is found matters more than since when it runs. */
+/**
+ * Columns of the node table. On a narrow terminal, the start time is truncated before the HTTP
+ * address.
+ */
 const NODE_COLUMNS = [
   ...fields('node', 'state', 'leads', 'replicas', 'lag', 'http', 'version'),
   yielding(field('started')),
@@ -26,8 +29,11 @@ function summary(view: PartitionView): Row {
   return { partition, leader, term, commit, lag: lagOf([view]), replicas: names, problems };
 }
 
-/** Nodes, and partitions without a leader. Exit code 7 if anything is missing. */
-export const status = asking({}, async (session) => {
+/**
+ * Prints the nodes and partitions. Exits with code 7 if a node is unreachable or a partition has no
+ * leader.
+ */
+export const showClusterStatus = asking({}, async (session) => {
   const { nodes: all, away, partitions: groups, reports } = await surveyOf(session);
   const { printer } = session;
   const rows = groups.map(summary);
@@ -50,15 +56,15 @@ export const status = asking({}, async (session) => {
   if (away.length + leaderless.length > 0) process.exitCode = EXIT.degraded;
 });
 
-export const nodes = asking({}, async (session) =>
+export const listNodes = asking({}, async (session) =>
   session.printer.rows((await surveyOf(session)).nodes, NODE_COLUMNS),
 );
 
-export const partitions = asking({}, async (session) =>
+export const listPartitions = asking({}, async (session) =>
   session.printer.rows((await surveyOf(session)).partitions.map(summary)),
 );
 
-export const replicas = asking({ node: NODE }, async (session, { node }, text) => {
+export const describePartition = asking({ node: NODE }, async (session, { node }, text) => {
   const partition = partitionNumber(text);
   const answers = await session.each(node, 'partition', 'describe', { partition });
   session.printer.rows(rowsByNode(answers), REPLICA_COLUMNS);

@@ -4,7 +4,7 @@ import { Progress } from '../output/progress.js';
 import type { Row } from '../output/table.js';
 import type { Session } from '../session/session.js';
 
-/** What `job.show` says; further fields are the job's own. */
+/** Reply to the `job.show` request. Additional fields depend on the type of job. */
 export interface JobFacts extends Row {
   readonly state: string;
   readonly done?: number;
@@ -13,12 +13,21 @@ export interface JobFacts extends Row {
 }
 
 const pollMs = 200;
-/** A node that restarts goes on with its jobs; one that stays away longer than this is given up. */
+/**
+ * How long to wait for an unreachable node before giving up. A node resumes its jobs after a
+ * restart.
+ */
 const absenceMsMax = 60_000;
-/** A version that is ready waits for somebody to activate it. */
+/**
+ * Job states that end the wait. `ready` means that a rebuilt projection is waiting for manual
+ * activation.
+ */
 const ENDED = new Set(['done', 'ready', 'failed', 'cancelled']);
 
-/** Shows a job's progress until it ends, and returns how it ended. Any end is an answer. */
+/**
+ * Displays the progress of a job until it ends, and returns its final status, even if the job
+ * failed.
+ */
 export async function followJob(
   session: Session,
   node: string,
@@ -36,7 +45,7 @@ export async function followJob(
         progress.update(facts.done ?? 0, facts.total ?? 0, note);
         if (ENDED.has(facts.state)) return facts;
       } else if (performance.now() - heardAt > absenceMsMax) {
-        throw new NoAnswer(`${node} has not answered for ${absenceMsMax / 1_000} s; job ${jobId}`);
+        throw new NoAnswer(`stopped waiting for job ${jobId}: node ${node} has not responded for ${absenceMsMax / 1_000} s`);
       }
       await sleep(pollMs);
     }

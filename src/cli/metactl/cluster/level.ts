@@ -8,8 +8,8 @@ import { rowsByNode, type Session } from '../session/session.js';
 
 const FLAGS = {
   ...BACKUP_FIRST,
-  raise: toggle('to the newest one, if all members know it; it never falls'),
-  dryRun: toggle('with --raise: say what would change, and change nothing'),
+  raise: toggle('raise the feature level to the latest one, if all members support it; this cannot be undone'),
+  dryRun: toggle('with --raise: show what would change without changing it'),
 };
 
 const COLUMNS = [
@@ -19,10 +19,13 @@ const COLUMNS = [
   field('error'),
 ];
 
-/** `metactl cluster level --raise`: the last step of an upgrade. */
-export const level = asking(FLAGS, async (session, { raise, dryRun = false, ...first }) => {
+/**
+ * `metactl cluster level` shows the feature level. With `--raise`, it performs the last step of an
+ * upgrade.
+ */
+export const showOrRaiseFeatureLevel = asking(FLAGS, async (session, { raise, dryRun = false, ...first }) => {
   if (raise === true) return raiseLevel(session, dryRun, first);
-  if (dryRun) throw new UsageError('--dry-run is for --raise');
+  if (dryRun) throw new UsageError('--dry-run requires --raise');
   session.printer.rows(rowsByNode(await session.each(undefined, 'node', 'describe')), COLUMNS);
 });
 
@@ -40,7 +43,7 @@ async function raiseLevel(
   if (printer.format !== 'table') return printer.value(reply);
   const { outcome, before, featureLevel, brings } = reply as unknown as RaisedLevel;
   if (outcome === 'unchanged') {
-    return printer.text(`feature level ${featureLevel} is in force already: no member knows more`);
+    return printer.text(`feature level ${featureLevel} is already active, and no member supports a higher one`);
   }
   const done = dryRun ? 'would be raised' : 'was raised';
   printer.text(`the feature level ${done} from ${before} to ${featureLevel}`);

@@ -25,8 +25,8 @@ interface MemberRow extends Row {
 const list = async (session: Session): Promise<readonly MemberRow[]> =>
   rowsOf(await session.admin('_any', 'member', 'list')) as readonly MemberRow[];
 
-/** Members, and who would like to be one. */
-export const members = asking({}, async (session) => {
+/** Lists the cluster members and the nodes that have asked to join. */
+export const listMembers = asking({}, async (session) => {
   const [rows, { nodes }] = await Promise.all([list(session), surveyOf(session)]);
   const behind = (node: string): unknown => nodes.find((one) => one['node'] === node)?.['lag'];
   session.printer.rows(
@@ -37,12 +37,15 @@ export const members = asking({}, async (session) => {
   if (asker !== undefined) session.printer.note(`to accept it: metactl member add ${asker.node}`);
 });
 
-const WAIT = { wait: toggle('show how far it is, and return when it is done') };
+const WAIT = { wait: toggle('show progress and wait until the change is complete') };
 
-/** In how many partitions a node has a replica. */
+/** Returns the number of partitions in which a node has a replica. */
 const held = ({ votes = 0, learns = 0 }: MemberRow): number => votes + learns;
 
-/** Follows a member until `isDone`; `far` says of how many partitions that is true. */
+/**
+ * Polls a member until its change is complete in every partition. `countDone` returns the number of
+ * finished partitions.
+ */
 async function follow(
   session: Session,
   node: string,
@@ -82,26 +85,29 @@ const changing = (
     else session.printer.record(row);
   });
 
-/** Who does not vote yet where it should is no help yet when the next one fails. */
+/**
+ * Counts the partitions that a node has fully joined. A learner that awaits promotion does not
+ * count, because it adds no fault tolerance yet.
+ */
 const there = ({ toVote = 0, ...row }: MemberRow): number =>
   row.state === 'member' ? held(row) - toVote : 0;
 
-export const add = changing('add', 'joining', there);
-export const remove = changing('remove', 'leaving', (row, all) => all - held(row));
-export const replace = changing('replace', 'replacing', there);
+export const addMember = changing('add', 'joining', there);
+export const removeMember = changing('remove', 'leaving', (row, all) => all - held(row));
+export const replaceMember = changing('replace', 'replacing', there);
 
 const VOTERS = {
-  voters: text('<nodes>', 'who shall vote from now on: n1,n2,n4; or auto, as everywhere else'),
+  voters: text('<nodes>', 'pin the voters of the partition, such as n1,n2,n4; auto restores automatic placement'),
 };
 
-export const replicas = asking(VOTERS, async (session, { voters }, given) => {
+export const showOrPinReplicas = asking(VOTERS, async (session, { voters }, given) => {
   const partition = partitionNumber(given);
   if (voters === undefined) {
     session.printer.record(await session.admin('_any', 'partition', 'replicas', { partition }));
     return;
   }
   const names = voters === 'auto' ? null : voters.split(',');
-  if (names?.includes('') === true) throw new UsageError('--voters: a name is empty');
+  if (names?.includes('--voters contains an empty node name') === true) throw new UsageError('--voters: a name is empty');
   const body = { partition, voters: names };
   session.printer.record(await session.admin('_any', 'partition', 'pin', body));
 });

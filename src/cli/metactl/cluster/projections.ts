@@ -21,11 +21,11 @@ const CHECKPOINT_COLUMNS = [...VERSION_COLUMNS, ...fields('partition', 'index', 
 const listed = async (session: Session, node: string | undefined): Promise<readonly Row[]> =>
   rowsByNode(await session.each(node, 'projection', 'list'));
 
-export const list = asking({ node: NODE }, async (session, { node }) =>
+export const listProjections = asking({ node: NODE }, async (session, { node }) =>
   session.printer.rows(await listed(session, node), PROJECTION_COLUMNS),
 );
 
-export const status = asking({ node: NODE }, async (session, { node }, wanted?: string) => {
+export const showProjectionStatus = asking({ node: NODE }, async (session, { node }, wanted?: string) => {
   const all = await listed(session, node);
   const rows = all.filter(({ name }) => wanted === undefined || name === wanted);
   const { printer } = session;
@@ -46,45 +46,51 @@ const JOB_COLUMNS: readonly Column[] = [
   yielding({ title: 'reason', of: ({ reason, error }) => reason ?? error }),
 ];
 
-export const jobs = asking({ node: NODE }, async (session, { node }) =>
+export const listJobs = asking({ node: NODE }, async (session, { node }) =>
   session.printer.rows(rowsByNode(await session.each(node, 'job', 'list')), JOB_COLUMNS),
 );
 
-const JOB_FLAGS = { node: NODE, detach: toggle('print the job and do not wait for it') };
+const JOB_FLAGS = { node: NODE, detach: toggle('print the job id and return without waiting') };
 
-/** A verb that begins long work on a node. Without `--node`: one node after the other. */
+/**
+ * Defines a subcommand that starts a projection job. Without `--node`, it runs on one node at a
+ * time.
+ */
 const jobOf = (verb: string): Action =>
   asking(JOB_FLAGS, (session, { node, detach }, name) =>
     workOnEach(session, { verb, node, detach, request: { name } }),
   );
-export const activate = jobOf('activate');
-export const rollback = jobOf('rollback');
-export const verify = jobOf('verify');
+export const activateProjection = jobOf('activate');
+export const rollBackProjection = jobOf('rollback');
+export const verifyProjection = jobOf('verify');
 
 const REBUILD_FLAGS = {
-  source: oneOf('<source>', 'log (default: from the very beginning), snapshot', [
+  source: oneOf('<source>', 'replay the log from its start (log, the default) or begin at a snapshot (snapshot)', [
     'log',
     'snapshot',
   ]),
-  throttle: whole('<n>', 'at most so many changes a second', 1, 100_000_000),
-  noActivate: toggle('leave the new version beside the live one'),
-  allNodes: toggle('as one job of one node (--node), which rebuilds on all, one after the other'),
+  throttle: whole('<n>', 'maximum number of changes per second', 1, 100_000_000),
+  noActivate: toggle('build the new version but do not activate it'),
+  allNodes: toggle('start one job (on --node) that rebuilds the projection on every node in turn'),
   ...JOB_FLAGS,
 };
 
-/** `metactl projection rebuild resource --node n2`. */
-export const rebuild = asking(REBUILD_FLAGS, async (session, values, name) => {
+/** Rebuilds a projection: `metactl projection rebuild resource --node n2`. */
+export const rebuildProjection = asking(REBUILD_FLAGS, async (session, values, name) => {
   const { source, throttle, noActivate, allNodes, detach } = values;
   const activation = noActivate === true ? { activate: false } : {};
   const request = { name, source, throttle, ...activation, allNodes };
-  // The job on all nodes is one node's, and goes on without this terminal.
+  // With `--all-nodes`, one node coordinates the job, which continues after metactl exits.
   const node = values.node ?? (allNodes === true ? (await session.nodes())[0] : undefined);
   await workOnEach(session, { verb: 'rebuild', node, detach, request });
 });
 
-/** `metactl schema print --role metad_node | psql "$OWNERS_URL"`. */
+/**
+ * Prints the SQL that creates the schema: `metactl schema print --role metad_node | psql
+ * "$OWNERS_URL"`.
+ */
 export const printSchema = asking(
-  { role: text('<role>', 'whom the nodes connect as, where that is not the owner'), node: NODE },
+  { role: text('<role>', 'database role that the nodes connect as, if it does not own the schema'), node: NODE },
   async (session, { role, node }) => {
     const { script } = await session.admin(node ?? '_any', 'schema', 'print', { role });
     session.printer.text(String(script));
@@ -92,10 +98,10 @@ export const printSchema = asking(
 );
 
 export const adoptSchema = asking(
-  { yes: toggle('do not ask'), node: NODE },
+  { yes: toggle('do not ask for confirmation'), node: NODE },
   async (session, { yes, node }) => {
     if (yes !== true) {
-      await confirm('Take the tables from the cluster that has them? Its lists in SQL end then.');
+      await confirm('Take over the tables of the other cluster? Its SQL list queries will stop working.');
     }
     session.printer.rows(rowsByNode(await session.each(node, 'schema', 'adopt')));
   },
@@ -109,8 +115,9 @@ interface Work {
 }
 
 /**
- * Each node proves its own state machine against the rows; everything else is done once for each
- * schema. The other nodes go on serving meanwhile, from tables that nobody touches.
+ * Runs a projection job on one node at a time. Verification runs on every node, because each
+ * compares its own state machine with the rows. Other jobs run once per schema. Meanwhile, nodes
+ * that use other schemas keep serving from their unchanged tables.
  */
 async function workOnEach(session: Session, { node, ...work }: Work): Promise<void> {
   const all = () => (work.verb === 'verify' ? session.nodes() : session.writers());
@@ -118,14 +125,14 @@ async function workOnEach(session: Session, { node, ...work }: Work): Promise<vo
   if (nodes.length > 1) {
     const { verb, request } = work;
     const all = `${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)}`;
-    session.printer.note(`${verb} ${request.name} on ${all}, one after the other (--node: on one)`);
+    session.printer.note(`running ${verb} of ${request.name} on ${all} in turn (use --node to select one node)`);
   }
   const refusals: unknown[] = [];
   for (const each of nodes) {
     try {
       await workOn(session, each, work);
     } catch (error) {
-      // A node without such a version has nothing to do; the others may.
+      // Skip a node that lacks this projection version; other nodes may have it.
       if (!(error instanceof MetadError) || error.status !== 404) throw error;
       refusals.push(error);
     }
@@ -151,16 +158,16 @@ async function workOn(
   if (printer.format !== 'table') printer.value({ node, seconds, ...facts });
   else printer.record({ ...about, ...verdictOf(facts), seconds, jobId });
   if (facts.state === 'ready') {
-    printer.note(`to put it in use: metactl projection activate ${request.name} --node ${node}`);
+    printer.note(`to activate the new version: metactl projection activate ${request.name} --node ${node}`);
   }
   if (facts.state === 'failed' || facts.state === 'cancelled') process.exitCode = EXIT.serverFault;
   else if (!isSound(facts)) process.exitCode = EXIT.degraded;
 }
 
-/** The part of a job's report that tells whether to trust what was built. */
+/** The part of a job's report that shows whether the rebuilt projection is correct. */
 interface Report {
   readonly activated?: boolean;
-  /** Null when the version before was not compared with. */
+  /** True if the new version equals the live one, or null if the two were not compared. */
   readonly equalsLive?: boolean | null;
   readonly verification?: {
     readonly version: number;

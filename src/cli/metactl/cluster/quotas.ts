@@ -7,15 +7,15 @@ import { field, type Column } from '../output/table.js';
 import { rowsOf } from '../session/session.js';
 
 const LIMITS = {
-  records: whole('<n>', 'records of all kinds, in each partition', 0, 1e12),
-  recordBytes: size('memory that they take, in each partition: 64MiB'),
-  commands: whole('<n>', 'commands that a node works on at once', 0, 1e12),
-  commandsPerSecond: whole('<n>', 'commands that a node begins in a second', 0, 1e12),
-  watches: whole('<n>', 'open watches of a node', 0, 1e12),
-  replays: whole('<n>', 'watches of a node that read entries of long ago at once', 0, 1e12),
-  lists: whole('<n>', 'lists and searches of a node at once', 0, 1e12),
+  records: whole('<n>', 'maximum number of records per partition', 0, 1e12),
+  recordBytes: size('maximum memory for records per partition, such as 64MiB'),
+  commands: whole('<n>', 'maximum number of commands in flight per node', 0, 1e12),
+  commandsPerSecond: whole('<n>', 'maximum number of commands per second per node', 0, 1e12),
+  watches: whole('<n>', 'maximum number of open watches per node', 0, 1e12),
+  replays: whole('<n>', 'maximum number of watches per node that replay old entries at the same time', 0, 1e12),
+  lists: whole('<n>', 'maximum number of concurrent list and search queries per node', 0, 1e12),
 } satisfies Record<keyof NamespaceQuota, unknown>;
-const FLAGS = { ...LIMITS, reset: toggle('take back all that was set for it') };
+const FLAGS = { ...LIMITS, reset: toggle('remove all quota overrides of the namespace') };
 
 type ListedRow = Partial<NamespaceUse> & { readonly quota: NamespaceQuota };
 
@@ -45,18 +45,18 @@ const USED = [
   ...ON_NODE,
 ];
 
-export const list = asking({}, async (session) => {
+export const listQuotas = asking({}, async (session) => {
   const reply = await session.admin('_any', 'quota', 'list');
   session.printer.rows(rowsOf(reply), USED);
-  session.printer.note('records and bytes: of the partition that has most; others: on each node');
+  session.printer.note('records and bytes refer to the fullest partition; the other limits apply per node');
   const { left } = reply;
-  if (left !== 0) session.printer.note(`${String(left)} smaller namespaces are left out`);
+  if (left !== 0) session.printer.note(`${String(left)} smaller namespaces are not shown`);
 });
 
-export const set = asking(FLAGS, async (session, { reset, ...given }, namespace) => {
+export const setQuota = asking(FLAGS, async (session, { reset, ...given }, namespace) => {
   const limits = Object.entries(given).filter(([name]) => Object.hasOwn(LIMITS, name));
   if ((reset === true) === limits.length > 0) {
-    throw new UsageError('say what to change, such as --records 5000, or --reset alone');
+    throw new UsageError('specify either one or more limits, such as --records 5000, or --reset');
   }
   const quota = reset === true ? null : Object.fromEntries(limits);
   const reply = await session.admin('_any', 'quota', 'set', { namespace, quota });

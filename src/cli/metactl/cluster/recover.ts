@@ -17,9 +17,9 @@ import { field, fields } from '../output/table.js';
 import { rowsByNode, type Session } from '../session/session.js';
 import { makeIn } from './backup.js';
 
-const node = text('<name>', 'a node that runs: one that is not ready answers to its name only');
+const node = text('<name>', 'running node to contact; a node that is not ready responds only when addressed by name');
 
-/** What every living node says of its replicas. */
+/** Collects the replica status from every reachable node. */
 async function survey(session: Session, by?: string): Promise<readonly ReplicaReport[]> {
   const answers = await session.among(await session.nodes(by), 'partition', 'describe');
   const reports = rowsByNode(answers.filter(({ error }) => error === null));
@@ -31,8 +31,8 @@ const COLUMNS = [
   ...['last', 'commit'].map((name) => field(name, `${name}Index`)),
 ];
 
-/** Every living replica, and which partitions have lost their majority. */
-export const inspect = asking({ node }, async (session, values) => {
+/** Lists the surviving replicas and shows which partitions have lost their majority. */
+export const inspectSurvivors = asking({ node }, async (session, values) => {
   const { printer } = session;
   const reports = await survey(session, values.node);
   const { lost, silent } = unheard(reports);
@@ -40,13 +40,13 @@ export const inspect = asking({ node }, async (session, values) => {
     .sort((a, b) => a.partition - b.partition || (a.node < b.node ? -1 : 1))
     .map((one) => ({ ...one, majority: lost.includes(one.partition) ? 'lost' : 'there' }));
   printer.rows(rows, COLUMNS);
-  if (silent.length > 0) printer.note(`silent: ${silent.join(', ')}`);
+  if (silent.length > 0) printer.note(`not responding: ${silent.join(', ')}`);
   const planning = `metactl recover plan --dead ${silent.join()}`;
   if (lost.length === 0) printer.note('every partition has a majority: nothing to recover');
-  else printer.note(`start them if you can. If they are lost: ${planning}`);
+  else printer.note(`Restart the missing nodes if possible. If they are permanently lost, run: ${planning}`);
 });
 
-const PLANNING = { node, dead: text('<nodes>', 'nodes that are lost for good: n2,n3') };
+const PLANNING = { node, dead: text('<nodes>', 'nodes that are permanently lost, such as n2,n3') };
 
 async function planFor(
   session: Session,
@@ -64,40 +64,43 @@ async function planFor(
   }
 }
 
-/** Writes the plan to stdout, to be kept in a file; changes nothing. */
-export const plan = asking(PLANNING, async (session, { dead = '', ...values }) => {
+/** Writes a recovery plan to stdout, to be saved in a file. Does not change the cluster. */
+export const printRecoveryPlan = asking(PLANNING, async (session, { dead = '', ...values }) => {
   const names = dead.split(',').filter((name) => name !== '');
   const made = await planFor(session, names, values.node);
   session.printer.value(made);
   session.printer.note(
-    'what the lost nodes alone had acknowledged is lost. The plan names the last entry that is ' +
-      'left of each partition. To take them: metactl recover apply <plan> <folder> --i-accept-loss',
+    'Acknowledged commands that only the lost nodes had stored will be lost. The plan shows the last ' +
+      'surviving entry of each partition. To proceed, run: metactl recover apply <plan> <folder> --i-accept-loss',
   );
 });
 
-const APPLYING = { node, iAcceptLoss: toggle('acknowledged commands may be lost') };
+const APPLYING = { node, iAcceptLoss: toggle('confirm that acknowledged commands may be lost') };
 
-/** Makes a backup of what is left, which `metad restore` begins a new history from. */
-export const apply = connected(
+/**
+ * Creates a backup from the surviving replicas. `metad restore` then starts a new incarnation of
+ * the cluster from it.
+ */
+export const applyRecoveryPlan = connected(
   APPLYING,
   async (session, { iAcceptLoss, ...values }, file = '', place = '') => {
     const wanted = planIn(file);
     if (iAcceptLoss !== true) {
       throw new UsageError(
-        'acknowledged commands may be lost: say --i-accept-loss if you accept it',
+        'recovery may lose acknowledged commands: pass --i-accept-loss to continue',
       );
     }
     await mustBeNew(place);
     const now = await planFor(session, wanted.dead, values.node);
     if (!sameContent(now, wanted)) {
-      throw new UsageError('the cluster has moved on since the plan was made: make it again');
+      throw new UsageError('the cluster has changed since the plan was created: run metactl recover plan again');
     }
     const { printer } = session;
     const survivors = new Map(now.partitions.map(({ partition, node }) => [partition, node]));
     await makeIn(session, place, { ...values, survivors });
     const [first = ''] = [...new Set(survivors.values())].sort();
-    printer.text(`${place} holds what is left of cluster ${now.cluster}. Now stop all nodes,`);
-    printer.text(`move the data directory of ${first} away, and keep it. On its machine:`);
+    printer.text(`${place} contains the surviving data of cluster ${now.cluster}. Now stop all nodes.`);
+    printer.text(`Move the data directory of ${first} elsewhere and keep it. Then run on that machine:`);
     printer.text(`  metad restore ${place} --node ${first} --members ${now.members.join()}`);
   },
 );
@@ -107,15 +110,18 @@ function planIn(file: string): RecoveryPlan {
   try {
     given = JSON.parse(readFileSync(file, 'utf8'));
   } catch (error) {
-    throw new UsageError(`${file} is no plan: ${(error as Error).message}`);
+    throw new UsageError(`${file} is not a valid recovery plan: ${(error as Error).message}`);
   }
   const read = recoveryPlan.safeParse(given);
   if (read.success) return read.data;
   const [issue] = read.error.issues;
-  throw new UsageError(`${file} is no plan: ${issue?.path.join('.')}: ${issue?.message}`);
+  throw new UsageError(`${file} is not a valid recovery plan: ${issue?.path.join('.')}: ${issue?.message}`);
 }
 
-/** An ordinary backup may hold entries that the survivors never had: it must not be mixed up. */
+/**
+ * Requires a location without a backup, because an ordinary backup may contain entries that the
+ * surviving nodes never received.
+ */
 async function mustBeNew(place: string): Promise<void> {
   try {
     await readManifest(place);
@@ -123,5 +129,5 @@ async function mustBeNew(place: string): Promise<void> {
     if (error instanceof BackupFault && error.code === 'NO_BACKUP') return;
     throw error;
   }
-  throw new UsageError(`${place} holds a backup already: name an empty folder`);
+  throw new UsageError(`${place} already contains a backup: specify an empty directory`);
 }

@@ -4,10 +4,13 @@ import { nodeReportSchema, type NodeReport } from '../../../dashboard/node/node-
 import type { Row } from '../output/table.js';
 import type { Session } from '../session/session.js';
 
-/** The cluster as all its nodes together describe it, as on the dashboard. */
+/**
+ * Status of the cluster, combined from the reports of all nodes in the same way as on the
+ * dashboard.
+ */
 export interface Survey {
   readonly reports: readonly NodeReport[];
-  /** One row for each node, also for one that does not answer. */
+  /** One table row per node, including nodes that did not respond. */
   readonly nodes: readonly Row[];
   readonly away: readonly string[];
   readonly partitions: readonly PartitionView[];
@@ -30,7 +33,10 @@ export async function surveyOf(session: Session): Promise<Survey> {
   return { reports, nodes, away, partitions };
 }
 
-/** How many entries the slowest replica is behind the commit index, of one node or of all. */
+/**
+ * Returns how many entries the slowest replica is behind the commit index, optionally for one node
+ * only.
+ */
 export const lagOf = (partitions: readonly PartitionView[], node?: string): number =>
   Math.max(
     0,

@@ -1,17 +1,17 @@
 import { UsageError } from '../../errors.js';
 
-/** A row of a CSV file: its fields, and the exact text it was made of. */
+/** A row of a CSV file, with its fields and its original text. */
 interface CsvRow {
   readonly fields: readonly string[];
   readonly text: string;
 }
 
-/** A quoted field longer than this is a missing quote, not data. */
+/** Maximum length of a CSV row. A longer row is assumed to lack a closing quote. */
 const rowCharsMax = 1024 * 1024;
 
 /**
- * RFC 4180: commas, quotes doubled inside quotes, line ends inside quotes. Empty lines are left
- * out.
+ * Parses CSV as defined in RFC 4180, including doubled quotes and line breaks in quoted fields.
+ * Skips empty lines.
  */
 export async function* readCsv(chunks: AsyncIterable<string>): AsyncGenerator<CsvRow> {
   let rest = '';
@@ -23,13 +23,13 @@ export async function* readCsv(chunks: AsyncIterable<string>): AsyncGenerator<Cs
       if (text !== '') yield { fields: splitRow(text), text };
     }
     if (rest.length > rowCharsMax)
-      throw new UsageError('a CSV row without end: is a quote missing?');
+      throw new UsageError('a CSV row is too long: check for a missing closing quote');
   }
   const text = rest.replace(/\r?\n?$/, '');
   if (text !== '') yield { fields: splitRow(text), text };
 }
 
-/** Index of the line end that is outside of quotes, -1 if there is none yet. */
+/** Returns the index of the first line break outside quotes, or -1 if there is none yet. */
 function rowEnd(text: string): number {
   let isQuoted = false;
   for (let at = 0; at < text.length; at += 1) {

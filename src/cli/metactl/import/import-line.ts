@@ -1,7 +1,7 @@
 import { parseExactly, type CommandMeta, type Expectation } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 
-/** One command of an import, as it stands in a line of NDJSON or is made of a row of CSV. */
+/** A command to import, parsed from an NDJSON line or built from a CSV row. */
 export interface ImportCommand {
   readonly namespace: string;
   readonly command: string;
@@ -10,42 +10,45 @@ export interface ImportCommand {
   readonly meta?: CommandMeta;
 }
 
-/** A line of the source, in order; `fault` says why it is no command. */
+/** A line of the import file. If the line is not a valid command, `fault` gives the reason. */
 export interface ImportLine {
-  /** From 1; lines without content do not count. */
+  /** Line number, starting at 1. Empty lines are not counted. */
   readonly number: number;
   readonly text: string;
   readonly command: ImportCommand | null;
   readonly fault: string | null;
 }
 
-/** How rows of CSV become commands: constants, and fields taken from columns. */
+/** Describes how to build a command from a CSV row, using constants and column values. */
 export interface CsvMapping {
   readonly command: string;
   readonly namespace: string;
-  /** Field of `data` → name of a column; dots nest. An empty cell leaves the field out. */
+  /**
+   * Maps each field of the command's data to a CSV column. Dots in a field name denote nesting. An
+   * empty cell omits the field.
+   */
   readonly columns: Readonly<Record<string, string>>;
   readonly constants: Readonly<Record<string, unknown>>;
 }
 
 const FIELDS = new Set(['namespace', 'command', 'data', 'expect', 'meta']);
 
-/** Reads one line of NDJSON. Whether the command makes sense is the service's business. */
+/** Parses one NDJSON line and checks its structure. The server validates the command itself. */
 export function parseLine(number: number, text: string, namespace: string | null): ImportLine {
   const wrong = (fault: string): ImportLine => ({ number, text, command: null, fault });
   let value: unknown;
   try {
     value = parseExactly(text);
   } catch (error) {
-    return wrong(`no JSON: ${(error as Error).message}`);
+    return wrong(`the line is not valid JSON: ${(error as Error).message}`);
   }
-  if (!isObject(value)) return wrong('no JSON object');
+  if (!isObject(value)) return wrong('the line is not a JSON object');
   const unknown = Object.keys(value).find((key) => !FIELDS.has(key));
   if (unknown !== undefined) return wrong(`unknown field "${unknown}"`);
   const given = { namespace, ...value } as Record<string, unknown>;
   if (typeof given['namespace'] !== 'string')
-    return wrong('no "namespace", and none given with -n');
-  if (typeof given['command'] !== 'string') return wrong('no "command"');
-  if (!isObject(given['data'])) return wrong('"data" is no object');
+    return wrong('the line has no "namespace", and -n was not given');
+  if (typeof given['command'] !== 'string') return wrong('the line has no "command"');
+  if (!isObject(given['data'])) return wrong('"data" must be a JSON object');
   return { number, text, command: given as unknown as ImportCommand, fault: null };
 }

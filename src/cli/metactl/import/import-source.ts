@@ -9,28 +9,33 @@ import { parseLine } from './import-line.js';
 import type { CsvMapping, ImportCommand, ImportLine } from './import-line.js';
 
 interface SourceOptions {
-  /** `-` is stdin. */
+  /** Path of the input file, or `-` for stdin. */
   readonly path: string;
   readonly format: 'ndjson' | 'csv';
-  /** For lines that name none. */
+  /** Default namespace for lines that do not specify one. */
   readonly namespace: string | null;
-  /** Needed for CSV. */
+  /** Mapping from columns to commands. Required for CSV input. */
   readonly mapping: CsvMapping | null;
-  /** What the command of CSV is about, if that is known: cells are of its fields' types. */
+  /**
+   * Kind that the CSV command applies to, if known. Cells are converted to the types of its fields.
+   */
   readonly kind: KindDeclaration | null;
 }
 
-/** The lines of a source, in order, read only as fast as they are taken. */
+/**
+ * Opens an import file and yields its lines in order, reading only as fast as they are consumed.
+ */
 export function openSource(options: SourceOptions): AsyncGenerator<ImportLine> {
   const chunks = openText(options.path);
   if (options.format === 'ndjson') return ndjsonLines(chunks, options.namespace);
   if (options.mapping === null)
-    throw new UsageError('CSV needs --command and --column, or --csv-map');
+    throw new UsageError('a CSV import requires --command and --column, or --csv-map');
   return csvLines(chunks, options.mapping, options.kind);
 }
 
 /**
- * How many lines there will be, for the progress bar; null for stdin. Quoted line ends count too.
+ * Counts the lines of a file for the progress bar, including line breaks in quoted fields. Returns
+ * null for stdin.
  */
 export async function countLines(path: string): Promise<number | null> {
   if (path === '-') return null;
@@ -87,7 +92,7 @@ async function* csvLines(
     }
     number += 1;
     if (fields.length !== header.length) {
-      const fault = `${fields.length} fields where the header has ${header.length}`;
+      const fault = `the row has ${fields.length} fields, but the header has ${header.length}`;
       yield { number, text, command: null, fault };
       continue;
     }
@@ -98,7 +103,7 @@ async function* csvLines(
 function mustHaveColumns(header: readonly string[], mapping: CsvMapping): void {
   const missing = Object.values(mapping.columns).filter((name) => !header.includes(name));
   if (missing.length === 0) return;
-  throw new UsageError(`no column ${missing.join(', ')}; there are ${header.join(', ')}`);
+  throw new UsageError(`the CSV file has no column ${missing.join(', ')}; its columns are ${header.join(', ')}`);
 }
 
 function commandOf(

@@ -3,8 +3,9 @@ import { readFile, rename, writeFile } from 'node:fs/promises';
 import { UsageError } from '../../errors.js';
 
 /**
- * How far an import has come: the first `lines` lines are settled, and `digest` stands for their
- * content. Lines after them may be settled too; sent again they are recognized by their ids.
+ * Saved progress of an import. The first `lines` lines are finished, and `digest` is the hash of
+ * their content. Later lines may also have been applied; the server deduplicates them by command id
+ * when they are sent again.
  */
 export interface ImportState {
   readonly version: 1;
@@ -22,7 +23,7 @@ export interface ImportCounts {
 
 export const noCounts = (): ImportCounts => ({ applied: 0, noop: 0, duplicate: 0, rejected: 0 });
 
-/** The digest of nothing, and how each line continues it. */
+/** Digest of an empty input. `continueDigest` extends it with each line. */
 export const firstDigest = '';
 export function continueDigest(digest: string, text: string): string {
   return createHash('sha256').update(digest).update('\n').update(text).digest('base64url');
@@ -35,11 +36,11 @@ export async function loadState(file: string): Promise<ImportState | null> {
   });
   if (text === null) return null;
   const state = parse(text);
-  if (state?.version !== 1) throw new UsageError(`${file} is no import state: remove it`);
+  if (state?.version !== 1) throw new UsageError(`${file} is not a valid import state file: remove it`);
   return state;
 }
 
-/** Whole or not at all: a crash while writing leaves the state before. */
+/** Writes the import state atomically, so that a crash leaves the previous state intact. */
 export async function saveState(file: string, state: ImportState): Promise<void> {
   const draft = `${file}.new`;
   await writeFile(draft, `${JSON.stringify(state, null, 2)}\n`);

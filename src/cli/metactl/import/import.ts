@@ -15,34 +15,38 @@ const concurrencyDefault = 64;
 const patienceMsDefault = 60_000;
 
 const FLAGS = {
-  namespace: text('<name>', 'for lines that name none, and for CSV', 'n'),
-  format: oneOf('<format>', 'ndjson or csv (default: by the name)', ['ndjson', 'csv']),
-  command: text('<Command>', 'CSV: what each row becomes'),
-  column: pairs('CSV: field=column, labels.zone=column'),
-  set: pairs('CSV: fields that are the same in every row'),
-  csvMap: text('<file>', 'CSV: the same as a JSON file'),
-  concurrency: whole('<n>', `under way at once (${concurrencyDefault})`, 1, 4_096),
-  patience: whole('<ms>', `for one command (${patienceMsDefault})`, 1, 86_400_000),
-  label: text('<text>', 'another label sends the same lines anew'),
-  state: text('<file>', 'default: beside the file'),
-  restart: toggle('begin at the first line again'),
-  failFast: toggle('stop at the first refused line'),
+  namespace: text('<name>', 'namespace for CSV rows and for lines that do not specify one', 'n'),
+  format: oneOf('<format>', 'input format: ndjson or csv (default: from the file extension)', ['ndjson', 'csv']),
+  command: text('<Command>', 'CSV: command to send for each row'),
+  column: pairs('CSV: take a field from a column, as in field=column or labels.zone=column'),
+  set: pairs('CSV: fields that have the same value in every row'),
+  csvMap: text('<file>', 'CSV: JSON file with the command, namespace, columns and constants'),
+  concurrency: whole('<n>', `maximum number of commands in flight (default: ${concurrencyDefault})`, 1, 4_096),
+  patience: whole('<ms>', `timeout of each command, including retries (default: ${patienceMsDefault})`, 1, 86_400_000),
+  label: text('<text>', 'label of this import; with a different label, the same lines are sent as new commands'),
+  state: text('<file>', 'file that stores the progress (default: next to the input file)'),
+  restart: toggle('ignore the saved progress and start at the first line'),
+  failFast: toggle('stop at the first rejected line'),
 };
 type Values = ValuesOf<typeof FLAGS>;
 
-/** `metactl import commands.ndjson`; run it again to go on where it stopped. */
+/**
+ * `metactl import commands.ndjson` sends the commands in a file. Running it again resumes an
+ * interrupted import.
+ */
 export const importFile = connected(FLAGS, async (session, values, path = '') => {
   const { printer, namespaceOrNull: namespace } = session;
   const format = values.format ?? (path.endsWith('.csv') ? 'csv' : 'ndjson');
   const mapping = format === 'csv' ? mappingOf(values, namespace) : null;
   const kind = mapping === null ? null : await session.kinds.ofCommand(mapping.command);
-  if (path !== '-' && !existsSync(path)) throw new UsageError(`no file ${path}`);
+  if (path !== '-' && !existsSync(path)) throw new UsageError(`file ${path} does not exist`);
   const files = filesOf(path, values);
   const before = values.restart || files.state === null ? null : await loadState(files.state);
   const header = format === 'csv' ? 1 : 0;
   const total = ((await countLines(path)) ?? header) - header;
   const progress = new Progress(`import ${path}`, 'lines');
-  const client = await session.client({ namespace: 'metactl' }); // Every line names its own.
+  // This namespace is a placeholder: each line specifies its own.
+  const client = await session.client({ namespace: 'metactl' });
   const { concurrency = concurrencyDefault, patience = patienceMsDefault, label = '' } = values;
   const importer = new Importer(
     async (own, ...command) =>
@@ -70,9 +74,9 @@ export const importFile = connected(FLAGS, async (session, values, path = '') =>
   const seconds = (performance.now() - startedAt) / 1_000;
   const perSecond = rateText((lines - (before?.lines ?? 0)) / Math.max(seconds, 0.001));
   printer.record({ lines, ...counts, seconds: Number(seconds.toFixed(1)), perSecond });
-  if (isInterrupted()) printer.note('interrupted: the same command goes on from here');
+  if (isInterrupted()) printer.note('the import was interrupted: run the same command again to resume it');
   if (counts.rejected === 0) return;
-  printer.note(`refused lines are in ${files.rejected}`);
+  printer.note(`the rejected lines were written to ${files.rejected}`);
   process.exitCode = EXIT.rejected;
 });
 
@@ -84,20 +88,20 @@ function filesOf(path: string, values: Values): { state: string | null; rejected
   };
 }
 
-/** From flags, over what a `--csv-map` file says. */
+/** Builds the CSV mapping from the `--csv-map` file and the flags, which take precedence. */
 function mappingOf(values: Values, given: string | null): CsvMapping {
   const file = values.csvMap === undefined ? {} : readMapping(values.csvMap);
   const columns = Object.fromEntries(
     (values.column ?? []).map((pair) => {
       const [field = '', column = ''] = pair.split(/=(.*)/s, 2);
-      if (field === '' || column === '') throw new UsageError(`--column ${pair}: field=column`);
+      if (field === '' || column === '') throw new UsageError(`--column ${pair}: expected field=column`);
       return [field, column];
     }),
   );
   const command = values.command ?? file.command;
   const namespace = given ?? file.namespace;
-  if (command === undefined) throw new UsageError('CSV needs --command (or --csv-map)');
-  if (namespace === undefined) throw new UsageError('CSV needs -n (or --csv-map)');
+  if (command === undefined) throw new UsageError('a CSV import requires --command or --csv-map');
+  if (namespace === undefined) throw new UsageError('a CSV import requires a namespace: pass -n, or set it in the --csv-map file');
   return {
     command,
     namespace,
@@ -116,12 +120,15 @@ function readMapping(file: string): Partial<CsvMapping> {
 
 function noteOf({ duplicate, rejected }: ImportCounts): string {
   const notes = [];
-  if (duplicate > 0) notes.push(`${duplicate} already there`);
-  if (rejected > 0) notes.push(`${rejected} refused`);
+  if (duplicate > 0) notes.push(`${duplicate} already applied`);
+  if (rejected > 0) notes.push(`${rejected} rejected`);
   return notes.join(', ');
 }
 
-/** The first Ctrl-C lets what is under way finish; the second ends the process as usual. */
+/**
+ * Handles Ctrl-C: the first one lets the commands in flight finish, and the second ends the
+ * process.
+ */
 function onInterrupt(stop: () => void): () => boolean {
   let isInterrupted = false;
   process.once('SIGINT', () => {

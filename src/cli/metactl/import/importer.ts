@@ -8,23 +8,25 @@ import type { ImportCounts, ImportState } from './import-state.js';
 import type { ImportCommand, ImportLine } from './import-line.js';
 import { LineOrder, recordPath } from './line-order.js';
 
-/** Sends one command until its fate is known. */
+/** Sends one command and retries until its outcome is known. */
 type Send = (namespace: string, command: string, request: CommandRequest) => Promise<CommandReply>;
 
 interface ImportOptions {
-  /** Commands under way at once. */
+  /** Maximum number of commands in flight. */
   readonly concurrency: number;
-  /** Part of every command id: another label is another import of the same lines. */
+  /**
+   * The label is hashed into every command id, so a different label imports the same lines again.
+   */
   readonly label: string;
-  /** Stop at the first line that is refused. */
+  /** True to stop the import at the first rejected line. */
   readonly failFast: boolean;
 }
 
 interface ImportEvents {
-  /** A line was refused, for good; the import goes on unless `failFast`. */
+  /** Called when a line is permanently rejected. The import continues unless `failFast` is set. */
   onRejected(line: ImportLine, error: { code: string; message: string }): void;
   onProgress(settled: number, counts: ImportCounts): void;
-  /** Called now and then, awaited: the place to save the state. */
+  /** Called and awaited periodically, so that the caller can save the progress of the import. */
   onState(state: ImportState): Promise<void>;
 }
 
@@ -36,14 +38,14 @@ interface Pending {
 const saveIntervalMs = 1_000;
 
 /**
- * Takes lines in order and keeps up to `concurrency` of them under way. Lines about one record keep
- * their order; others overtake each other. The id of a command follows from its line, so that
- * sending a line twice (after a crash, or by running the import again) takes effect once.
+ * Imports lines with up to `concurrency` commands in flight. Commands for the same record keep
+ * their order; others may be reordered. Each command id is derived from its line, so a line that is
+ * sent twice (after a crash, or by a repeated import) takes effect once.
  */
 export class Importer {
   private readonly order = new LineOrder();
   private readonly counts: ImportCounts;
-  /** Lines after the settled head, by number. */
+  /** Lines after the contiguous finished prefix of the file, keyed by line number. */
   private readonly pending = new Map<number, Pending>();
   private readonly underWay = new Set<Promise<void>>();
   private head: number;
@@ -66,14 +68,14 @@ export class Importer {
     this.counts = { ...(resumeFrom?.counts ?? noCounts()) };
   }
 
-  /** No new line is begun; `run` resolves when those under way are settled. */
+  /** Stops sending new lines. `run` resolves when the commands in flight have finished. */
   stop(): void {
     this.isStopped = true;
   }
 
   /**
-   * Resolves with the final state; throws what made it stop. In both cases `onState` has been told
-   * how far it came.
+   * Runs the import and returns its final state, or throws the error that stopped it. In both
+   * cases, `onState` is first called with the progress.
    */
   async run(lines: AsyncIterable<ImportLine>): Promise<ImportState> {
     let digest = firstDigest;
@@ -116,7 +118,10 @@ export class Importer {
     if (performance.now() - this.savedAt > saveIntervalMs) await this.save();
   }
 
-  /** Never rejects: what goes wrong is counted, or stops the import. */
+  /**
+   * Sends the command of one line. Never throws: an error either counts as a rejection or stops the
+   * import.
+   */
   private async send(line: ImportLine, command: ImportCommand): Promise<void> {
     const { data, expect, meta } = command;
     const request: CommandRequest = {
@@ -176,7 +181,7 @@ export class Importer {
 
 function changed(line: number): UsageError {
   return new UsageError(
-    `the source has changed among its first ${line} lines since the import was interrupted; ` +
-      'to send everything again, run it with --restart (what was applied is recognized)',
+    `the first ${line} lines of the input have changed since the import was interrupted; ` +
+      'pass --restart to send all lines again (commands that were already applied are deduplicated)',
   );
 }

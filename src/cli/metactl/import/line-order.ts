@@ -5,15 +5,15 @@ import type { ImportCommand } from './import-line.js';
 type Data = ImportCommand['data'];
 
 /**
- * Which commands must not overtake each other. A record stands at a path; commands about the same
- * record, or about something that contains it, are in conflict: `EvictTenant acme` waits for what
- * is under way for acme's resources, and they for it. A command whose record is not recognized
- * waits for everything in its namespace.
+ * Tracks the commands in flight to keep conflicting ones in order. Each record has a path, and two
+ * commands conflict if one path equals or contains the other. For example, `EvictTenant acme` waits
+ * for the commands on acme's resources, and later ones wait for it. A command whose record is
+ * unknown waits for all commands in its namespace.
  */
 export class LineOrder {
-  /** How many commands under way stand exactly here. */
+  /** Number of commands in flight for exactly this record path. */
   private readonly exactly = new Map<string, number>();
-  /** How many stand here or below. */
+  /** Number of commands in flight for this record path or any path below it. */
   private readonly below = new Map<string, number>();
 
   admits(path: readonly string[]): boolean {
@@ -38,7 +38,10 @@ export class LineOrder {
   }
 }
 
-/** Namespace, kind and key of the record; where it has a parent, first the parent's. */
+/**
+ * Returns the path of a command's record: its namespace, kind and key. The path of a child record
+ * begins with that of its parent.
+ */
 export async function recordPath(
   { namespace, command, data }: ImportCommand,
   kinds: Kinds,

@@ -17,16 +17,19 @@ import { send } from '../sending/send.js';
 import type { Session } from '../session/session.js';
 
 const FLAGS = {
-  map: { ...text('<file>', 'what keys mean here, as YAML or JSON'), isRequired: true as const },
+  map: { ...text('<file>', 'YAML or JSON file that maps keys to commands'), isRequired: true as const },
   namespace: NAMESPACE,
-  once: toggle('end when all is here that there is now'),
-  state: text('<file>', 'what was carried over (default: beside the map)'),
+  once: toggle('copy the current keys and exit instead of following changes'),
+  state: text('<file>', 'file that tracks the copied keys (default: next to the map file)'),
 };
 
 const againAfterMs = 2_000;
 
-/** `metactl mirror etcd http://127.0.0.1:2379 --map keys.yaml -n prod`, until Ctrl-C. */
-export const mirror = connected(FLAGS, async (session, values, store = '', url = '') => {
+/**
+ * Mirrors another key-value store until Ctrl-C: `metactl mirror etcd http://127.0.0.1:2379 --map
+ * keys.yaml -n prod`.
+ */
+export const mirrorStore = connected(FLAGS, async (session, values, store = '', url = '') => {
   const { printer, namespace } = session;
   const { map = '' } = values;
   const meanings = readMap(map);
@@ -42,15 +45,15 @@ export const mirror = connected(FLAGS, async (session, values, store = '', url =
       isLevel = true;
       progress.end();
       const { keys, refused, leftOut } = counts;
-      const others = `${refused} refused, ${leftOut} without a meaning`;
-      printer.note(`level with ${source.name}, ${standing}: ${keys} keys, ${others}`);
+      const others = `${refused} rejected, ${leftOut} unmapped`;
+      printer.note(`caught up with ${source.name}, ${standing}: ${keys} keys, ${others}`);
     },
   });
   const interrupted = untilInterrupted();
   await until(interrupted, async () => {
     await carried.run(source, interrupted, values.once).catch(async (error: unknown) => {
       if (!(error instanceof SourceFault)) throw error;
-      // What cannot be reached at first was probably named wrongly.
+      // Do not retry before the first successful sync, because the URL is probably wrong.
       if (!isLevel) throw new CannotConnect(error.message);
       printer.note(`${error.message}; trying again …`);
       await sleep(againAfterMs, undefined, { signal: interrupted }).catch(() => undefined);
@@ -58,7 +61,7 @@ export const mirror = connected(FLAGS, async (session, values, store = '', url =
     return values.once === true;
   });
   printer.record({ ...carried.counts });
-  for (const { key, reason } of carried.refused()) printer.note(`refused: ${key}: ${reason}`);
+  for (const { key, reason } of carried.refused()) printer.note(`rejected: ${key}: ${reason}`);
   if (carried.counts.refused > 0) process.exitCode = EXIT.rejected;
 });
 
@@ -81,24 +84,27 @@ function readMap(path: string): KeyMappings {
   if (read.success) return new KeyMappings(read.data);
   const faults = read.error.issues.map((issue) => `  ${issue.path.join('.')}: ${issue.message}`);
   throw new UsageError(
-    `--map ${path}: a list of {keys, put, remove, fields?, set?}\n${faults.join('\n')}`,
+    `--map ${path}: expected a list of {keys, put, remove, fields?, set?}\n${faults.join('\n')}`,
   );
 }
 
-/** Logins stand where the tools of these stores look for them. */
+/**
+ * Creates the etcd or Consul source. Credentials come from the environment variables that etcdctl
+ * and consul use.
+ */
 function sourceOf(store: string, url: string, prefix: string): KeySource {
-  if (!/^https?:\/\//.test(url)) throw new UsageError(`write http://host:port, not "${url}"`);
+  if (!/^https?:\/\//.test(url)) throw new UsageError(`the URL must have the form http://host:port, not "${url}"`);
   if (store === 'consul') {
     return new ConsulSource({ url, prefix, token: process.env['CONSUL_HTTP_TOKEN'] || null });
   }
-  if (store !== 'etcd') throw new UsageError(`mirror etcd or consul, not "${store}"`);
+  if (store !== 'etcd') throw new UsageError(`the store to mirror must be etcd or consul, not "${store}"`);
   const [user = '', password = ''] = (process.env['ETCDCTL_USER'] ?? '').split(/:(.*)/s, 2);
   return new EtcdSource({ url, prefix, login: user === '' ? null : { user, password } });
 }
 
 /**
- * Sends what a key means. After a crash a key may come twice, and then changes nothing. What is to
- * be removed and is not there needs no removal.
+ * Returns the function that sends the command for a mirrored key. A key that is sent again after a
+ * crash changes nothing. Removing a record that does not exist counts as success.
  */
 async function carrier(session: Session, from: string) {
   const client = await session.client();

@@ -1,17 +1,20 @@
 import { createInterface } from 'node:readline';
 import { UsageError } from '../../errors.js';
 
-/** Asks before what cannot be undone; nobody at a terminal means no. Throws `UsageError`. */
+/**
+ * Asks the user to confirm an irreversible action. Throws `UsageError` if the user declines or
+ * stdin is not a terminal.
+ */
 export async function confirm(
   question: string,
   { stdin: input, stderr: output }: Pick<NodeJS.Process, 'stdin' | 'stderr'> = process,
 ): Promise<void> {
-  if (!input.isTTY) throw new UsageError(`${question} Say so with --yes`);
+  if (!input.isTTY) throw new UsageError(`${question} Pass --yes to confirm`);
   const asking = createInterface({ input, output, prompt: `${question} [y/N] ` });
   asking.prompt();
   for await (const answer of asking) {
     if (/^y(es)?$/i.test(answer.trim())) return;
     break;
   }
-  throw new UsageError('nothing was changed');
+  throw new UsageError('cancelled; nothing was changed');
 }

@@ -1,7 +1,10 @@
 import { parseIsoTime } from '@metad/eventsourcing';
 import { duration } from '../../../config/configuration.js';
 
-/** A time with its zone, or how long ago: `2h`. Null for anything else, and for what is to come. */
+/**
+ * Parses a timestamp with a time zone, or a duration before now such as `2h`. Returns null if the
+ * text is invalid or the time is in the future.
+ */
 export function momentOf(text: string, now: number): Date | null {
   const ago = duration.safeParse(text);
   const at = ago.success ? now - ago.data : (parseIsoTime(text) ?? Number.NaN);

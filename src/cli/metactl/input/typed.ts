@@ -3,8 +3,8 @@ import type { FieldType, KindDeclaration } from '@metad/kinds';
 type Data = Readonly<Record<string, unknown>>;
 
 /**
- * Gives texts that a person wrote the types of their fields: `size=8` is a number, `tags=a,b` a
- * list. A text that its field cannot hold stays as it is, and the service says what is wrong.
+ * Converts string values to the declared types of their fields: `size=8` becomes a number and
+ * `tags=a,b` a list. A value that cannot be converted is left unchanged for the server to reject.
  */
 export function typedFor(
   { fields, numbered }: Pick<KindDeclaration, 'fields' | 'numbered'>,

@@ -9,7 +9,7 @@ import type { Session } from '../session/session.js';
 import { readDeclarations, type DeclarationText } from './declaration-file.js';
 import { parentsFirst } from './parents-first.js';
 
-/** A declaration with the file that it was read from. */
+/** A kind declaration together with the name of its source file. */
 interface Source extends DeclarationText {
   readonly file: string;
   readonly kind?: unknown;
@@ -18,12 +18,15 @@ interface Source extends DeclarationText {
 
 interface Applied {
   readonly kind: string;
-  /** `changing`: it goes on by itself. */
+  /**
+   * Result of applying the declaration. `changing` means that the change continues in the
+   * background.
+   */
   readonly outcome: 'created' | 'changed' | 'unchanged' | 'changing';
   readonly changes: readonly FieldChange[];
-  /** It comes about only if all records fit. */
+  /** True if the change takes effect only if all existing records satisfy the new declaration. */
   readonly checksRecords?: boolean;
-  /** Nodes that did not say that they know it. */
+  /** Nodes that have not confirmed the new declaration. */
   readonly silent?: readonly string[];
 }
 
@@ -33,18 +36,23 @@ interface FieldChange {
   readonly after?: unknown;
 }
 
-/** Records that must fit are gone through first, and then every node learns of the change. */
+/**
+ * Default timeout of a kind change, which must validate existing records and then reach every node.
+ */
 export const changeMsMax = 30_000;
 
 const FILES = {
-  ...texts('<paths...>', 'YAML or JSON, - for stdin; several declarations are parted by ---'),
+  ...texts('<paths...>', 'YAML or JSON files, or - for stdin; separate multiple declarations with ---'),
   short: 'f',
   isRequired: true as const,
 };
-const APPLY_FLAGS = { file: FILES, dryRun: toggle('say what would change, and change nothing') };
+const APPLY_FLAGS = { file: FILES, dryRun: toggle('show what would change without changing it') };
 
-/** `metactl kind apply -f gpu-pool.yaml`: all that the files hold, or nothing if one is faulty. */
-export const apply = asking(
+/**
+ * `metactl kind apply -f gpu-pool.yaml` applies the declarations in the files. If one fails
+ * validation, none is applied.
+ */
+export const applyKinds = asking(
   APPLY_FLAGS,
   async (session, { file: files = [], dryRun }) => {
     const sources = sourcesIn(files);
@@ -70,13 +78,16 @@ export const apply = asking(
   changeMsMax,
 );
 
-export const diff = asking({ file: FILES }, async (session, { file: files = [] }) => {
+export const diffKinds = asking({ file: FILES }, async (session, { file: files = [] }) => {
   const planned = await plan(session, sourcesIn(files));
   print(session.printer, planned, 'would be ');
   if (planned.some(({ outcome }) => outcome !== 'unchanged')) process.exitCode = EXIT.degraded;
 });
 
-/** Parents first. Throws `UsageError` with every place that is no YAML. */
+/**
+ * Reads the declarations from files, with parent kinds first. Throws a `UsageError` that lists
+ * every syntax error.
+ */
 function sourcesIn(files: readonly string[]): readonly Source[] {
   const faults: string[] = [];
   const sources = files.flatMap((path) => {
@@ -88,8 +99,8 @@ function sourcesIn(files: readonly string[]): readonly Source[] {
       return { ...found, file, kind, parent };
     });
   });
-  if (faults.length > 0) throw new UsageError(['this is no YAML', ...faults].join('\n'));
-  if (sources.length === 0) throw new UsageError(`there is no declaration in ${files.join(', ')}`);
+  if (faults.length > 0) throw new UsageError(['the input is not valid YAML', ...faults].join('\n'));
+  if (sources.length === 0) throw new UsageError(`no kind declaration was found in ${files.join(', ')}`);
   return parentsFirst(sources);
 }
 
@@ -101,15 +112,18 @@ function textOf(path: string): string {
   }
 }
 
-/** What applying them would change. Throws `Refused` with the faults of all. */
+/**
+ * Returns the changes that the declarations would make. Throws `CliRejectedError` with the errors
+ * of all declarations.
+ */
 async function plan(session: Session, sources: readonly Source[]): Promise<readonly Applied[]> {
   const planned: Applied[] = [];
   const faults: string[] = [];
-  /** Kinds that the cluster does not know yet, and whether they can be applied. */
+  /** Maps each kind that is new or invalid to whether it can be applied. */
   const coming = new Map<unknown, boolean>();
   for (const source of sources) {
     const parent = coming.get(source.parent?.kind);
-    if (parent === false) continue; // What is wrong with the parent comes first.
+    if (parent === false) continue; // The errors of the parent kind must be fixed first.
     try {
       const one = await (parent === true
         ? judgeHere(session, source, sources)
@@ -128,7 +142,10 @@ async function plan(session: Session, sources: readonly Source[]): Promise<reado
 const submit = async (session: Session, { written }: Source, dryRun: boolean): Promise<Applied> =>
   (await session.admin('_any', 'kind', 'apply', { written, dryRun })) as unknown as Applied;
 
-/** For a kind whose parent comes with it: the cluster would find no such parent. */
+/**
+ * Validates a declaration locally if its parent kind is also new, because the cluster would not
+ * find the parent.
+ */
 async function judgeHere(
   session: Session,
   source: Source,
@@ -153,9 +170,12 @@ async function declarationOf(
 }
 
 const refused = (faults: readonly string[]): Refused =>
-  new Refused(['the declaration is refused', ...faults].join('\n'));
+  new Refused(['the kind declaration was rejected', ...faults].join('\n'));
 
-/** `gpu-pool.yaml:7:13  fields.size.min  is more than max`. Throws what is no fault of the text. */
+/**
+ * Formats each validation error with its file, line, column and field. Rethrows errors that are not
+ * about the declaration.
+ */
 function faultsIn(error: unknown, source: Source): readonly string[] {
   const faults = error instanceof MetadError ? error.details['faults'] : undefined;
   if (!Array.isArray(faults)) throw error;
@@ -172,10 +192,10 @@ function print(printer: Printer, all: readonly Applied[], mood: string): void {
   }
   for (const { kind, outcome, changes, checksRecords, silent = [] } of all) {
     printer.text(`${kind} ${outcome === 'unchanged' ? 'unchanged' : `${mood}${outcome}`}`);
-    // Of a new kind everything would be.
+    // Omit the field changes of a new kind, because they would list every field.
     if (outcome !== 'created') changes.forEach((change) => printer.text(`  ${changeText(change)}`));
-    if (mood !== '' && checksRecords === true) printer.text('  if all of its records fit');
-    if (silent.length > 0) printer.note(`not known yet on ${silent.join(', ')}`);
+    if (mood !== '  provided that all existing records satisfy the new declaration' && checksRecords === true) printer.text('  if all of its records fit');
+    if (silent.length > 0) printer.note(`these nodes have not confirmed the change yet: ${silent.join(', ')}`);
   }
 }
 

@@ -1,20 +1,24 @@
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
 import type { Document, Node, Pair } from 'yaml';
 
-/** One declaration in a file, and where what stands. */
+/** A kind declaration parsed from a file, with the source locations of its fields. */
 export interface DeclarationText {
   readonly written: unknown;
-  /** `7:13`, the line and column of a field by its path: `fields.size.min`. */
+  /**
+   * Returns the line and column, such as `7:13`, of the field at a path such as `fields.size.min`.
+   */
   placeOf(path: string): string;
 }
 
-/** What keeps a text from being YAML, and where. */
+/** A YAML syntax error and its location. */
 interface SyntaxFault {
   readonly place: string;
   readonly reason: string;
 }
 
-/** The declarations in a text of YAML or JSON; several are parted by `---`. */
+/**
+ * Parses kind declarations from YAML or JSON text. Multiple declarations are separated by `---`.
+ */
 export function readDeclarations(text: string): {
   readonly found: readonly DeclarationText[];
   readonly faults: readonly SyntaxFault[];
@@ -42,7 +46,10 @@ export function readDeclarations(text: string): {
 const isEmpty = (node: Node | null): boolean =>
   node === null || (isScalar(node) && node.value === null);
 
-/** Of the field's name, or of a list's item; of what should hold it where it is missing. */
+/**
+ * Returns the text offset of a field name or list item. If the path does not exist, returns that of
+ * its closest ancestor.
+ */
 function offsetOf(document: Document, path: string): number {
   let node: unknown = document.contents;
   let offset = startOf(node) ?? 0;
@@ -61,7 +68,10 @@ interface Step {
   readonly rest: string;
 }
 
-/** Names can hold dots themselves: the longest that fits is meant. */
+/**
+ * Follows one segment of a path into a YAML node. Names may contain dots, so the longest matching
+ * name is used.
+ */
 function stepInto(node: unknown, path: string): Step | null {
   const leads = (name: string): boolean => path === name || path.startsWith(`${name}.`);
   const after = (name: string): string => path.slice(name.length + 1);

@@ -3,12 +3,13 @@ import { queriesOf } from '@metad/kinds/queries';
 import { z } from 'zod';
 
 /**
- * The data of the kinds' records and commands and the parameters of their queries, by name: as the
- * service checks them, but for limits in bytes, which JSON Schema cannot express.
+ * Returns JSON Schema definitions for the records, commands and query parameters of the given
+ * kinds. They match the server's validation, except for byte limits, which JSON Schema cannot
+ * express.
  */
 export function jsonSchemaOf(kinds: readonly KindDeclaration[]): object {
   const definitions = kinds.flatMap((kind): [string, JsonSchema][] => [
-    // A record holds what the command says that states it.
+    // A record has the same schema as the data of its `put` command.
     [queryNames(kind).get.replace(/^Get/, ''), dataSchema(kind, 'put')],
     ...Object.entries(kind.commands).flatMap(([name, verb]): [string, JsonSchema][] =>
       verb === 'rule' ? [] : [[name, dataSchema(kind, verb)]],

@@ -9,7 +9,9 @@ import { errorText } from '../output/error-text.js';
 import { field, fields, yielding, type Row } from '../output/table.js';
 import { changeMsMax } from './apply.js';
 
-/** What is longer is written as a block. */
+/**
+ * Maximum length of a YAML collection in flow style. Longer collections are written in block style.
+ */
 const flowCharsMax = 90;
 
 const reasonOf = (refused: unknown): string | undefined =>
@@ -21,12 +23,15 @@ const COLUMNS = [
   { title: 'refused change', of: ({ refused }: Row) => reasonOf(refused) },
 ];
 
-export const list = asking({}, async ({ kinds, printer }) =>
+export const listKinds = asking({}, async ({ kinds, printer }) =>
   printer.rows(await kinds.list(), COLUMNS),
 );
 
-/** `metactl kind show gpu-pool | metactl kind apply -f -` changes nothing. */
-export const show = asking({}, async (session, _values, kind) => {
+/**
+ * Prints the declaration of a kind. Piping the output into `metactl kind apply -f -` changes
+ * nothing.
+ */
+export const showKind = asking({}, async (session, _values, kind) => {
   const { printer } = session;
   const shown = await session.admin('_any', 'kind', 'show', { kind });
   if (printer.format !== 'table') {
@@ -35,14 +40,14 @@ export const show = asking({}, async (session, _values, kind) => {
   }
   printer.text(declarationText(shown['written'] ?? shown['declaration']));
   if (shown['written'] === null)
-    printer.note('the program of the nodes brings this kind: it is not applied');
-  if (shown['next'] === null) printer.note('it is being removed');
-  if (shown['next']) printer.note('it is being changed: --output json shows to what');
+    printer.note('this kind is built into the server; it was not created with kind apply');
+  if (shown['next'] === null) printer.note('this kind is being removed');
+  if (shown['next']) printer.note('this kind is being changed: --output json shows the pending declaration');
   const reason = reasonOf(shown['refused']);
-  if (reason !== undefined) printer.note(`its last change was refused: ${reason}`);
+  if (reason !== undefined) printer.note(`the last change to this kind was rejected: ${reason}`);
 });
 
-/** A field is a line, where it has room. */
+/** Formats a declaration as YAML, with one line per field if the field is short enough. */
 function declarationText(written: unknown): string {
   const document = new Document(written);
   visit(document, {
@@ -57,11 +62,11 @@ function declarationText(written: unknown): string {
 
 const REMOVE_FLAGS = {
   ...BACKUP_FIRST,
-  withRecords: toggle('and all of its records, in every namespace, for good'),
-  yes: toggle('do not ask whether its records may go'),
+  withRecords: toggle('also permanently delete the records of the kind in all namespaces'),
+  yes: toggle('do not ask for confirmation before deleting records'),
 };
 
-export const remove = asking(
+export const removeKind = asking(
   REMOVE_FLAGS,
   async (session, { withRecords, yes, ...first }, kind) => {
     if (withRecords === true && yes !== true) {
@@ -72,7 +77,7 @@ export const remove = asking(
     const reply = await session.admin('_any', 'kind', 'remove', request).catch((error: unknown) => {
       const { rule } = error instanceof MetadError ? error.details : {};
       if (rule !== 'records-fit') throw error;
-      throw new Refused(`${errorText(error)}\nHint: --with-records removes its records, too`);
+      throw new Refused(`${errorText(error)}\nHint: pass --with-records to delete the records of the kind as well`);
     });
     const { printer } = session;
     if (printer.format !== 'table') printer.value(reply);

@@ -3,13 +3,16 @@ interface MayHaveParent {
   readonly parent?: { readonly kind?: unknown } | undefined;
 }
 
-/** Kinds in an order in which they can be applied, and their records imported. */
+/**
+ * Sorts kinds so that parents precede their children, as required for applying kinds and importing
+ * records.
+ */
 export function parentsFirst<K extends MayHaveParent>(kinds: readonly K[]): readonly K[] {
   const seen = new Set<K>();
   const sorted: K[] = [];
   const add = (one: K): void => {
     if (seen.has(one)) return;
-    seen.add(one); // Also ends a circle, which the service refuses.
+    seen.add(one); // This also stops the recursion on a cycle, which the server rejects.
     const parent = kinds.find(({ kind }) => kind !== undefined && kind === one.parent?.kind);
     if (parent !== undefined) add(parent);
     sorted.push(one);

@@ -5,10 +5,10 @@ import { oneOf } from '../flags.js';
 import type { Kinds } from '../session/kinds.js';
 
 const LANGUAGES = ['typescript', 'json-schema'] as const;
-const FLAGS = { language: oneOf('<name>', 'typescript (default), json-schema', LANGUAGES) };
+const FLAGS = { language: oneOf('<name>', 'output language: typescript (default) or json-schema', LANGUAGES) };
 
-/** `metactl kind types > src/metad-kinds.ts`. */
-export const types = asking(FLAGS, async ({ kinds, printer }, { language }, ...words) => {
+/** Generates types for dynamic kinds: `metactl kind types > src/metad-kinds.ts`. */
+export const generateKindTypes = asking(FLAGS, async ({ kinds, printer }, { language }, ...words) => {
   const chosen = await chosenKinds(kinds, words);
   if (language === 'json-schema') {
     printer.value((await import('./json-schema.js')).jsonSchemaOf(chosen));
@@ -25,6 +25,6 @@ async function chosenKinds(
   const chosen = await Promise.all(names.map((name) => kinds.named(name)));
   const known = chosen.find((kind) => (DECLARATIONS as readonly unknown[]).includes(kind));
   if (known === undefined) return chosen;
-  const where = '@metad/client has its types, /openapi.json its schemas';
-  throw new UsageError(`${known.kind} is a kind of every cluster: ${where}`);
+  const where = 'its types are in @metad/client and its schemas in /openapi.json';
+  throw new UsageError(`${known.kind} is a built-in kind: ${where}`);
 }

@@ -5,10 +5,13 @@ import { offline } from '../action.js';
 import { whole } from '../flags.js';
 import { explained } from './explained.js';
 
-const FLAGS = { partition: whole('<n>', 'only this one', 0, 1_000_000) };
+const FLAGS = { partition: whole('<n>', 'dump only this partition', 0, 1_000_000) };
 
-/** `metactl log dump data/n1 --partition 3`: a line of JSON for every record, in writing order. */
-export const dump = offline(FLAGS, async (printer, { partition }, directory = '') => {
+/**
+ * `metactl log dump data/n1 --partition 3` prints one JSON line per log record, in the order
+ * written.
+ */
+export const printLogDump = offline(FLAGS, async (printer, { partition }, directory = '') => {
   const only = partition === undefined ? {} : { partition: partitionId(partition) };
   try {
     for (const record of dumpLog({ directory, ...only })) {
@@ -29,7 +32,7 @@ function shown(record: DumpedRecord): object {
   };
 }
 
-/** An entry as a person or a script wants to read it; what cannot be decoded says why. */
+/** Decodes a log entry for display. If it cannot be decoded, the result gives the reason. */
 function describeEntry({ index, term, kind, change, data }: Entry): object {
   const plain = { index, term, kind };
   if (kind === 'conf') return { ...plain, change };

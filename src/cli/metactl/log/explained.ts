@@ -1,7 +1,10 @@
 import { DirectoryError, LockedError, UnknownLogFormat } from '@metad/raft';
 import { UsageError } from '../../errors.js';
 
-/** A directory that cannot be read, or not now, is the caller's to change; the rest is ours. */
+/**
+ * Converts an error about an unusable or locked data directory into a `UsageError`. Returns other
+ * errors unchanged.
+ */
 export function explained(fault: unknown): unknown {
   const isTheirs = [DirectoryError, LockedError, UnknownLogFormat].some(
     (kind) => fault instanceof kind,

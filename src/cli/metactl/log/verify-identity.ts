@@ -8,23 +8,29 @@ import {
 import { SYSTEM_PARTITION } from '../../../consensus/system-partition.js';
 import { SystemMachine, UnreadableEntry } from '@metad/state-machine';
 
-/** What the log says of a directory, and what its identity adds. */
+/** Result of verifying a data directory, covering both its log and its identity file. */
 export interface WholeVerdict extends DirectoryVerdict {
   readonly identity: 'sound' | 'missing' | 'damaged' | 'mismatched';
-  /** What partition 0 has registered for the node, as far as this directory knows; else null. */
+  /**
+   * Disk identity that this directory's copy of partition 0 has registered for the node, or null if
+   * unknown.
+   */
   readonly registered: string | null;
-  /** Why the node would not start; null when it would. */
+  /** Error code with which the node would fail to start, or null if it would start. */
   readonly refused: DirectoryError['code'] | null;
   readonly reason: string | null;
 }
 
-/** Compares the file `identity` with what this directory's own copy of partition 0 knows. */
+/**
+ * Compares the `identity` file with the identity registered in this directory's copy of partition
+ * 0.
+ */
 export async function withIdentity(
   verdict: DirectoryVerdict,
   directory: string,
 ): Promise<WholeVerdict> {
   const { heldBy } = verdict;
-  // What moves is not read a second time.
+  // Do not read the log again while a running process may be writing to it.
   const registered = heldBy === null ? await registeredIn(directory, verdict.node) : null;
   const { identity, fault } = identityIn(directory, registered);
   const refused = fault?.code ?? null;
@@ -79,7 +85,9 @@ function identityIn(
   }
 }
 
-/** Null when the directory does not know: partition 0 is not there yet, or not sound. */
+/**
+ * Returns the disk identity registered for the node, or null if partition 0 is missing or damaged.
+ */
 async function registeredIn(directory: string, node: string): Promise<string | null> {
   const stored = readPartition({ directory, partition: SYSTEM_PARTITION });
   if (stored === null) return null;
@@ -87,7 +95,7 @@ async function registeredIn(directory: string, node: string): Promise<string | n
     const state = await stateOf(stored);
     return state?.members.find((member) => member.node === node)?.disk ?? null;
   } catch (fault) {
-    // Written by a newer program: of the identity nothing can be said.
+    // A newer version wrote this entry, so the identity cannot be determined.
     if (fault instanceof UnreadableEntry) return null;
     throw fault;
   }

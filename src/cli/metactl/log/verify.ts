@@ -16,15 +16,15 @@ const PARTITION_COLUMNS = [
 ];
 
 const FLAGS = {
-  cluster: text('<name>', 'refuse the directory of another cluster'),
-  node: text('<name>', 'refuse the directory of another node'),
+  cluster: text('<name>', 'fail unless the directory belongs to this cluster'),
+  node: text('<name>', 'fail unless the directory belongs to this node'),
 };
 
 /**
- * `metactl log verify data/n1`: exit code 7 if something is damaged, 1 if the node would refuse the
- * directory, or begin anew in it.
+ * `metactl log verify data/n1` checks a data directory. It exits with code 7 if data is damaged,
+ * and with code 1 if the node would reject the directory or initialize it as new.
  */
-export const verify = offline(FLAGS, async (printer, { cluster, node }, directory = '') => {
+export const verifyLog = offline(FLAGS, async (printer, { cluster, node }, directory = '') => {
   const owner = { ...(cluster !== undefined && { cluster }), ...(node !== undefined && { node }) };
   const verdict = await verifyDirectory({ directory, ...owner })
     .then((found) => withIdentity(found, directory))
@@ -36,7 +36,7 @@ export const verify = offline(FLAGS, async (printer, { cluster, node }, director
   else printVerdict(printer, verdict);
   const { refused, reason, sound } = verdict;
   if (refused !== null) throw new UsageError(reason ?? refused);
-  if (!sound) throw new Degraded(`what is in ${directory} is damaged`);
+  if (!sound) throw new Degraded(`the data in ${directory} is damaged`);
 });
 
 function printVerdict(printer: Printer, verdict: WholeVerdict): void {
@@ -54,7 +54,10 @@ function printVerdict(printer: Printer, verdict: WholeVerdict): void {
   for (const step of verdict.advice) printer.text(`to do: ${step}`);
 }
 
-/** What a script gets where the node would not start: the same fields, as far as they are known. */
+/**
+ * Prints JSON or YAML output for a directory that the node would reject, with the result fields
+ * that are known.
+ */
 function printRefusal(printer: Printer, fault: unknown): void {
   const isOtherFormat = fault instanceof UnknownLogFormat;
   if (!isOtherFormat && !(fault instanceof DirectoryError)) return;

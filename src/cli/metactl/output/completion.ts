@@ -2,25 +2,28 @@ import type { Command } from 'commander';
 import { UsageError } from '../../errors.js';
 
 /**
- * A script for the shell, which knows all words by itself. Only for the name of a kind it asks the
- * cluster: `metactl completion kinds` prints what there is, and ends within a second.
+ * Returns a shell completion script that embeds all subcommands and flags. Only kind names come
+ * from the cluster, through `metactl completion kinds`, which returns within one second.
  */
 export function completionScript(shell: string, root: Command): string {
   if (shell === 'bash') return bashScript(root);
   if (shell === 'zsh') return `autoload -U +X bashcompinit && bashcompinit\n${bashScript(root)}`;
   if (shell === 'fish') return fishScript(root);
-  throw new UsageError(`completion for bash, zsh or fish, not "${shell}"`);
+  throw new UsageError(`the shell must be bash, zsh or fish, not "${shell}"`);
 }
 
 const KINDS = '$(metactl completion kinds 2>/dev/null)';
 
 const flagsOf = ({ options }: Command): string[] => options.map(({ long }) => long ?? '');
-/** Whether a verb is about a kind, which is its first argument, or about several. */
+/** True if the first argument of a subcommand is a kind or a list of kinds. */
 const takesKind = ({ registeredArguments: [first] }: Command): boolean =>
   /^kinds?$/.test(first?.name() ?? '');
 const takesKinds = ({ registeredArguments: [first] }: Command): boolean => first?.variadic === true;
 
-/** What may follow each word, by the words before: `projection rebuild` → its flags. */
+/**
+ * Returns the bash `case` branches that list the subcommands and flags which may follow each
+ * command path.
+ */
 function choices(command: Command, path: string): string[] {
   const names = command.commands.map((each) => each.name());
   const all = [...names, ...flagsOf(command)].join(' ');

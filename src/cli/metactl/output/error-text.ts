@@ -4,35 +4,38 @@ import { recordText } from './record-text.js';
 import { cellText, type Row } from './table.js';
 import { CliError, EXIT, type ExitCode } from '../../errors.js';
 
-/** What to try next, by error. */
+/** Suggested next step for each error code. */
 const HINTS: Partial<Record<ErrorCode, string>> = {
-  UNKNOWN_COMMAND: 'commands are listed in docs/reference/commands.md, and by each node at /docs',
-  VERSION_CONFLICT: 'read the record again and decide anew',
+  UNKNOWN_COMMAND: 'commands are listed in docs/reference/commands.md and on each node at /docs',
+  VERSION_CONFLICT: 'read the record again and retry with its current version',
   NO_LEADER: 'metactl cluster status shows which nodes are up',
-  QUOTA_EXCEEDED: 'metactl quota list shows what each may have, metactl quota set changes it',
-  STORAGE_FULL: 'make room on disk or in memory, as is said above; removals are still admitted',
+  QUOTA_EXCEEDED: 'metactl quota list shows the quotas, and metactl quota set changes them',
+  STORAGE_FULL: 'free up disk space or memory as described above; deletions are still accepted',
 };
 
-/** Details for programs: the message itself asks whether `nearest` was meant. */
+/**
+ * Error details that are not printed because they are meant for programs. The message already
+ * suggests the `nearest` name.
+ */
 const UNSAID: ReadonlySet<string> = new Set(['nearest', 'position']);
 
-/** Where a field of a command's data is faulty: mostly by how it was typed. */
-const DATA_HINT = 'numbers and lists are written key:=json, nested fields with a dot (labels.a=b)';
+/** Hint for an invalid data field, which is usually caused by the syntax of `--set`. */
+const DATA_HINT = 'write numbers and lists as key:=json, and nested fields with a dot (labels.a=b)';
 
-/** Says what went wrong, and lets the exit code say it to scripts. */
+/** Prints an error to stderr and sets the matching exit code. */
 export function refuse(error: unknown): void {
   process.stderr.write(`metactl: ${errorText(error)}\n`);
   process.exitCode = exitCodeOf(error);
 }
 
-/** An error as a person wants to read it: what, why, and what may be concluded. */
+/** Formats an error for the terminal, with its code, message, details and a hint. */
 export function errorText(error: unknown): string {
   if (!(error instanceof MetadError)) {
     return error instanceof Error ? error.message : String(error);
   }
   const { faults, ...rest } = error.details;
   const isList = Array.isArray(faults) && faults.length > 1;
-  const lines = [`${error.code}: ${isList ? `${faults.length} faults` : error.message}`];
+  const lines = [`${error.code}: ${isList ? `${faults.length} errors` : error.message}`];
   if (isList) {
     for (const { field, reason } of faults as FieldFault[]) lines.push(`  ${field} ${reason}`);
   }
@@ -49,7 +52,7 @@ export function errorText(error: unknown): string {
 const detailText = (key: string, value: unknown): string =>
   key === 'record' ? recordText(value as Row) : cellText(value);
 
-/** A record that stands in the way of a change. */
+/** A record that prevents a change, and the reason. */
 interface Offending {
   readonly namespace: string;
   readonly id: string;
@@ -68,7 +71,7 @@ function exitCodeOf(error: unknown): ExitCode {
   if (!(error instanceof MetadError)) return EXIT.serverFault;
   if (error.code === 'OUTCOME_UNKNOWN') return EXIT.outcomeUnknown;
   if (error.code === 'UNAUTHENTICATED' || error.code === 'FORBIDDEN') return EXIT.notAllowed;
-  // A deadline that passed is a decision about the command, although its status is a 504.
+  // An expired deadline is a definite rejection of the command, although its HTTP status is 504.
   if (error.code === 'DEADLINE_EXCEEDED') return EXIT.rejected;
   return error.status >= 500 ? EXIT.serverFault : EXIT.rejected;
 }

@@ -4,10 +4,12 @@ import { cellText, columnsOf, renderTable, type Column, type Row } from './table
 export const OUTPUT_FORMATS = ['table', 'json', 'yaml'] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
 
-/** Width when the output is no terminal: wide enough that nothing of use is cut. */
+/**
+ * Table width when stdout is not a terminal. It is large enough to avoid truncating useful data.
+ */
 const pipeWidth = 400;
 
-/** Answers go to stdout in the format that was asked for; remarks go to stderr. */
+/** Writes results to stdout in the requested format, and notes to stderr. */
 export class Printer {
   constructor(
     readonly format: OutputFormat = 'table',
@@ -15,14 +17,14 @@ export class Printer {
     private readonly err: NodeJS.WriteStream = process.stderr,
   ) {}
 
-  /** Rows as a table; the other formats get everything the rows hold. */
+  /** Prints rows as a table. JSON and YAML output include all fields, not only the columns. */
   rows(rows: readonly Row[], columns: readonly Column[] = columnsOf(rows)): void {
     if (this.format !== 'table') this.value(rows);
     else if (rows.length === 0) this.note('nothing found');
     else this.text(renderTable(rows, columns, this.width()));
   }
 
-  /** One thing, field by field. */
+  /** Prints one object with one field per line. */
   record(record: Row): void {
     if (this.format !== 'table') {
       this.value(record);
@@ -34,13 +36,13 @@ export class Printer {
     this.text(lines.join('\n'));
   }
 
-  /** Anything, in JSON or YAML; JSON where a table was asked for. */
+  /** Prints any value as YAML if that format was requested, and as JSON otherwise. */
   value(value: unknown): void {
     if (this.format === 'yaml') this.text(stringify(value).trimEnd());
     else this.text(JSON.stringify(value, null, 2));
   }
 
-  /** Of the terminal, else what COLUMNS says. */
+  /** Returns the terminal width, falling back to the COLUMNS variable and then to a default. */
   private width(): number {
     return this.out.columns || Number(process.env['COLUMNS'] ?? '') || pipeWidth;
   }

@@ -2,7 +2,10 @@ const barCells = 24;
 const drawMs = 100;
 const sayMs = 5_000;
 
-/** How far long work has come: one line, drawn anew on a terminal, said now and then elsewhere. */
+/**
+ * Progress indicator for long operations. It redraws one line on a terminal, and otherwise prints a
+ * line periodically.
+ */
 export class Progress {
   private readonly startedAt = performance.now();
   private readonly isTerminal: boolean;
@@ -31,7 +34,7 @@ export class Progress {
     this.draw();
   }
 
-  /** What follows is printed below. */
+  /** Ends the progress line, so that later output starts on a new line. */
   end(): void {
     if (!this.isTerminal || this.last === '') return;
     this.draw();
@@ -40,13 +43,13 @@ export class Progress {
 
   private draw(): void {
     const text = this.last.trimEnd();
-    // Back to the first column, and nothing of a longer line before it is left.
+    // Return to the first column, and erase the remainder of a longer previous line.
     if (this.isTerminal) this.err.write(`\r${text.slice(0, (this.err.columns || 80) - 1)}\u001b[K`);
     else this.err.write(`${text}\n`);
   }
 }
 
-/** `1,234/s, 12 s left`. */
+/** Formats the rate and the remaining time, such as `1,234/s, 12 s left`. */
 export function paceText(done: number, total: number, elapsedMs: number): string {
   if (done === 0 || elapsedMs <= 0) return 'starting';
   const rate = done / (elapsedMs / 1_000);

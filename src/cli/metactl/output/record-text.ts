@@ -1,6 +1,6 @@
 import { cellText, type Row } from './table.js';
 
-/** `tenantId=acme node=node-a`: what a line has room for. */
+/** Formats the non-empty fields on one line, such as `tenantId=acme node=node-a`. */
 export const fieldsText = (fields: Row): string =>
   Object.entries(fields)
     .map(([name, value]) => [name, cellText(value)] as const)
@@ -8,7 +8,7 @@ export const fieldsText = (fields: Row): string =>
     .map(([name, value]) => `${name}=${value}`)
     .join(' ');
 
-/** A record in one line: its id, who owns it, and what it says. */
+/** Formats a record on one line, with its id, owner and data. */
 export function recordText({ id, owner, data }: Row): string {
   const said = fieldsText({ ...(owner === undefined ? {} : { owner }), ...(data as Row) });
   return `${String(id)} (${said})`;

@@ -2,20 +2,26 @@ import Table from 'cli-table3';
 
 export type Row = Readonly<Record<string, unknown>>;
 
-/** One column: its heading and what it shows of a row. Numbers stand right. */
+/**
+ * A table column: its heading and the function that extracts its value from a row. Numbers are
+ * right-aligned.
+ */
 export interface Column {
   readonly title: string;
   readonly of: (row: Row) => unknown;
-  /** The first to be cut when the terminal is narrow. */
+  /** True if this column is truncated first when the terminal is narrow. */
   readonly yields?: true;
-  /** Never cut: half a time is none. */
+  /** True if this column is never truncated, because a partial id or timestamp is useless. */
   readonly isWhole?: true;
 }
 
-/** For what is long and can be had in full with `--output json`. */
+/**
+ * Marks a column to be truncated first. Use it for long values, which `--output json` shows in
+ * full.
+ */
 export const yielding = (column: Column): Column => ({ ...column, yields: true });
 
-/** Half an id names nothing: what is printed can be typed again. */
+/** True for id fields, which are never truncated so that users can copy them into commands. */
 const isId = (name: string): boolean => /^id$|Id$/.test(name);
 
 /** A column that shows a field of the row. */
@@ -27,14 +33,14 @@ export const field = (title: string, name = title): Column => ({
 
 export const fields = (...names: string[]): Column[] => names.map((name) => field(name));
 
-/** A column that shows a time, to the second. */
+/** Defines a column that shows a timestamp without fractional seconds. */
 export const time = (title: string, name = title): Column => ({
   title,
   isWhole: true,
   of: ({ [name]: at }) => (typeof at === 'string' ? at.replace(/\.\d+Z$/, 'Z') : at),
 });
 
-/** The columns of rows that nobody described. */
+/** Returns default columns: one for each field that occurs in the rows. */
 export const columnsOf = (rows: readonly Row[]): Column[] =>
   fields(...new Set(rows.flatMap((row) => Object.keys(row))));
 
@@ -47,8 +53,8 @@ const gap = 2;
 const columnCharsMin = 6;
 
 /**
- * Rows under headings, within `width` columns of text: what holds nothing is left out, then
- * columns that yield are cut, then the widest, with `…`.
+ * Renders a table at most `width` characters wide. To fit, it first drops empty columns, then
+ * truncates the columns marked with `truncatedFirst`, and finally truncates the widest ones.
  */
 export function renderTable(rows: readonly Row[], all: readonly Column[], width: number): string {
   const columns = fitting(rows, all, width);
@@ -72,7 +78,7 @@ export function renderTable(rows: readonly Row[], all: readonly Column[], width:
 const isNumeric = (values: readonly unknown[]): boolean =>
   values.every((value) => typeof value === 'number' || value === null || value === undefined);
 
-/** All columns where they fit; else those that hold something in some row. */
+/** Returns all columns if they fit the width, and otherwise only the non-empty ones. */
 function fitting(
   rows: readonly Row[],
   columns: readonly Column[],
@@ -90,7 +96,10 @@ const widthsOf = (rows: readonly Row[], columns: readonly Column[]): number[] =>
 const totalOf = (widths: readonly number[]): number =>
   widths.reduce((sum, each) => sum + each + gap, -gap);
 
-/** Takes from the widest of some columns, again and again, until all fit or none can give. */
+/**
+ * Repeatedly narrows the widest eligible column until the table fits or all have their minimum
+ * width.
+ */
 function shrink(widths: number[], width: number, gives: (at: number) => boolean): void {
   const open = widths.map((_, at) => at).filter(gives);
   for (let over = totalOf(widths) - width; over > 0; over -= 1) {

@@ -16,16 +16,19 @@ import { READING_MANY, pagesOf, requestOf } from './reading.js';
 
 const FORMATS = ['records', 'commands', 'csv'] as const;
 const FLAGS = {
-  as: oneOf('<format>', 'records (default), commands, csv', FORMATS),
-  file: text('<path>', 'default: stdout'),
+  as: oneOf('<format>', 'export format: records (default), commands or csv', FORMATS),
+  file: text('<path>', 'file to write (default: stdout)'),
   ...READING_MANY,
 };
 
-/** Parents come before their children, which an import must meet later. */
+/**
+ * Returns all exportable kinds. Parents come first, because an import must create them before their
+ * children.
+ */
 async function allKinds({ kinds, printer }: Session): Promise<readonly KindDeclaration[]> {
   const listed = await kinds.list().catch((error: unknown) => {
     if (!isForbidden(error)) throw error;
-    printer.note(`without the kinds that were applied: ${(error as Error).message}`);
+    printer.note(`exporting only the built-in kinds, because the others cannot be listed: ${(error as Error).message}`);
     return DECLARATIONS;
   });
   const found = await Promise.all(listed.map(({ kind }) => kinds.find(String(kind))));
@@ -34,7 +37,10 @@ async function allKinds({ kinds, printer }: Session): Promise<readonly KindDecla
   );
 }
 
-/** `metactl export -n prod --as commands --file prod.ndjson`, to be read by `metactl import`. */
+/**
+ * Exports records. `metactl export -n prod --as commands --file prod.ndjson` writes a file for
+ * `metactl import`.
+ */
 export const exportRecords = asking(FLAGS, async (session, values, ...words) => {
   const { as: format = 'records', file } = values;
   const kinds =
@@ -82,14 +88,14 @@ const columnsOf = (kind: KindDeclaration): readonly string[] => [
   'version',
 ];
 
-/** What is shown as `-` elsewhere is empty here. */
+/** Formats a CSV cell. A missing value, which tables show as `-`, becomes an empty cell. */
 function csvCell(value: unknown): string {
   const text = cellText(value);
   const cell = text === '-' && typeof value !== 'string' ? '' : text;
   return /[",\r\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
 }
 
-/** Waits for a slow reader instead of gathering its output in memory. */
+/** Writes with backpressure, so that output for a slow reader does not accumulate in memory. */
 async function write(out: Writable, written: string): Promise<void> {
   if (written !== '' && !out.write(written)) await once(out, 'drain');
 }

@@ -9,8 +9,8 @@ import { cellText, type Row } from '../output/table.js';
 import { flat, keyIn, listOf } from './shape.js';
 import { READING, READING_MANY, pagesOf, requestOf } from './reading.js';
 
-/** `metactl get resource acme/db-1 -n prod`. */
-export const get = asking(READING, async (session, values, word = '', id = '') => {
+/** Prints one record: `metactl get resource acme/db-1 -n prod`. */
+export const getRecord = asking(READING, async (session, values, word = '', id = '') => {
   const kind = await session.kinds.named(word);
   const request = requestOf(values, keyIn(kind, id));
   printItem(session.printer, await session.query(queryNames(kind).get, request));
@@ -18,13 +18,13 @@ export const get = asking(READING, async (session, values, word = '', id = '') =
 
 const rowsDefault = 100;
 const LIST_FLAGS = {
-  limit: whole('<n>', `at most so many rows (default: ${rowsDefault})`, 1, 1_000_000),
-  all: toggle('every row, page by page'),
+  limit: whole('<n>', `maximum number of rows (default: ${rowsDefault})`, 1, 1_000_000),
+  all: toggle('fetch all rows, page by page'),
   ...READING_MANY,
 };
 
-/** `metactl list resources -n prod --where node=node-a`. */
-export const list = asking(LIST_FLAGS, async (session, values, word = '') => {
+/** Lists the records of a kind: `metactl list resources -n prod --where node=node-a`. */
+export const listRecords = asking(LIST_FLAGS, async (session, values, word = '') => {
   const { query: name, columns } = listOf(await session.kinds.named(word), word);
   const wanted = values.all === true ? Infinity : (values.limit ?? rowsDefault);
   const rows: Row[] = [];
@@ -35,13 +35,16 @@ export const list = asking(LIST_FLAGS, async (session, values, word = '') => {
   }
   session.printer.rows(rows, columns ?? undefined);
   if (isWhole) return;
-  session.printer.note(`there are more than these ${rows.length}: --all, or a larger --limit`);
+  session.printer.note(`showing the first ${rows.length} rows: pass --all or a larger --limit to see more`);
 });
 
-/** `metactl resolve shard users user-42`, `metactl resolve route web --where host=example.org`. */
-export const resolve = asking(READING, async (session, values, what = '', name, key) => {
+/**
+ * Looks up a shard or route: `metactl resolve shard users user-42` or `metactl resolve route web
+ * --where host=example.org`.
+ */
+export const resolveShardOrRoute = asking(READING, async (session, values, what = '', name, key) => {
   if (what !== 'shard' && what !== 'route') {
-    throw new UsageError(`resolve shard or route, not "${what}"`);
+    throw new UsageError(`the first argument of resolve must be shard or route, not "${what}"`);
   }
   const reply =
     what === 'shard'
@@ -51,12 +54,12 @@ export const resolve = asking(READING, async (session, values, what = '', name, 
 });
 
 const HISTORY_FLAGS = {
-  from: text('<moment>', 'ISO 8601, or a position'),
-  to: text('<moment>', 'ISO 8601, or a position'),
+  from: text('<moment>', 'start of the range: an ISO 8601 time or a log position'),
+  to: text('<moment>', 'end of the range: an ISO 8601 time or a log position'),
   ...READING_MANY,
 };
-/** `metactl history resource acme/db-1 -n prod`. */
-export const history = asking(HISTORY_FLAGS, async (session, values, word = '', id) => {
+/** Prints the changes of a record: `metactl history resource acme/db-1 -n prod`. */
+export const showRecordHistory = asking(HISTORY_FLAGS, async (session, values, word = '', id) => {
   const { from, to } = values;
   const { kind, key } = await session.kinds.named(word);
   const request = requestOf(values, { kind, id, from, to });
@@ -70,7 +73,10 @@ export const history = asking(HISTORY_FLAGS, async (session, values, word = '', 
   }
 });
 
-/** When, what and who in one line, and what it said in the next. The id is what was asked for. */
+/**
+ * Formats a change as a line with its time, type and actor, followed by a line with its data. Key
+ * fields are omitted, because the user supplied the id.
+ */
 function changeText(change: Row, key: readonly string[]): string {
   const { validFrom, type, actor, provedBy, reason, record } = change;
   const version = (record as Row | null | undefined)?.['version'];
@@ -91,31 +97,34 @@ function changeText(change: Row, key: readonly string[]): string {
 }
 
 const AS_OF_FLAGS = {
-  at: { ...text('<moment>', 'ISO 8601, or a position'), isRequired: true as const },
+  at: { ...text('<moment>', 'point in time to read: an ISO 8601 time or a log position'), isRequired: true as const },
   ...READING,
 };
 
-/** `metactl as-of resource acme/db-1 --at 2026-11-22T12:00:00Z -n prod`. */
-export const asOf = asking(AS_OF_FLAGS, async (session, values, word = '', id) => {
+/**
+ * Prints a record as it was at a given time: `metactl as-of resource acme/db-1 --at
+ * 2026-11-22T12:00:00Z -n prod`.
+ */
+export const getRecordAsOf = asking(AS_OF_FLAGS, async (session, values, word = '', id) => {
   const { kind } = await session.kinds.named(word);
   const request = requestOf(values, { kind, id, at: values.at });
   printItem(session.printer, await session.query('GetAsOf', request));
 });
 
 const QUERY_FLAGS = {
-  limit: whole('<n>', 'at most so many rows; fewer if they are large', 1, LIMITS.pageItemsMax),
-  cursor: text('<cursor>', 'go on behind a page'),
+  limit: whole('<n>', 'maximum number of rows; a page of large rows may have fewer', 1, LIMITS.pageItemsMax),
+  cursor: text('<cursor>', 'continue after a previous page'),
   ...READING_MANY,
 };
 
-/** `metactl query CountBy -n prod --where kind=resource field=node`. */
-export const query = asking(QUERY_FLAGS, async (session, values, name = '') => {
+/** Runs any query by name: `metactl query CountBy -n prod --where kind=resource field=node`. */
+export const runQuery = asking(QUERY_FLAGS, async (session, values, name = '') => {
   const { limit, cursor } = values;
   const { printer } = session;
   const reply = await session.query(name, { ...requestOf(values), limit, cursor });
   if (reply.items === undefined || printer.format !== 'table') printer.value(reply);
   else printer.rows(reply.items.map(flat));
-  if (reply.cursor !== undefined) printer.note(`there is more: --cursor ${reply.cursor}`);
+  if (reply.cursor !== undefined) printer.note(`to see the next page, add --cursor ${reply.cursor}`);
 });
 
 function printItem(printer: Printer, reply: QueryReply): void {

@@ -6,17 +6,20 @@ import type { Session } from '../session/session.js';
 
 const CONSISTENCIES = ['linearizable', 'session', 'bounded', 'any'] as const;
 
-/** What all queries have in common: where, and how fresh. */
+/** Flags that all queries share: the namespace, parameters and read consistency. */
 export const READING = {
   namespace: NAMESPACE,
-  where: pairs('parameters: key=text, key:=json'),
-  consistency: oneOf('<level>', CONSISTENCIES.join(', '), CONSISTENCIES),
-  position: text('<position>', 'at least as new as this write'),
-  maxLag: whole('<ms>', 'with --consistency bounded', 0, 86_400_000),
+  where: pairs('query parameters, as key=text or key:=json'),
+  consistency: oneOf('<level>', `read consistency: ${CONSISTENCIES.join(', ')}`, CONSISTENCIES),
+  position: text('<position>', 'read data that includes the write at this log position'),
+  maxLag: whole('<ms>', 'maximum staleness for --consistency bounded', 0, 86_400_000),
 };
 export const READING_MANY = { ...READING, namespace: NAMESPACES };
 
-/** The body of a query; what is undefined is left out on the wire. */
+/**
+ * Builds the body of a query from the flags. Undefined properties are omitted when it is
+ * serialized.
+ */
 export const requestOf = (values: ValuesOf<typeof READING>, params: object = {}): object => ({
   params: { ...params, ...parseAssignments('--where', values.where ?? []) },
   consistency: values.consistency,
@@ -24,7 +27,9 @@ export const requestOf = (values: ValuesOf<typeof READING>, params: object = {})
   maxLagMs: values.maxLag,
 });
 
-/** The pages of a list query, until there are none or `wanted` rows have been asked for. */
+/**
+ * Yields the pages of a list query until the last page, or until `wanted` rows have been fetched.
+ */
 export async function* pagesOf(
   session: Session,
   query: string,

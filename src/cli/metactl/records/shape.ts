@@ -3,7 +3,7 @@ import { UsageError } from '../../errors.js';
 import { field, yielding, type Column, type Row } from '../output/table.js';
 import { singular } from '../session/kinds.js';
 
-/** Lists whose items are no records. */
+/** List queries whose items are not records, keyed by the name that the user types. */
 const LISTS: Readonly<Record<string, string>> = {
   service: 'ListServices',
   shard: 'ListShards',
@@ -14,21 +14,27 @@ const LISTS: Readonly<Record<string, string>> = {
 
 interface Listing {
   readonly query: string;
-  /** Null: items are shown as they are. */
+  /** Table columns for the list, or null to show all fields of the items. */
   readonly columns: readonly Column[] | null;
 }
 
-/** The query that lists what is meant by `word`, which names `kind` or what its records hold. */
+/**
+ * Returns the list query and columns for `word`, which names either the kind or items in its
+ * records, such as shards.
+ */
 export function listOf(kind: KindDeclaration, word = kind.kind): Listing {
   const query = LISTS[singular(word)];
   if (query !== undefined) return { query, columns: null };
   return { query: queryNames(kind).list, columns: columnsOfRecords(kind) };
 }
 
-/** A record as one row: no field of a kind is called like one that every record has. */
+/**
+ * Flattens a record and its data into one row. Names cannot collide, because kinds may not use the
+ * reserved field names.
+ */
 export const flat = ({ data, ...rest }: Row): Row => ({ ...rest, ...(data as Row | undefined) });
 
-/** What follows from the declaration of a kind; what is long stands last. */
+/** Derives table columns from a kind declaration, with the long fields last. */
 function columnsOfRecords({ fields, owner }: KindDeclaration): Column[] {
   const isLong = (name: string): boolean => ['labels', 'json'].includes(fields[name]?.type ?? '');
   const column = (name: string): Column => ({ title: name, of: (row) => flat(row)[name] });
@@ -43,12 +49,15 @@ function columnsOfRecords({ fields, owner }: KindDeclaration): Column[] {
   ];
 }
 
-/** `acme/db-1` → `{tenantId: 'acme', resourceId: 'db-1'}`. */
+/**
+ * Splits a record id into its key fields: `acme/db-1` becomes `{tenantId: 'acme', resourceId:
+ * 'db-1'}`.
+ */
 export function keyIn({ kind, key }: KindDeclaration, id: string): Record<string, string> {
   const parts = id.split('/');
   if (parts.length === key.length) {
     return Object.fromEntries(key.map((name, at) => [name, parts[at] ?? '']));
   }
   const form = key.map((name) => `<${name}>`).join('/');
-  throw new UsageError(`the id of a ${kind} is ${form}, not "${id}"`);
+  throw new UsageError(`the id of a ${kind} must have the form ${form}, not "${id}"`);
 }

@@ -18,21 +18,21 @@ import { pagesOf } from './reading.js';
 import { fieldsText } from '../output/record-text.js';
 
 const recordsMax = 100_000;
-/** For one record: longer than an election takes. */
+/** How long to retry reverting one record. This is longer than a leader election takes. */
 const patienceMs = 30_000;
 const pauseMs = 200;
 
 const FLAGS = {
   since: {
-    ...text('<moment>', 'ISO 8601, or how long ago: 90s, 30m, 2h, 1d'),
+    ...text('<moment>', 'undo the changes after this time: ISO 8601, or a duration such as 90s, 30m, 2h or 1d'),
     isRequired: true as const,
   },
   namespace: NAMESPACES,
-  actor: text('<name>', 'only what this one changed'),
-  kind: text('<kind>', 'only records of this kind'),
-  id: text('<id>', 'only this record; with --kind'),
-  apply: toggle('do it, as ordinary changes'),
-  yes: toggle('with --apply: do not ask before'),
+  actor: text('<name>', 'undo only the changes made by this actor'),
+  kind: text('<kind>', 'undo only changes to records of this kind'),
+  id: text('<id>', 'undo only changes to this record; requires --kind'),
+  apply: toggle('revert the records, using ordinary commands'),
+  yes: toggle('with --apply: do not ask for confirmation'),
 };
 
 const COLUMNS = [
@@ -49,8 +49,8 @@ function show({ printer }: Session, rows: readonly ToldRecord[]): void {
   printer.rows(rows, COLUMNS.filter(isSaid));
 }
 
-/** `metactl undo -n prod --since 2h --actor ann --apply`. */
-export const undo = asking(FLAGS, async (session, { apply, yes, ...which }) => {
+/** Reverts recent changes to records: `metactl undo -n prod --since 2h --actor ann --apply`. */
+export const undoChanges = asking(FLAGS, async (session, { apply, yes, ...which }) => {
   const { printer } = session;
   const { since, records } = await changed(session, which);
   const names = records.map(({ kind }) => kind);
@@ -58,7 +58,7 @@ export const undo = asking(FLAGS, async (session, { apply, yes, ...which }) => {
   const planned = plan.rounds.flat().length;
   const isTable = printer.format === 'table';
   if (isTable) show(session, told(plan));
-  if (apply && planned > 0 && !yes) await confirm(`Change ${planned} records back?`);
+  if (apply && planned > 0 && !yes) await confirm(`Revert ${planned} records?`);
   const by = which.actor === undefined ? '' : ` by ${which.actor}`;
   const reason = `undo of changes${by} since ${since}`;
   const refused = apply ? await carriedOut(session, plan, reason) : [];
@@ -68,7 +68,7 @@ export const undo = asking(FLAGS, async (session, { apply, yes, ...which }) => {
     if (refused.length > 0) show(session, refused.map(conflictTold));
     const verdict = `${count} ${apply ? 'changed' : 'to change'} back, ${conflicts} in conflict`;
     printer.note(`since ${since}: ${verdict}`);
-    if (!apply && count > 0) printer.note('nothing was changed: --apply does it');
+    if (!apply && count > 0) printer.note('nothing was changed: pass --apply to revert the records');
   } else {
     const records = told(plan, refused);
     printer.value({ since, isApplied: apply === true, count, conflicts, records });
@@ -84,12 +84,15 @@ async function carriedOut(session: Session, plan: UndoPlan, reason: string) {
   return carryOut(plan, setting(session, reason), onSettled).finally(() => progress.end());
 }
 
-/** Throws `UsageError` where more is meant than one undo takes. */
+/**
+ * Fetches the changed records that match the flags. Throws `UsageError` if there are too many for
+ * one undo.
+ */
 async function changed(session: Session, { kind, id, actor, ...values }: ValuesOf<typeof FLAGS>) {
   const since = momentOf(values.since ?? '', Date.now())?.toISOString();
   if (since === undefined) {
     throw new UsageError(
-      `--since ${values.since}: write a time that is over, with its zone, or 90s, 30m, 2h, 1d`,
+      `--since ${values.since}: expected a past time with a time zone, or a duration such as 90s, 30m, 2h or 1d`,
     );
   }
   const named = kind === undefined ? undefined : (await session.kinds.named(kind)).kind;
@@ -99,11 +102,14 @@ async function changed(session: Session, { kind, id, actor, ...values }: ValuesO
     records.push(...(items as unknown as readonly ChangedRecord[]));
   }
   if (records.length <= recordsMax) return { since, records };
-  const narrower = 'say which by --kind, --actor or a later --since';
+  const narrower = 'narrow the selection with --kind, --actor or a later --since';
   throw new UsageError(`more than ${recordsMax} records have changed: ${narrower}`);
 }
 
-/** Repeats what may have been lost under the same id, as long as the service asks for patience. */
+/**
+ * Returns the function that reverts one record. It retries transient errors with the same command
+ * id until the timeout.
+ */
 const setting =
   (session: Session, reason: string): Attempt =>
   async (record) => {

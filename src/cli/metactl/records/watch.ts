@@ -12,14 +12,14 @@ const patienceMs = 3_000;
 
 const FLAGS = {
   namespace: NAMESPACE,
-  kind: text('<kind>', 'only this kind'),
-  id: text('<id>', 'only this record'),
-  where: pairs('only records with these fields'),
-  from: text('<start>', 'now (default), snapshot, or a position'),
+  kind: text('<kind>', 'watch only records of this kind'),
+  id: text('<id>', 'watch only the record with this id'),
+  where: pairs('watch only records with these field values'),
+  from: text('<start>', 'where to start: now (default), snapshot, or a log position'),
 };
 
-/** `metactl watch -n prod --kind resource --from snapshot`: prints until Ctrl-C. */
-export const watch = connected(FLAGS, async (session, { kind, id, where = [], from = 'now' }) => {
+/** `metactl watch -n prod --kind resource --from snapshot` prints changes until Ctrl-C. */
+export const watchChanges = connected(FLAGS, async (session, { kind, id, where = [], from = 'now' }) => {
   const { printer } = session;
   const filter = {
     ...(kind !== undefined && { kind: (await session.kinds.named(kind)).kind }),
@@ -37,21 +37,24 @@ export const watch = connected(FLAGS, async (session, { kind, id, where = [], fr
   }
 });
 
-/** The client goes on trying; the person at the terminal should know what it waits for. */
+/** Tells the user if the watch is not open yet, because the client library retries silently. */
 function sayIfNotLive(watching: Watch, printer: Printer): void {
-  if (!watching.standing().live) printer.note('no node has opened the watch yet: still trying');
+  if (!watching.standing().live) printer.note('no node has accepted the watch yet; still trying');
 }
 
 function print(message: WatchMessage, printer: Printer): void {
   if (message.event === 'restart') {
-    const hint = 'what was printed is out of date; a snapshot follows';
+    const hint = 'the output above is out of date; a new snapshot follows';
     printer.note(`${message.reason}: ${hint}`);
   }
   const line = lineOf(message, printer.format);
   if (line !== null) printer.text(line);
 }
 
-/** One line, or one YAML document; null for what only a program wants to see. */
+/**
+ * Formats a watch message as one line or one YAML document. Returns null for control messages in
+ * table format.
+ */
 function lineOf(message: WatchMessage, format: OutputFormat): string | null {
   if (format === 'json') return JSON.stringify(message);
   if (format === 'yaml') return `---\n${stringify(message).trimEnd()}`;
@@ -64,7 +67,7 @@ function lineOf(message: WatchMessage, format: OutputFormat): string | null {
   return `${time}  ${type}  ${what}  ${position}${by}${proof}`;
 }
 
-/** `resource prod/acme/db-1 v3  tenantId=acme node=node-a`. */
+/** Formats a record on one line, such as `resource prod/acme/db-1 v3 tenantId=acme node=node-a`. */
 function recordText(record: object): string {
   const { kind, namespace, id, version, createdAt, updatedAt, ...rest } = flat(record as Row);
   const where = `${cellText(namespace)}/${cellText(id)}`;

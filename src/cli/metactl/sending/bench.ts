@@ -5,12 +5,12 @@ import type { Row } from '../output/table.js';
 
 const MODES = ['write', 'read', 'mixed'] as const;
 const FLAGS = {
-  namespace: text('<name>', 'default: bench', 'n'),
-  mode: oneOf('<mode>', 'write (default), read, mixed (1 write in 10)', MODES),
-  outstanding: whole('<n>', 'default: 64', 1, 10_000),
-  seconds: whole('<n>', 'default: 10', 1, 86_400),
-  resources: whole('<n>', 'how many different ones (default: 10000)', 1, 100_000_000),
-  timeout: timeout('for one call, retries included (default: 10000)'),
+  namespace: text('<name>', 'namespace to use (default: bench)', 'n'),
+  mode: oneOf('<mode>', 'workload: write (default), read, or mixed (10% writes)', MODES),
+  outstanding: whole('<n>', 'number of requests in flight (default: 64)', 1, 10_000),
+  seconds: whole('<n>', 'duration of the run in seconds (default: 10)', 1, 86_400),
+  resources: whole('<n>', 'number of distinct resources (default: 10000)', 1, 100_000_000),
+  timeout: timeout('timeout of each request, including retries (default: 10000)'),
 };
 
 /** Results of a run: latencies in milliseconds, failures by code. */
@@ -20,12 +20,12 @@ interface Tally {
 }
 
 /**
- * A closed loop: so many calls are always outstanding, the next begins when one ends. They go
- * through the client library, as a service's would: straight to the leaders where that is allowed,
- * retries included. It measures this machine and this client as much as the cluster; `benchmark/`
- * is the place for comparisons.
+ * Runs a closed-loop benchmark with a fixed number of requests in flight. Requests go through the
+ * client library as an application's would, with retries and, where permitted, directly to the
+ * leaders. The result depends on this machine and client as much as on the cluster, so use
+ * `benchmark/` for comparisons.
  */
-export const bench = connected(FLAGS, async (session, values) => {
+export const runBenchmark = connected(FLAGS, async (session, values) => {
   const { outstanding = 64, seconds = 10, namespace = 'bench' } = values;
   const client = await session.client({ namespace, routing: 'leader' });
   const tally: Tally = { latencies: [], failures: {} };

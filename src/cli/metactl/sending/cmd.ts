@@ -13,19 +13,22 @@ import { patienceMsDefault, send } from './send.js';
 
 const FLAGS = {
   namespace: NAMESPACE,
-  set: pairs('data: key=value, labels.zone=eu, key:=json'),
-  file: text('<path>', 'data as a JSON file, - for stdin', 'f'),
-  expect: pairs('version=7, absent, exists, node=node-a'),
-  dryRun: toggle('decide, but change nothing'),
-  timeout: timeout(`for the command, retries included (default: ${patienceMsDefault})`),
-  commandId: text('<uuid>', 'send again what may have been lost'),
-  deadline: text('<time>', 'ISO 8601; rejected when applied later'),
-  actor: text('<name>', 'who does this, for history'),
-  reason: text('<text>', 'why, for history'),
+  set: pairs('data fields of the command, as key=value, labels.zone=eu or key:=json'),
+  file: text('<path>', 'read the data from a JSON file, or - for stdin', 'f'),
+  expect: pairs('preconditions, such as version=7, absent, exists or node=node-a'),
+  dryRun: toggle('show the outcome without applying the command'),
+  timeout: timeout(`timeout of the command, including retries (default: ${patienceMsDefault})`),
+  commandId: text('<uuid>', 'command id; reuse it to safely resend a command whose outcome is unknown'),
+  deadline: text('<time>', 'reject the command if it would be applied after this ISO 8601 time'),
+  actor: text('<name>', 'actor to record in the history'),
+  reason: text('<text>', 'reason to record in the history'),
 };
 
-/** `metactl cmd AssignResource -n prod --set tenantId=acme resourceId=db-1 node=node-a`. */
-export const cmd = connected(FLAGS, async (session, values, command = '') => {
+/**
+ * Sends one command: `metactl cmd AssignResource -n prod --set tenantId=acme resourceId=db-1
+ * node=node-a`.
+ */
+export const runCommand = connected(FLAGS, async (session, values, command = '') => {
   const { printer } = session;
   let told = '';
   const client = await session.client({
@@ -42,12 +45,15 @@ export const cmd = connected(FLAGS, async (session, values, command = '') => {
   else printer.value(reply);
 });
 
-/** `kind`: whose fields tell what is a number, if that is known. */
+/**
+ * Builds a command request from the flags. If `kind` is known, values are converted to the types of
+ * its fields.
+ */
 function requestOf(values: ValuesOf<typeof FLAGS>, kind: KindDeclaration | null): CommandRequest {
   const { file, set = [], expect, deadline, actor, reason, dryRun } = values;
   const typed = (said: CommandRequest['data']) => (kind === null ? said : typedFor(kind, said));
   if (deadline !== undefined && Number.isNaN(Date.parse(deadline))) {
-    throw new UsageError(`--deadline ${deadline}: write a time such as 2026-11-22T12:00:05Z`);
+    throw new UsageError(`--deadline ${deadline}: expected a time such as 2026-11-22T12:00:05Z`);
   }
   const fromFile = file === undefined ? {} : readData(file);
   const meta = { ...(actor !== undefined && { actor }), ...(reason !== undefined && { reason }) };
@@ -69,16 +75,19 @@ function readData(file: string): Record<string, unknown> {
     throw new UsageError(`--file ${file}: ${(error as Error).message}`);
   }
   if (isObject(data)) return data;
-  throw new UsageError(`--file ${file}: must hold one JSON object, the command's data`);
+  throw new UsageError(`--file ${file}: the file must contain one JSON object with the command's data`);
 }
 
-/** What a person wants to know: `applied: OwnershipClaimed acme/db-1, version 10, fence 10`. */
+/**
+ * Summarizes a reply on one line, such as `applied: OwnershipClaimed acme/db-1, version 10, fence
+ * 10`.
+ */
 function summaryOf({ outcome, version, fence, brief, events, record }: CommandReply): string {
   const counts = new Map<string, number>();
   for (const { type } of events) counts.set(type, (counts.get(type) ?? 0) + 1);
   const types = [...counts].map(([type, count]) => (count === 1 ? type : `${count} ${type}`));
   const [event] = events;
-  // Without a record there is no id, and the event says what it was about.
+  // If the reply has no record and therefore no id, show the event's data instead.
   const about = record?.id ?? (event !== undefined && events.length === 1 ? said(event.data) : '');
   const facts = [
     [types.join(', '), about].join(' ').trim(),

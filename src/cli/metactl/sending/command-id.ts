@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 
 /**
- * Always the same id for the same text: UUID version 8 of its SHA-256. For new ids the client
- * library has `uuidV7`.
+ * Derives a deterministic command id from a string: a version 8 UUID of its SHA-256 hash. For
+ * random ids, use `uuidV7` from the client library.
  */
 export function commandIdOf(text: string): string {
   const bytes = createHash('sha256').update(text).digest().subarray(0, 16);

@@ -3,16 +3,18 @@ import type { CommandRequest } from '@metad/contract';
 import { NobodyAnswers, NotPermitted, OutcomeUnknown } from '../../errors.js';
 import { subjectNameOf } from '../session/session.js';
 
-/** For all attempts together, milliseconds: longer than an election takes. */
+/**
+ * Default timeout of a command, including all retries. It is longer than a leader election takes.
+ */
 export const patienceMsDefault = 30_000;
 
 /**
- * Sends a command through the client library, which repeats it with the same `commandId` until its
- * fate is known; how that ended is told in this program's errors, which name what to do next.
+ * Sends a command through the client library, which retries with the same `commandId` until the
+ * outcome is known or the timeout expires.
  *
- * Throws `UsageError` for names that cannot stand in a subject, `MetadError` when the command was
- * refused, `OutcomeUnknown` when it may have taken effect, `NobodyAnswers` and `NotPermitted` when
- * it surely was not received.
+ * Throws `UsageError` if the name is not valid in a subject, `MetadError` if the command was
+ * rejected, `OutcomeUnknown` if it may have taken effect, and `NoRespondersError` or `NotPermitted`
+ * if it was certainly not received.
  */
 export async function send(
   client: MetadClient,
@@ -30,7 +32,10 @@ export async function send(
   }
 }
 
-/** `reason` stands in the details of what the library itself found out, not in a node's answer. */
+/**
+ * Converts errors of the client library into CLI errors. Only the library's own errors, not a
+ * node's replies, have `details.reason`.
+ */
 function inOwnWords(error: MetadError, commandId: string): Error {
   if (error.code === 'OUTCOME_UNKNOWN') {
     return new OutcomeUnknown(

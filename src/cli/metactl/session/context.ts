@@ -10,15 +10,21 @@ const defaultServer = 'nats://127.0.0.1:4222';
 
 interface Standing {
   readonly broker: BrokerAddress;
-  /** Of METAD_NAMESPACE, else of the context. */
+  /** Default namespace, from METAD_NAMESPACE or else from the NATS context. */
   readonly namespace?: string | undefined;
 }
 
 /**
- * Where the broker is: `--context`, else NATS_URL, maybe from a file (with NATS_CREDS, NATS_NKEY,
- * NATS_TLS_… and NATS_INBOX_PREFIX), else the selected context, else this machine. Contexts are
- * those of the `nats` command line, in ~/.config/nats/context; a field `namespace` in them is
- * metactl's.
+ * Resolves the broker address and default namespace. The first of these sources that is set is
+ * used:
+ *
+ * 1. The `--context` flag.
+ * 2. NATS_URL or NATS_URL_FILE, with NATS_CREDS, NATS_NKEY, NATS_TLS_* and NATS_INBOX_PREFIX.
+ * 3. The selected context.
+ * 4. A broker on the local machine.
+ *
+ * Contexts are those of the `nats` CLI, in ~/.config/nats/context. Their `namespace` field is
+ * specific to metactl.
  */
 export function standingOf(context: string | undefined, env: NodeJS.ProcessEnv): Standing {
   const url = urlIn(env);
@@ -49,7 +55,7 @@ function selectedContext(env: NodeJS.ProcessEnv): string | null {
 
 function readContext(name: string, env: NodeJS.ProcessEnv): Standing {
   const file = join(folderOf(env), 'context', `${name}.json`);
-  if (!existsSync(file)) throw new UsageError(`no context "${name}": there is no ${file}`);
+  if (!existsSync(file)) throw new UsageError(`unknown NATS context "${name}": ${file} does not exist`);
   const fields = parse(file);
   const { url = defaultServer, ca, cert, key, inbox_prefix, namespace } = fields;
   const { creds, nkey, user, password, token } = fields;
@@ -58,7 +64,7 @@ function readContext(name: string, env: NodeJS.ProcessEnv): Standing {
   return { broker: brokerAt(url, { ...login, ...tls, inboxPrefix: inbox_prefix }), namespace };
 }
 
-/** Its texts; one that is empty says nothing. */
+/** Reads the non-empty string fields of a NATS context file. */
 function parse(file: string): Readonly<Record<string, string | undefined>> {
   try {
     const fields = Object.entries(JSON.parse(readFileSync(file, 'utf8')) as object);

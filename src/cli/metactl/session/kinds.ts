@@ -6,7 +6,7 @@ import type { Row } from '../output/table.js';
 
 const BUILT_IN: readonly KindDeclaration[] = DECLARATIONS;
 
-/** Other words for a kind: by what its records make up, or what they are made of. */
+/** Aliases of built-in kinds. For example, `shard` refers to the kind `shard-map`. */
 const KINDS_BY_PART: Readonly<Record<string, string>> = {
   service: 'instance',
   shard: 'shard-map',
@@ -18,24 +18,26 @@ export const singular = (word: string): string => word.replace(/s$/, '');
 const builtIn = (kind: string): KindDeclaration | undefined =>
   BUILT_IN.find((one) => one.kind === kind);
 
-/** Commands of an applied kind are named after it: `PutGpuPool` is one of `gpu-pool`. */
+/**
+ * Extracts the kind from the command name of a dynamic kind: `PutGpuPool` belongs to `gpu-pool`.
+ */
 const NAMED_AFTER = /^(?:Put|Patch|Delete|Claim|Transfer|Release)([A-Z].*)$/;
 const kindIn = (name: string): string =>
   name.replace(/(?<!^)[A-Z]/g, (letter) => `-${letter}`).toLowerCase();
 
 /**
- * The kinds that a person can name. Those that every cluster has are known here; an applied one is
- * asked for when it is needed, once.
+ * Resolves kind names to declarations. Built-in kinds are known locally; other kinds are fetched
+ * from the cluster on first use and cached.
  */
 export class Kinds {
   private readonly asked = new Map<string, Promise<KindDeclaration | null>>();
 
-  /** `ask` sends an administrative verb about kinds to any node. */
+  /** `ask` sends a `kind` admin request to any node. */
   constructor(private readonly ask: (verb: string, body: object) => Promise<Row>) {}
 
   /**
-   * The kind that is meant by `resource`, `resources`, `shards` or `service`. Throws `UsageError`
-   * with the nearest name that the cluster knows.
+   * Resolves a kind name, plural or alias, such as `resource`, `resources` or `service`. If it is
+   * unknown, throws a `UsageError` that suggests the closest name.
    */
   async named(word: string): Promise<KindDeclaration> {
     const one = singular(word);
@@ -49,7 +51,10 @@ export class Kinds {
     throw new UsageError(`UNKNOWN_KIND: there is no kind ${word}${hint}`);
   }
 
-  /** The kind that a command is about; null where it is not known, or not to this user. */
+  /**
+   * Returns the kind that a command applies to, or null if it is unknown or the user may not read
+   * it.
+   */
   async ofCommand(command: string): Promise<KindDeclaration | null> {
     const known = BUILT_IN.find(({ commands }) => Object.hasOwn(commands, command));
     const [, name] = NAMED_AFTER.exec(command) ?? [];
@@ -60,12 +65,15 @@ export class Kinds {
     });
   }
 
-  /** A kind by its exact name. */
+  /** Returns the kind with exactly this name, or null. */
   async find(kind: string): Promise<KindDeclaration | null> {
     return builtIn(kind) ?? this.applied(kind);
   }
 
-  /** What the cluster says of all of its kinds; a node of an earlier version knows no others. */
+  /**
+   * Lists the kinds of the cluster. Returns the built-in kinds if the node is too old to support
+   * the request.
+   */
   async list(): Promise<readonly Row[]> {
     try {
       return (await this.ask('list', {}))['items'] as readonly Row[];
@@ -93,10 +101,13 @@ export class Kinds {
   }
 }
 
-/** What cannot be a name at all is unknown, too. */
+/** True if the server does not know the kind or request, or rejects the name as invalid. */
 const isUnknown = (error: unknown): boolean =>
   error instanceof MetadError && (error.status === 404 || error.status === 400);
 
-/** Who may only send commands and queries does without what the cluster says of its kinds. */
+/**
+ * True for a permission error. Users who may only send commands and queries cannot read kind
+ * declarations.
+ */
 export const isForbidden = (error: unknown): boolean =>
   error instanceof NotPermitted || (error instanceof MetadError && error.status === 403);

@@ -7,7 +7,7 @@ import type { Row } from '../output/table.js';
 import { standingOf } from './context.js';
 import { Kinds } from './kinds.js';
 
-/** Flags of every verb that talks to the cluster. */
+/** Flag values shared by all subcommands that connect to the cluster. */
 interface SessionValues {
   readonly namespace?: string;
   readonly output?: OutputFormat;
@@ -15,23 +15,26 @@ interface SessionValues {
   readonly timeout?: number;
 }
 
-/** What a node said, or why it said nothing. */
+/** The reply of one node, or the error that prevented it. */
 interface NodeAnswer {
   readonly node: string;
   readonly reply: Row;
   readonly error: string | null;
 }
 
-/** What is kept in the tables' schema, and so known to all nodes that write it. */
+/**
+ * Admin resources that are stored in the database schema, and so are shared by all nodes that write
+ * to it.
+ */
 const OF_SCHEMA: ReadonlySet<string> = new Set(['job', 'dead-letter']);
 
-/** For one request. */
+/** Default timeout of one request, in milliseconds. */
 export const timeoutMsDefault = 10_000;
 
 /**
- * One run of metactl: a connection, what to ask through it, and where answers go. Queries and
- * administration are one attempt each, so that a person learns at once what is wrong; commands go
- * through the client library, which repeats them.
+ * Holds the broker connection and the printer for one run of metactl. Queries and admin requests
+ * are attempted once, so that the user sees errors immediately. Commands go through the client
+ * library, which retries them.
  */
 export class Session {
   readonly printer: Printer;
@@ -42,13 +45,13 @@ export class Session {
   private constructor(
     private readonly requester: ServiceRequester,
     private readonly values: SessionValues,
-    /** Null when nobody has said which. */
+    /** The selected namespace, or null if none was specified. */
     readonly namespaceOrNull: string | null,
   ) {
     this.printer = new Printer(values.output);
   }
 
-  /** Connects, runs `body`, and closes the connection whatever happened. */
+  /** Connects to the broker, runs `body`, and closes the connection even if `body` throws. */
   static async run(
     values: SessionValues,
     body: (session: Session) => Promise<void>,
@@ -64,7 +67,7 @@ export class Session {
 
   get namespace(): string {
     if (this.namespaceOrNull !== null) return subjectNameOf('namespace', this.namespaceOrNull);
-    throw new UsageError('which namespace? Write -n <name>, or set METAD_NAMESPACE');
+    throw new UsageError('no namespace was given: pass -n <name> or set METAD_NAMESPACE');
   }
 
   client(options: Partial<ClientOptions> = {}): Promise<MetadClient> {
@@ -80,17 +83,19 @@ export class Session {
     return (await this.request(subject, request, namespace)) as unknown as QueryReply;
   }
 
-  /** `node` is a name, or `_any`. */
+  /** Sends an admin request to the named node, or to any node if `node` is `_any`. */
   async admin(node: string, noun: string, verb: string, body: object = {}): Promise<Row> {
     try {
       return await this.request(this.subjects.admin(subjectNameOf('node', node), noun, verb), body);
     } catch (error) {
       if (node === '_any' || !(error instanceof NobodyAnswers)) throw error;
-      throw new NobodyAnswers(`node ${node} does not answer; metactl node list: which nodes do`);
+      throw new NobodyAnswers(`node ${node} does not respond; metactl node list shows which nodes are up`);
     }
   }
 
-  /** The same; null while the node is away. */
+  /**
+   * Sends an admin request like `admin`, but returns null if the node is unreachable or times out.
+   */
   async adminOrNull(...question: Parameters<Session['admin']>): Promise<Row | null> {
     try {
       return await this.admin(...question);
@@ -100,14 +105,20 @@ export class Session {
     }
   }
 
-  /** The nodes that replicate the system partition, sorted. Any of them knows. */
+  /**
+   * Returns the sorted names of the nodes that replicate the system partition. Any node can report
+   * them.
+   */
   async nodes(by = '_any'): Promise<string[]> {
     const [system] = rowsOf(await this.admin(by, 'partition', 'describe', { partition: 0 }));
     const { voters = [], learners = [] } = (system ?? {}) as Readonly<Record<string, string[]>>;
     return [...new Set([...voters, ...learners])].sort();
   }
 
-  /** One node of each schema: nodes that write the same tables know the same jobs and letters. */
+  /**
+   * Returns one node per database schema. Nodes that write the same tables share their jobs and
+   * dead letters.
+   */
   async writers(): Promise<string[]> {
     const answers = await this.each(undefined, 'schema', 'show');
     const covered = new Set<unknown>();
@@ -120,9 +131,9 @@ export class Session {
   }
 
   /**
-   * Asks `node`, whose failure is then the answer, or else every node at once. That one of them
-   * does not know a job or a projection says nothing of the others: only if all fail is the first
-   * failure thrown.
+   * Sends an admin request to `node`, or to all nodes in parallel if it is undefined. Throws the
+   * first error only if every request fails, because a job or projection may exist on some nodes
+   * only.
    */
   async each(
     node: string | undefined,
@@ -163,11 +174,14 @@ export class Session {
   }
 }
 
-/** The `items` of a reply, as rows. */
+/** Returns the `items` of a reply as table rows. */
 export const rowsOf = ({ items }: Row): readonly Row[] =>
   Array.isArray(items) ? (items as readonly Row[]) : [];
 
-/** The items of every node with its name, or its whole answer, or why there is none. */
+/**
+ * Converts the replies of several nodes into table rows, each with the node's name and an item, the
+ * whole reply or an error.
+ */
 export const rowsByNode = (answers: readonly NodeAnswer[]): readonly Row[] =>
   answers.flatMap(({ node, reply, error }): readonly Row[] => {
     if (error !== null) return [{ node, error }];
@@ -175,8 +189,11 @@ export const rowsByNode = (answers: readonly NodeAnswer[]): readonly Row[] =>
     return rows.map((row) => ({ node, ...row }));
   });
 
-/** What becomes part of a subject must be one token, or the request would go somewhere else. */
+/**
+ * Checks that a name is a single NATS subject token. Otherwise the request would go to a different
+ * subject.
+ */
 export function subjectNameOf(what: string, text: string): string {
   if (NAME_TOKEN.test(text)) return text;
-  throw new UsageError(`"${text}" is no ${what}: letters, digits, _ and - only, at most 64`);
+  throw new UsageError(`"${text}" is not a valid ${what} name: use at most 64 letters, digits, _ and -`);
 }
