@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { FileSystem } from '@metad/raft';
 
-/** What the manifest says of a file. */
+/** Size and checksum of a file, as recorded in the backup manifest. */
 export interface HashedFile {
   readonly bytes: number;
   readonly sha256: string;
@@ -27,7 +27,7 @@ export function hashFile(fileSystem: FileSystem, path: string): HashedFile {
   }
 }
 
-/** Null when there is no such file. */
+/** Returns the size of a file in bytes, or null if it does not exist. */
 export function sizeOf(fileSystem: FileSystem, path: string): number | null {
   try {
     const file = fileSystem.open(path, 'read');

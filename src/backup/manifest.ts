@@ -1,40 +1,43 @@
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
 
-/** The file that makes a folder a backup: renamed into place last. */
+/**
+ * Name of the manifest file. It is renamed into place last, so its presence marks a complete
+ * backup.
+ */
 export const MANIFEST = 'backup.json';
 
 const count = z.int().min(0);
 const time = z.iso.datetime();
 
-/** What is there of one partition. */
+/** Describes the backed-up range of one partition. */
 const partitionSchema = z.strictObject({
   partition: count,
-  /** The newest entry. */
+  /** Index of the last backed-up entry. */
   last: count,
-  /** The earliest moment that it can be restored to. */
+  /** Earliest time to which the partition can be restored. */
   from: time,
-  /** Everything that was committed up to then is there. */
+  /** The backup contains everything that was committed up to this time. */
   until: time,
 });
 
-/** Nothing outside of the backup can be meant. */
+/** Restricts manifest paths so that they cannot point outside the backup. */
 const path = z.string().regex(/^(archive\/p[\d.-]+\.arc|snapshots\/p[\d.]+\.snap)$/);
 
 const manifestSchema = z.strictObject({
   format: z.literal(1),
-  /** `METAD_CLUSTER`. */
+  /** Name of the cluster, from `METAD_CLUSTER`. */
   cluster: z.string().min(1),
   clusterId: z.string().min(1),
-  /** The history that the entries belong to. */
+  /** Incarnation of the cluster to which the entries belong. Each restore starts a new one. */
   incarnation: z.string().min(1),
   featureLevel: z.int().min(1),
-  /** Version of metad that wrote it. */
+  /** Version of metad that wrote the backup. */
   program: z.string(),
   madeAt: time,
-  /** Partition 0 first, then the others. */
+  /** Backed-up partitions, starting with partition 0. */
   partitions: z.array(partitionSchema).min(1),
-  /** Every other file of the backup, by its path in it. */
+  /** All backup files except the manifest, keyed by relative path. */
   files: z.record(path, z.strictObject({ bytes: count, sha256: z.string().length(64) })),
 });
 
@@ -42,18 +45,21 @@ export type BackupManifest = Readonly<z.infer<typeof manifestSchema>>;
 export type BackedUpPartition = BackupManifest['partitions'][number];
 
 export type BackupFaultCode =
-  /** There is none: no manifest, as after a first run that was interrupted. */
+  /** The location has no manifest, for example because the first run was interrupted. */
   | 'NO_BACKUP'
-  /** Bytes are not those that were written, or files are missing. */
+  /** Backup files are corrupt or missing. */
   | 'BACKUP_DAMAGED'
-  /** Of another cluster, or of another history of this one. */
+  /** The backup belongs to another cluster or to another incarnation of this one. */
   | 'BACKUP_FOREIGN'
-  /** The store that holds it refuses, or does not answer. */
+  /** The object store rejected the request or did not respond. */
   | 'BACKUP_UNREACHABLE'
-  /** The cluster did not give what a backup needs. */
+  /** The cluster did not supply all the data that the backup needs. */
   | 'BACKUP_INCOMPLETE';
 
-/** A folder that is no backup, or not what was written. Nothing of it may be used. */
+/**
+ * A backup could not be created or read; `code` gives the reason. A backup that fails to open must
+ * not be used.
+ */
 export class BackupFault extends Error {
   override readonly name = 'BackupFault';
   readonly code: BackupFaultCode;
@@ -64,7 +70,7 @@ export class BackupFault extends Error {
   }
 }
 
-/** The moments that all partitions can be restored to. */
+/** Returns the time range to which all partitions can be restored. */
 export function momentsOf({ partitions }: Pick<BackupManifest, 'partitions'>) {
   const from = partitions.map((each) => each.from).reduce((a, b) => (a > b ? a : b));
   const until = partitions.map((each) => each.until).reduce((a, b) => (a < b ? a : b));
@@ -72,15 +78,15 @@ export function momentsOf({ partitions }: Pick<BackupManifest, 'partitions'>) {
 }
 
 /**
- * The text of `MANIFEST`: the manifest in one line, and below it its seal. With a secret nobody can
- * forge one who does not know it; without, the seal shows damage only.
+ * Serializes a manifest as one line of JSON followed by a line with its seal. With a secret, the
+ * seal is an HMAC that prevents forgery. Without one, it is a hash that only detects corruption.
  */
 export function sealManifest(manifest: BackupManifest, secret = ''): string {
   const text = JSON.stringify(manifest);
   return `${text}\n${sealOf(text, secret)}\n`;
 }
 
-/** Throws `BackupFault`. */
+/** Verifies the seal of a manifest and parses it. Throws `BackupFault` if either step fails. */
 export function openManifest(sealed: string, secret = ''): BackupManifest {
   const [text = '', seal = ''] = sealed.split('\n');
   const wanted = Buffer.from(sealOf(text, secret));

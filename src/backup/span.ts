@@ -1,4 +1,6 @@
-/** A file with entries, by its path in the backup. */
+/**
+ * An archive file in a backup, with its relative path and the range of entries that it contains.
+ */
 export interface EntriesFile {
   readonly path: string;
   readonly first: number;
@@ -6,17 +8,21 @@ export interface EntriesFile {
   readonly bytes: number;
 }
 
-/** Entries without a hole, behind the state that a restore begins with. */
+/**
+ * A contiguous range of log entries that follows a snapshot or starts at the beginning of the log.
+ */
 export interface Span {
-  /** Index of a snapshot; 0: from nothing. */
+  /**
+   * Index of the snapshot that the entries follow, or 0 if they start at the beginning of the log.
+   */
   readonly after: number;
-  /** The newest entry; `after` when there is none. */
+  /** Index of the last entry, or `after` if the span is empty. */
   readonly last: number;
-  /** What it takes, in order; they may overlap. */
+  /** Archive files that contain the entries, in order. Their ranges may overlap. */
   readonly files: readonly EntriesFile[];
 }
 
-/** As far as the files lead on from `after`, by as few of them as possible. */
+/** Returns the longest contiguous span after index `after`, using as few files as possible. */
 export function spanAfter(files: readonly EntriesFile[], after: number): Span {
   const taken: EntriesFile[] = [];
   let last = after;
@@ -33,18 +39,19 @@ export function spanAfter(files: readonly EntriesFile[], after: number): Span {
   }
 }
 
-/** One for each place that a restore can begin at, the longest history first. */
+/** Returns one span for each possible starting point of a restore, earliest first. */
 export const spansOf = (files: readonly EntriesFile[], snapshots: readonly number[]): Span[] =>
   [0, ...snapshots].sort((a, b) => a - b).map((after) => spanAfter(files, after));
 
-/** Fewer small files than this at the end of a span are left alone. */
+/** Minimum number of small files at the end of a span that are worth merging. */
 const joinedMin = 8;
-/** No file grows beyond it by joining. */
+/** Maximum size of an archive file produced by merging. */
 export const fileBytesMax = 64 * 1024 * 1024;
 
 /**
- * The newest files of a span, if they are worth joining into one: small ones beside each other, so
- * that an entry is rewritten a few times at most, and the number of files grows with the bytes.
+ * Returns the newest files of a span if they are worth merging. Only adjacent small files are
+ * merged, so each entry is rewritten only a few times and the number of files grows with the total
+ * size.
  */
 export function filesToJoin({ files }: Pick<Span, 'files'>): readonly EntriesFile[] {
   let bytes = 0;

@@ -7,19 +7,19 @@ import type { BackedUpCluster, BackupSource, PartitionMark } from './backup-sour
 import { BackupFault } from '../manifest.js';
 
 /**
- * One question to the administration of a node, or of `_any`. Null when it does not answer; throws
- * the `MetadError` that it answers.
+ * Sends one admin request to a node, or to `_any`. Returns null if the node does not respond, and
+ * throws a `MetadError` if it replies with an error.
  */
 export type AskNode = (node: string, act: string, body: object) => Promise<object | null>;
 
 interface AskedClusterOptions {
   readonly ask: AskNode;
   readonly clock: Clock;
-  /** The node to ask; by default whichever is there, and another one when it goes. */
+  /** The node to read from. By default, any available node is used, with failover to the others. */
   readonly node?: string | undefined;
   /**
-   * By partition, where no majority is left: the node whose log it goes on from. All that is there
-   * is taken, whether it was ever committed or not.
+   * For a recovery without a majority: maps each partition to the node whose log is used. All
+   * entries of that log are copied, whether or not they were committed.
    */
   readonly survivors?: ReadonlyMap<number, string>;
   readonly signal?: AbortSignal;
@@ -58,18 +58,18 @@ const clusterReply = z.object({
   featureLevel: count,
   program: z.string(),
   node: z.string(),
-  /** All nodes that may have entries. */
+  /** All nodes that may store log entries. */
   members: z.array(z.string()),
   partitions: z.array(z.object({ partition: count.transform(partitionId), last: index })),
 });
 
 const SYSTEM = partitionId(0);
 
-/** How long nodes may restart and leaders change before a backup is given up. */
+/** How long to retry during node restarts and leader changes before the backup fails. */
 const patienceMs = 60_000;
 const againMs = 250;
 
-/** The cluster by the administration of its nodes. */
+/** Backup source that reads a running cluster through the admin API of its nodes. */
 export class AskedCluster implements BackupSource {
   private node: string;
   private members: readonly string[] = [];
@@ -98,9 +98,10 @@ export class AskedCluster implements BackupSource {
   }
 
   /**
-   * A node that was given a snapshot lacks what came before: the others may have it. One that does
-   * not answer may be the only one that has, so nothing counts as gone without its word. Of several
-   * survivors one alone is believed what was never confirmed, and the others need not have more.
+   * Reads entries from any node that has them. A node that installed a snapshot lacks the earlier
+   * entries, but others may have them. An unresponsive node may have the only copy, so entries
+   * count as lost only after every node has replied. In a recovery, only the chosen survivor
+   * supplies uncommitted entries, and the other survivors need not reply.
    */
   async entries(partition: PartitionId, from: LogIndex): Promise<readonly Entry[]> {
     const { survivors } = this.options;
@@ -120,7 +121,8 @@ export class AskedCluster implements BackupSource {
   }
 
   async note(until: number): Promise<void> {
-    if (this.options.survivors !== undefined) return; // Nobody can write it down.
+    // Without a majority, the cluster cannot record the backup.
+    if (this.options.survivors !== undefined) return;
     await this.ask(z.looseObject({}), this.node, 'backup.note', { until });
   }
 
@@ -128,7 +130,10 @@ export class AskedCluster implements BackupSource {
     return this.options.survivors?.get(partition) ?? this.node;
   }
 
-  /** An older release knows no such field, and need not: it was never asked. */
+  /**
+   * Request field that asks for uncommitted entries. It is sent only in a recovery, because older
+   * releases do not know it.
+   */
   private get taking(): object {
     return this.options.survivors === undefined ? {} : { unconfirmed: true };
   }
@@ -142,7 +147,10 @@ export class AskedCluster implements BackupSource {
     return this.again(() => this.ask(schema, this.nodeOf(partition), act, body));
   }
 
-  /** Null when the node does not answer, or not now. */
+  /**
+   * Sends one request. Returns null if the node does not respond or is temporarily unable to serve
+   * it.
+   */
   private async ask<Reply>(
     schema: z.ZodType<Reply>,
     node: string,
@@ -152,7 +160,7 @@ export class AskedCluster implements BackupSource {
     try {
       const reply = await this.options.ask(node, act, body);
       if (reply !== null) return schema.parse(reply);
-      this.silence = `${node} does not answer`;
+      this.silence = `node ${node} does not respond`;
     } catch (error) {
       if (!(error instanceof MetadError) || !isOfNode(error)) throw error;
       this.silence = `${node}: ${error.message}`;
@@ -180,6 +188,9 @@ export class AskedCluster implements BackupSource {
   }
 }
 
-/** Another node may answer, or the same one later: it starts, or is of an older release. */
+/**
+ * True if another node, or the same one later, may succeed: for example, the node is starting or
+ * runs an older release.
+ */
 const isOfNode = ({ code }: MetadError): boolean =>
   ERROR_CODES[code].retryable || code === 'UNKNOWN_COMMAND';

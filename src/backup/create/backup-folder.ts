@@ -27,31 +27,34 @@ import type { EntriesFile } from '../span.js';
 export interface FolderOptions {
   readonly directory: string;
   readonly clock: Clock;
-  /** Seals the manifest. */
+  /** Secret that signs the backup manifest. */
   readonly secret?: string;
   readonly fileSystem?: FileSystem;
   readonly remote?: Pick<S3Place, 'address' | 'fetch'> | null;
 }
 
-/** Says whose files these are while there is no manifest yet. */
+/**
+ * File that identifies the cluster to which the directory belongs, until the first manifest is
+ * written.
+ */
 const OWNER = 'cluster.json';
 const FOLDERS = ['archive', 'snapshots'] as const;
 
 /**
- * A folder while a backup is made in it. What the last manifest names stays as it is until the next
- * one is in place: whatever goes wrong before, the last backup is whole.
+ * A backup directory that is open for writing. The files in the previous manifest stay unchanged
+ * until the next manifest is in place, so a failure never damages the previous backup.
  */
 export class BackupFolder {
   readonly archive: Archive;
   readonly snapshots: SnapshotStore;
   private readonly fileSystem: FileSystem;
   private readonly directory: string;
-  /** Files of the last backup that are there, with their bytes. */
+  /** Files of the previous backup that exist and have the expected size. */
   private readonly known = new Map<string, BackupManifest['files'][string]>();
 
   private constructor(
     private readonly options: FolderOptions,
-    /** The last backup; null before the first. */
+    /** Manifest of the previous backup, or null if there is none. */
     readonly last: BackupManifest | null,
     private readonly release: () => void,
   ) {
@@ -67,8 +70,8 @@ export class BackupFolder {
   }
 
   /**
-   * Takes the folder for this run, or throws `LockedError` or `BackupFault`: it is another
-   * cluster's, or holds something else.
+   * Locks the directory for this run. Throws `LockedError` if it is in use, or `BackupFault` if it
+   * belongs to another cluster or contains other data.
    */
   static async open(options: FolderOptions, cluster: ClusterFacts): Promise<BackupFolder> {
     const { directory, fileSystem = realFileSystem, secret, remote } = options;
@@ -98,7 +101,7 @@ export class BackupFolder {
     this.release();
   }
 
-  /** Bytes that are missing are fetched again. */
+  /** Deletes backup files that have the wrong size, so that their content is fetched again. */
   private dropDamaged(): void {
     for (const [path, file] of Object.entries(this.last?.files ?? {})) {
       if (this.bytesOf(path) !== file.bytes) this.fileSystem.remove(`${this.directory}/${path}`);
@@ -119,7 +122,7 @@ export class BackupFolder {
     });
   }
 
-  /** Indexes of the snapshots that are there, rising. */
+  /** Returns the log indexes of a partition's snapshots in the directory, in ascending order. */
   snapshotsOf(partition: PartitionId): readonly number[] {
     return this.fileSystem
       .list(`${this.directory}/snapshots`)
@@ -127,7 +130,10 @@ export class BackupFolder {
       .flatMap((found) => (found?.partition === partition ? [found.index] : []));
   }
 
-  /** Makes these files the backup, and then removes all others. */
+  /**
+   * Writes a manifest that lists these files, and then deletes all other archive and snapshot
+   * files.
+   */
   async publish(
     manifest: Omit<BackupManifest, 'files'>,
     paths: readonly string[],
@@ -158,11 +164,14 @@ export class BackupFolder {
 export const snapshotPath = (partition: PartitionId, index: number): string =>
   `snapshots/${snapshotName(partition, index)}`;
 
-/** A node's data directory, say, must never be taken for a backup and tidied up. */
+/**
+ * Rejects a non-empty directory that is not a backup. Otherwise the cleanup could delete files
+ * from, for example, a node's data directory.
+ */
 function mustBeFree(fileSystem: FileSystem, directory: string): void {
   const names = fileSystem.list(directory).filter((name) => !name.startsWith('lock'));
   if (names.length === 0 || names.includes(MANIFEST) || names.includes(OWNER)) return;
-  const message = `${directory} holds ${names[0]} and is no backup: name an empty folder`;
+  const message = `${directory} contains ${names[0]} and is not a backup: specify an empty directory`;
   throw new BackupFault(message, { code: 'BACKUP_FOREIGN' });
 }
 
@@ -170,13 +179,13 @@ function mustBeOf(owner: ClusterFacts, cluster: ClusterFacts, directory: string)
   if (owner.clusterId !== cluster.clusterId) {
     const whose = `cluster ${owner.cluster} (${owner.clusterId})`;
     const asked = `${cluster.cluster} (${cluster.clusterId})`;
-    const message = `${directory} is a backup of ${whose}, not of ${asked}: name another folder`;
+    const message = `${directory} is a backup of ${whose}, not of ${asked}: specify another directory`;
     throw new BackupFault(message, { code: 'BACKUP_FOREIGN' });
   }
   if (owner.incarnation === cluster.incarnation) return;
   const message =
-    `${directory} is of the time before cluster ${cluster.cluster} was restored ` +
-    `(incarnation ${owner.incarnation}, now ${cluster.incarnation}): keep it, name another folder`;
+    `${directory} is a backup from before cluster ${cluster.cluster} was restored ` +
+    `(incarnation ${owner.incarnation}, now ${cluster.incarnation}): keep it and specify another directory`;
   throw new BackupFault(message, { code: 'BACKUP_FOREIGN' });
 }
 

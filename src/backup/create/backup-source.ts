@@ -2,35 +2,49 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { Entry, StoredSnapshot } from '@metad/raft';
 import type { BackupManifest } from '../manifest.js';
 
-/** What a cluster says of itself. */
+/** Identity and version of a cluster, as recorded in a backup manifest. */
 export type ClusterFacts = Pick<
   BackupManifest,
   'cluster' | 'clusterId' | 'incarnation' | 'featureLevel' | 'program'
 >;
 
 export interface BackedUpCluster extends ClusterFacts {
-  /** Each partition, 0 too, with its newest committed entry, about. */
+  /**
+   * Every partition, including partition 0, with the approximate index of its last committed entry.
+   */
   readonly partitions: readonly { readonly partition: PartitionId; readonly last: LogIndex }[];
 }
 
-/** Where a partition stood when it was asked. */
+/** Position of a partition's log at the time of a backup request. */
 export interface PartitionMark {
-  /** Everything that was acknowledged before the question is there up to here. */
+  /** Log index that covers every command acknowledged before the request. */
   readonly index: LogIndex;
-  /** When that was asked, in milliseconds since the epoch. */
+  /** Time of the request, in milliseconds since the epoch. */
   readonly time: number;
-  /** The newest one that the node has; null before the first. */
+  /** The node's latest snapshot of the partition, or null if it has none. */
   readonly snapshot: StoredSnapshot | null;
 }
 
-/** A running cluster, as far as a backup needs it. What it holds may go away between two calls. */
+/**
+ * The operations that a backup needs from a running cluster. Entries and snapshots may be deleted
+ * between two calls.
+ */
 export interface BackupSource {
   cluster(): Promise<BackedUpCluster>;
   mark(partition: PartitionId): Promise<PartitionMark>;
-  /** Some chunks of a snapshot, from `first` on; none when that snapshot is no longer there. */
+  /**
+   * Returns some chunks of a snapshot, starting at `first`, or none if the snapshot has been
+   * deleted.
+   */
   chunks(partition: PartitionId, index: LogIndex, first: number): Promise<readonly Uint8Array[]>;
-  /** Some consecutive committed entries from `from` on; empty when nobody has the first. */
+  /**
+   * Returns some consecutive committed entries starting at `from`, or none if no node has that
+   * entry.
+   */
   entries(partition: PartitionId, from: LogIndex): Promise<readonly Entry[]>;
-  /** There is a backup of all that was committed up to then. The cluster says so to people. */
+  /**
+   * Tells the cluster that everything committed up to `until` is backed up, so that it can report
+   * this in its status.
+   */
   note(until: number): Promise<void>;
 }

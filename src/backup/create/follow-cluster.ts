@@ -3,16 +3,19 @@ import { makeBackup, type MakingOptions } from './make-backup.js';
 
 interface FollowOptions extends MakingOptions {
   readonly everyMs: number;
-  /** Ends it, at the next question to the cluster at the latest. */
+  /** Stops the continuous backup, at the latest before its next request to the cluster. */
   readonly signal: AbortSignal;
   readonly onMade: (manifest: BackupManifest) => void | Promise<void>;
-  /** A run has failed: the next one goes on from what it has brought. */
+  /** Called when a backup run fails. The next run continues from the data already copied. */
   readonly onTrouble: (fault: Error) => void;
 }
 
 const FOR_GOOD: readonly BackupFaultCode[] = ['BACKUP_DAMAGED', 'BACKUP_FOREIGN'];
 
-/** Goes on with a backup until `signal`. Throws `BackupFault` when the folder can never be used. */
+/**
+ * Updates a backup periodically until `signal` aborts. Throws `BackupFault` if the directory is
+ * permanently unusable.
+ */
 export async function followCluster(options: FollowOptions): Promise<void> {
   const { clock, everyMs, signal, onMade, onTrouble } = options;
   while (!signal.aborted) {

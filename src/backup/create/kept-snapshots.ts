@@ -1,9 +1,12 @@
-/** Of one partition: a restore replays a part of the history at most, whatever its moment. */
+/**
+ * Maximum number of snapshots kept per partition. They limit how much history a restore to any
+ * point in time must replay.
+ */
 const snapshotsMax = 6;
 
 /**
- * Which snapshots stay: the one that the history begins behind, the newest, and between them those
- * that leave the smallest gaps. `indexes` rise.
+ * Selects the snapshots to keep: the one at the start of the history, the latest, and those in
+ * between that leave the smallest gaps. `indexes` must be in ascending order.
  */
 export function keptSnapshots(indexes: readonly number[], after: number): readonly number[] {
   const kept = indexes.filter((index) => index >= after);

@@ -10,16 +10,19 @@ import { BackupFolder, type FolderOptions } from './backup-folder.js';
 import { PartitionPull, type PulledPartition, type PullOptions } from './partition-pull.js';
 
 export interface MakingOptions extends FolderOptions, Omit<PullOptions, 'onEntries'> {
-  /** Where the backup goes from the folder, which then is only where it is put together. */
+  /** S3 destination of the backup. If it is set, the local directory is only used for staging. */
   readonly remote?: S3Place | null;
-  /** Entries that were read, of those that were missing at the beginning. */
+  /** Reports the number of entries copied, out of those that were missing at the start. */
   readonly onProgress?: (done: number, total: number) => void;
 }
 
 /**
- * Makes or continues the backup in a folder. Until it resolves, the folder's last backup is as it
- * was; if it fails, the next run goes on from what has arrived. Throws `BackupFault`,
- * `LockedError`, and what the disk and the source throw.
+ * Creates a backup in a directory, or updates an existing one. A backup consists of the log entries
+ * and some snapshots of each partition, and a manifest with their checksums.
+ *
+ * The previous backup stays intact until the new manifest is in place. After a failure, the next
+ * run continues from the data already copied. Throws `BackupFault`, `LockedError`, or errors from
+ * the disk and the source.
  */
 export async function makeBackup(options: MakingOptions): Promise<BackupManifest> {
   const { source, clock, remote, onProgress } = options;
@@ -32,7 +35,8 @@ export async function makeBackup(options: MakingOptions): Promise<BackupManifest
     let done = 0;
     const onEntries = (count: number): void => onProgress?.((done += count), Math.max(done, total));
     const pull = new PartitionPull(folder, { ...options, onEntries });
-    // How far comes first: else the last ones would have grown by what the first ones took.
+    // Fix the end of every partition first. Otherwise later partitions would grow while earlier
+    // ones are copied.
     const marks: PartitionMark[] = [];
     for (const { partition } of cluster.partitions) marks.push(await source.mark(partition));
     const pulled: PulledPartition[] = [];
@@ -40,7 +44,7 @@ export async function makeBackup(options: MakingOptions): Promise<BackupManifest
       pulled.push(await pull.run(partition, marks[at] as PartitionMark));
     const { partitions: _all, ...facts } = await source.cluster();
     if (facts.incarnation !== cluster.incarnation) {
-      const message = `cluster ${facts.cluster} was restored while this backup was made`;
+      const message = `cluster ${facts.cluster} was restored while this backup was being created`;
       throw new BackupFault(message, { code: 'BACKUP_FOREIGN' });
     }
     const partitions = partitionsOf(pulled);
@@ -55,7 +59,10 @@ export async function makeBackup(options: MakingOptions): Promise<BackupManifest
   }
 }
 
-/** What has its whole history is known, be it empty, since the cluster is there. */
+/**
+ * Builds the manifest's partition list. A partition with its complete history is restorable from
+ * the cluster's start, even if it was empty then.
+ */
 function partitionsOf(pulled: readonly PulledPartition[]): BackedUpPartition[] {
   const began = pulled.find(({ about }) => about.partition === 0)?.about.from ?? '';
   return pulled

@@ -9,38 +9,53 @@ import { fileBytesMax, filesToJoin, spanAfter, spansOf, type Span } from '../spa
 
 export interface PulledPartition {
   readonly about: BackedUpPartition;
-  /** From its first entry on. */
+  /** True if the backup has the partition's history from its first entry. */
   readonly isWhole: boolean;
-  /** Paths of all that belongs to it. */
+  /** Paths of all backup files that belong to the partition. */
   readonly files: readonly string[];
 }
 
 export interface PullOptions {
   readonly source: BackupSource;
   readonly clock: Clock;
-  /** False: a partition that is new to the folder begins at its snapshot. */
+  /**
+   * If false, a partition that is new to the backup starts at its latest snapshot instead of its
+   * first entry.
+   */
   readonly withHistory?: boolean;
-  /** So many entries after a snapshot the next one is worth fetching, if it is small. */
+  /**
+   * Minimum number of entries after a snapshot before a newer snapshot is fetched. Large snapshots
+   * require more.
+   */
   readonly snapshotEntries?: number;
   readonly onEntries: (count: number) => void;
 }
 
-/** Snapshots are pruned and entries compacted while they are read: then all is looked at again. */
+/**
+ * Maximum number of attempts per partition. A copy restarts if a snapshot is pruned or the log is
+ * compacted during the read.
+ */
 const attemptsMax = 5;
 /**
- * The node has commands to serve: it has pauses of so many times as long as what was read took,
- * which are longer the more it has to do.
+ * Ratio of pause time to read time. The pauses leave the node time to serve commands, and grow when
+ * it is busy and reads are slower.
  */
 const pauseShare = 2;
-/** Shorter ones are saved up. */
+/** Minimum length of a pause. Shorter pauses are accumulated until they reach it. */
 const pauseMsMin = 20;
 const pauseMsMax = 100;
-/** Sooner, entries are replayed faster than a newer snapshot is fetched. */
+/**
+ * Default number of entries between backed-up snapshots. Replaying fewer entries is faster than
+ * fetching a newer snapshot.
+ */
 const snapshotEntriesUsual = 200_000;
-/** And a large one is fetched after entries that weigh about half as much. */
+/**
+ * A large snapshot is fetched only after one entry per this many of its bytes, when the entries add
+ * up to about half its size.
+ */
 const snapshotBytesPerEntry = 512;
 
-/** What was to be read is no longer there. */
+/** The entries or snapshot being read have been deleted from the cluster. */
 class Moved extends Error {}
 
 const isMoved = (fault: unknown): boolean =>
@@ -50,7 +65,7 @@ function unlessMoved(fault: unknown): void {
   if (!isMoved(fault)) throw fault;
 }
 
-/** Brings what a folder has of a partition up to what the cluster has. */
+/** Copies a partition's new entries and snapshots from the cluster into the backup directory. */
 export class PartitionPull {
   private owedMs = 0;
 
@@ -60,8 +75,8 @@ export class PartitionPull {
   ) {}
 
   /**
-   * Up to `first`, or a later mark if that has left the cluster meanwhile. Throws `BackupFault`
-   * when the cluster drops entries faster than they are read.
+   * Copies a partition up to the mark `first`, or up to a later mark if that data has been deleted
+   * in the meantime. Throws `BackupFault` if the cluster deletes entries faster than they are read.
    */
   async run(partition: PartitionId, first: PartitionMark): Promise<PulledPartition> {
     for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
@@ -73,22 +88,23 @@ export class PartitionPull {
         unlessMoved(fault);
       }
     }
-    const message = `partition ${partition}: entries left the cluster faster than they were read`;
+    const message = `partition ${partition}: the cluster deleted log entries faster than the backup could read them`;
     throw new BackupFault(message, { code: 'BACKUP_INCOMPLETE' });
   }
 
-  /** Fetches what is missing; returns the longest history that leads up to the mark. */
+  /** Fetches the missing data and returns the longest contiguous history that reaches the mark. */
   private async reach(partition: PartitionId, mark: PartitionMark): Promise<Span> {
     const { snapshot } = mark;
     const isHeld = (): boolean =>
       snapshot === null || this.folder.snapshotsOf(partition).includes(snapshot.meta.index);
     if (snapshot !== null && !isHeld() && this.isWorthIt(partition, snapshot)) {
-      // One that is pruned meanwhile is missed only where the history does not go back far enough.
+      // Ignore a snapshot that is pruned during the copy. It is needed only if the log does not
+      // reach back far enough.
       await this.takeSnapshot(partition, snapshot).catch(unlessMoved);
     }
     const span = await this.goOn(partition, mark.index);
     if (span !== null) return span;
-    // What follows on the folder's entries is nowhere any more.
+    // No node has the entries that follow those in the backup, so start again from a snapshot.
     if (snapshot !== null && !isHeld()) await this.takeSnapshot(partition, snapshot);
     const anew = await this.goOn(partition, mark.index);
     if (anew === null) throw new Moved();
@@ -115,7 +131,7 @@ export class PartitionPull {
     return null;
   }
 
-  /** False when nobody has the first of them. */
+  /** Copies a range of entries into the backup. Returns false if no node has the first one. */
   private async takeEntries(partition: PartitionId, from: number, to: number): Promise<boolean> {
     const reading = { next: from, run: await this.read(partition, from, to) };
     if (reading.run.length === 0) return false;
@@ -144,7 +160,7 @@ export class PartitionPull {
   private async read(partition: PartitionId, from: number, to: number): Promise<readonly Entry[]> {
     const run = await this.paced((source) => source.entries(partition, logIndex(from)));
     if (run.every(({ index }, at) => index === from + at)) return run.slice(0, to - from + 1);
-    const message = `partition ${partition}: other entries came than those from ${from} on`;
+    const message = `partition ${partition}: the node returned unexpected entries instead of those from index ${from}`;
     throw new BackupFault(message, { code: 'BACKUP_INCOMPLETE' });
   }
 

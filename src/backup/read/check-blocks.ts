@@ -2,7 +2,7 @@ import { realFileSystem, verifyArchive, verifySnapshots } from '@metad/raft';
 import type { OpenedBackup, ReadingOptions } from './open-backup.js';
 import { BackupFault } from '../manifest.js';
 
-/** Reads every block of an opened backup by its own checksum. Throws `BackupFault`. */
+/** Verifies the checksum of every block in an opened backup. Throws `BackupFault` on a mismatch. */
 export async function checkBlocks(
   { directory, manifest }: OpenedBackup,
   { fileSystem = realFileSystem }: Pick<ReadingOptions, 'fileSystem'> = {},

@@ -2,16 +2,19 @@ import { archivedIn, snapshotOf } from '@metad/raft';
 import { BackupFault, type BackupManifest } from '../manifest.js';
 import { spansOf, type EntriesFile } from '../span.js';
 
-/** What a backup has of one partition. */
+/** The range of entries and the snapshots that a backup contains for one partition. */
 export interface BackedUpHistory {
-  /** Index of the snapshot that its entries follow on; 0: they begin with the first. */
+  /**
+   * Index of the snapshot after which the entries start, or 0 if they start with the first entry of
+   * the log.
+   */
   readonly after: number;
   readonly last: number;
-  /** Indexes of its snapshots from there on, rising. */
+  /** Indexes of the partition's snapshots within this history, in ascending order. */
   readonly snapshots: readonly number[];
 }
 
-/** Throws `BackupFault` when entries up to the last are not all there. */
+/** Returns the backed-up history of a partition. Throws `BackupFault` if entries are missing. */
 export function historyOf(manifest: BackupManifest, partition: number): BackedUpHistory {
   const last = manifest.partitions.find((each) => each.partition === partition)?.last ?? 0;
   const files: EntriesFile[] = [];

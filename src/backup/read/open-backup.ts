@@ -5,29 +5,29 @@ import { historyOf } from './history.js';
 import { originOf, type Origin } from './origin.js';
 
 export interface ReadingOptions {
-  /** What the manifest was sealed with. */
+  /** Secret with which the manifest was sealed. */
   readonly secret?: string;
   readonly fileSystem?: FileSystem;
   readonly onProgress?: (bytes: number, total: number) => void;
 }
 
-/** A backup whose every byte is as it was written. */
+/** A backup whose files have all been verified against the manifest. */
 export interface OpenedBackup {
   /**
-   * A folder of this machine, laid out as a data directory. Only the files that the manifest names
-   * are the backup's. Nothing may be changed in it.
+   * Local directory with the layout of a data directory. Only the files listed in the manifest
+   * belong to the backup. The directory must not be modified.
    */
   readonly directory: string;
   readonly manifest: BackupManifest;
   close(): Promise<void>;
 }
 
-/** A backup that is gone on with while it is read drops files that it has joined. */
+/** A running backup deletes files after merging them, so a read may need a retry. */
 const attemptsMax = 5;
 
 /**
- * Checks manifest and files of a backup. `place`: a path, or `s3://bucket/prefix`, of which a copy
- * is made that `close` removes. Throws `BackupFault`.
+ * Opens a backup and verifies its manifest and files. `location` is a path or `s3://bucket/prefix`.
+ * An S3 backup is downloaded to a temporary directory, which `close` removes. Throws `BackupFault`.
  */
 export async function openBackup(
   place: string,
@@ -42,7 +42,7 @@ export async function openBackup(
   }
 }
 
-/** The same, then does `work`, and closes it. */
+/** Opens and verifies a backup, runs `work` on it, and closes it. */
 export async function readBackup<Result>(
   place: string,
   options: ReadingOptions,
@@ -52,7 +52,7 @@ export async function readBackup<Result>(
   return settled(origin, options, work).finally(() => origin.close());
 }
 
-/** What a backup says it has; nothing but the manifest is read. Throws `BackupFault`. */
+/** Reads only the manifest of a backup. Throws `BackupFault`. */
 export async function readManifest(
   place: string,
   options: ReadingOptions = {},
@@ -61,7 +61,10 @@ export async function readManifest(
   return openManifest(await origin.sealed().finally(() => origin.close()), options.secret);
 }
 
-/** All of it anew when the backup is replaced meanwhile. */
+/**
+ * Verifies the backup and runs `work`. Starts again after a failure if the manifest was replaced in
+ * the meantime.
+ */
 async function settled<Result>(
   origin: Origin,
   options: ReadingOptions,
@@ -97,7 +100,8 @@ async function checkFiles(
     sound.add(name);
     done += file.bytes;
     onProgress?.(done, total);
-    await new Promise(setImmediate); // Whoever shows the progress gets a turn.
+    // Yield to the event loop so that the progress can be displayed.
+    await new Promise(setImmediate);
   }
 }
 

@@ -6,22 +6,25 @@ import { BackupFault, MANIFEST, type BackupManifest } from '../manifest.js';
 import { S3Place } from '../s3/s3-place.js';
 import type { ReadingOptions } from './open-backup.js';
 
-/** Where a backup is read from. */
+/** A local directory or S3 location from which a backup is read. */
 export interface Origin {
-  /** Where its files are once `bring` has resolved. */
+  /** Local directory that contains the backup's files after `download` has resolved. */
   readonly directory: string;
-  /** The text of its manifest. Throws `BackupFault`. */
+  /** Returns the text of the manifest. Throws `BackupFault` if there is none. */
   sealed(): Promise<string>;
   bring(manifest: BackupManifest): Promise<void>;
   close(): Promise<void>;
 }
 
-/** `place`: a path, or `s3://bucket/prefix`, whose files are kept here until it is closed. */
+/**
+ * Opens a backup location, which is a path or `s3://bucket/prefix`. Files from S3 are kept in a
+ * temporary directory until it is closed.
+ */
 export async function originOf(place: string, options: ReadingOptions): Promise<Origin> {
   const { fileSystem = realFileSystem, secret } = options;
   const whole = async (sealed: string | null): Promise<string> => {
     if (sealed !== null) return sealed;
-    const message = `${place} holds no complete backup: there is no ${MANIFEST}`;
+    const message = `${place} contains no complete backup: ${MANIFEST} is missing`;
     throw new BackupFault(message, { code: 'NO_BACKUP' });
   };
   const remote = S3Place.at(place, secret);

@@ -12,14 +12,14 @@ const SYSTEM = partitionId(0);
 
 export interface ReplayOptions extends Pick<ReadingOptions, 'fileSystem' | 'onProgress'> {
   readonly clock: Clock;
-  /** Kinds of the program that decided; those of `metad` itself by default. */
+  /** Kinds of the application that wrote the log. Defaults to the built-in kinds. */
   readonly program?: ProgramKinds;
 }
 
 /**
- * Runs every entry of a backup through the state machines, from where its history begins, and
- * compares their state with that of each snapshot on the way. Entries in which the cluster compared
- * its replicas are checked by the machines themselves. Throws `BackupFault`.
+ * Replays every entry of a backup through the state machines and compares the state with each
+ * snapshot along the way. The state machines themselves check the entries that record replica
+ * digests. Throws `BackupFault`.
  */
 export async function replayBackup(
   { directory, manifest }: OpenedBackup,
@@ -46,7 +46,7 @@ class Replay {
     private readonly snapshots: SnapshotStore,
   ) {}
 
-  /** Yields how many entries it has applied. */
+  /** Replays the history and yields the number of entries applied in each batch. */
   async *run({ after, last, snapshots }: BackedUpHistory): AsyncGenerator<number> {
     const { partition, archive } = this;
     const machine = after === 0 ? this.machine() : await this.restored(after);
@@ -75,8 +75,8 @@ class Replay {
       const decided = Object.keys(rules?.agreed ?? {});
       const unknown = decided.filter((kind) => program.fingerprint[kind] !== rules?.agreed[kind]);
       if (unknown.length === 0) return;
-      const whose = `kind ${unknown.join(', ')} has rules of an application's program`;
-      throw new BackupFault(`${whose}: it cannot be replayed here`, { code: 'BACKUP_FOREIGN' });
+      const whose = `kind ${unknown.join(', ')} has custom rules that are built into an application`;
+      throw new BackupFault(`${whose}, so this binary cannot replay the backup`, { code: 'BACKUP_FOREIGN' });
     });
   }
 
@@ -91,7 +91,7 @@ class Replay {
 
   private async compare(digest: string, index: number): Promise<void> {
     if ((await this.restored(index)).digest() === digest) return;
-    throw this.fault(`its entries lead to another state than snapshot ${index} has`);
+    throw this.fault(`replaying the entries gives a state that differs from snapshot ${index}`);
   }
 
   private fault(what: string, cause?: unknown): BackupFault {

@@ -11,13 +11,16 @@ import {
 import { BackupFault } from '../manifest.js';
 import type { OpenedBackup } from './open-backup.js';
 
-/** Where the entries and images of partitions are kept. */
+/** Stores for the log entries and snapshots of partitions. */
 export interface PartitionStores {
   readonly archive: Archive;
   readonly snapshots: SnapshotStore;
 }
 
-/** What a backup has. Files that its manifest does not name are not read, whoever added them. */
+/**
+ * Opens the archive and snapshots of a backup for reading. Files that the manifest does not list
+ * are ignored.
+ */
 export function storesOf(
   { directory, manifest }: Pick<OpenedBackup, 'directory' | 'manifest'>,
   clock: Clock,
@@ -25,7 +28,7 @@ export function storesOf(
 ): PartitionStores {
   const paths = Object.keys(manifest.files);
   const refuse = (path: string): never => {
-    throw new BackupFault(`${path} is damaged inside`);
+    throw new BackupFault(`the content of ${path} is damaged`);
   };
   const named: FileSystem = Object.assign(Object.create(fileSystem) as FileSystem, {
     ensureDirectory: () => undefined,

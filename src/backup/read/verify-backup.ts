@@ -4,12 +4,12 @@ import { readBackup, type ReadingOptions } from './open-backup.js';
 import { replayBackup, type ReplayOptions } from './replay.js';
 
 interface VerifyOptions extends ReadingOptions, Pick<ReplayOptions, 'clock' | 'program'> {
-  /** Also runs every entry, and compares the states. */
+  /** True to also replay every entry and compare the resulting state with the snapshots. */
   readonly withReplay?: boolean;
   readonly onReplay?: (entries: number, total: number) => void;
 }
 
-/** Reads all of a backup by every checksum that it has. Throws `BackupFault`. */
+/** Reads a whole backup and verifies all its file and block checksums. Throws `BackupFault`. */
 export function verifyBackup(place: string, options: VerifyOptions): Promise<BackupManifest> {
   const { withReplay, onReplay } = options;
   return readBackup(place, options, async (opened) => {

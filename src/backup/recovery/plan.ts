@@ -1,38 +1,47 @@
 import { z } from 'zod';
 
-/** One replica, as its node describes it. */
+/** Status of one replica, as reported by its node. */
 export interface ReplicaReport {
   readonly node: string;
   readonly partition: number;
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly commitIndex: number;
-  /** As far as the node knows. */
+  /** Voters of the partition, according to this node. */
   readonly voters: readonly string[];
-  /** `running` and `quiet` can be read; others have lost something, or hold nothing yet. */
+  /**
+   * State of the replica. Only `running` and `quiet` replicas are readable; the others have lost
+   * data or have none yet.
+   */
   readonly state: string;
 }
 
 const count = z.int().min(0);
 const name = z.string().min(1).max(64);
 
-/** As `recover plan` writes it down, for people to read before it is carried out. */
+/**
+ * Schema of the plan that `metactl recover plan` writes for the operator to review before applying
+ * it.
+ */
 export const recoveryPlan = z.strictObject({
   cluster: z.string(),
   incarnation: z.string(),
   dead: z.array(name),
-  /** The dead and the living: all belong to the cluster again once it goes on. */
+  /** All nodes, both lost and surviving. All of them are members again after the recovery. */
   members: z.array(name),
   partitions: z
     .array(
       z.strictObject({
         partition: count,
-        /** Whose log it goes on from. */
+        /** Node whose log is used to recover the partition. */
         node: name,
         lastTerm: count,
-        /** Acknowledged commands behind it are lost, if there were any. */
+        /** Index of the last surviving entry. Any acknowledged commands after it are lost. */
         lastIndex: count,
-        /** Up to here the node knows that all was committed; what follows may have been. */
+        /**
+         * Last index that the node knows to be committed. Later entries may also have been
+         * committed.
+         */
         commitIndex: count,
       }),
     )
@@ -41,7 +50,7 @@ export const recoveryPlan = z.strictObject({
 
 export type RecoveryPlan = Readonly<z.infer<typeof recoveryPlan>>;
 
-/** There is nothing to recover, or not in this way. */
+/** Recovery is unnecessary, or is impossible with the surviving nodes. */
 export class NoRecovery extends Error {
   override readonly name = 'NoRecovery';
 }
@@ -51,7 +60,7 @@ const isReadable = ({ state }: ReplicaReport): boolean => state === 'running' ||
 const idsOf = (reports: readonly ReplicaReport[]): number[] =>
   [...new Set(reports.map(({ partition }) => partition))].sort((a, b) => a - b);
 
-/** Partitions in which no majority of the voters is left without the dead ones. */
+/** Returns the partitions that have no majority of voters without the `dead` nodes. */
 export function stranded(reports: readonly ReplicaReport[], dead: readonly string[]): number[] {
   return idsOf(reports).filter((id) => {
     const { voters } = newestOf(reports.filter(({ partition }) => partition === id));
@@ -59,7 +68,9 @@ export function stranded(reports: readonly ReplicaReport[], dead: readonly strin
   });
 }
 
-/** Partitions whose voters are too few as it is, and all voters that do not speak for theirs. */
+/**
+ * Returns the voters that sent no report, and the partitions that have no majority without them.
+ */
 export function unheard(reports: readonly ReplicaReport[]) {
   const silent = new Set<string>();
   const lost = idsOf(reports).filter((id) => {
@@ -72,8 +83,8 @@ export function unheard(reports: readonly ReplicaReport[]) {
 }
 
 /**
- * Takes for each partition the most complete log of the living: by the rules of elections it has
- * every acknowledged entry that any of them has. Throws `NoRecovery`.
+ * Chooses the most up-to-date surviving log for each partition. By Raft's election rule, that log
+ * contains every acknowledged entry that any survivor has. Throws `NoRecovery`.
  */
 export function planRecovery(
   about: Pick<RecoveryPlan, 'cluster' | 'incarnation'>,
@@ -81,9 +92,9 @@ export function planRecovery(
   dead: readonly string[],
 ): RecoveryPlan {
   const speaking = [...new Set(reports.map(({ node }) => node))].find((one) => dead.includes(one));
-  if (speaking !== undefined) throw new NoRecovery(`${speaking} answers: it is not dead`);
+  if (speaking !== undefined) throw new NoRecovery(`node ${speaking} is listed as dead but still responds`);
   if (stranded(reports, dead).length === 0) {
-    const without = dead.length === 0 ? 'all nodes' : `the nodes that live without ${dead.join()}`;
+    const without = dead.length === 0 ? 'all nodes' : `the nodes other than ${dead.join()}`;
     throw new NoRecovery(
       `every partition has a majority with ${without}: start them, and replace lost disks with ` +
         'metactl member replace',
@@ -92,7 +103,7 @@ export function planRecovery(
   const partitions = idsOf(reports).map((partition) => {
     const readable = reports.filter((one) => one.partition === partition && isReadable(one));
     if (readable.length > 0) return rescued(newestOf(readable));
-    throw new NoRecovery(`no living node has a whole log of partition ${partition}`);
+    throw new NoRecovery(`no surviving node has an intact log of partition ${partition}`);
   });
   const members = [...new Set([...reports.map(({ node }) => node), ...dead])].sort();
   return { ...about, dead: [...dead], members, partitions };

@@ -12,25 +12,28 @@ import type { Disks, Entry, NodeLog, SnapshotMeta, StateMachine } from '@metad/r
 import type { PartitionStores } from '../read/stores.js';
 import type { LogEnd } from './replayed-partition.js';
 
-/** A partition applies thousands of commands a second; each may be a batch of a hundred. */
+/**
+ * Upper bound on the record versions that a partition uses per millisecond: thousands of commands
+ * per second, each a batch of up to 100.
+ */
 const versionsPerMsMax = 1_000;
-/** By so much the clocks may be wrong that say how long the lost history was. */
+/** Allowance for clock error when estimating the duration of the lost history. */
 const clocksOffMs = 86_400_000;
 
-/** How a history goes on. */
+/** Parameters of the incarnation that a restore starts. */
 interface NewIncarnation {
   readonly clusterId: string;
   readonly disks: Disks;
   readonly expected: readonly string[];
-  /** The newest that any partition has taken up. */
+  /** The latest kind declarations that any partition has adopted. */
   readonly kinds: KindsState;
-  /** What the program has beside the built-in kinds. */
+  /** Fingerprints of the application's custom kinds. */
   readonly rules: Readonly<Record<string, string>>;
 }
 
 type IncarnationCommand = Extract<SystemCommand, { type: 'BeginIncarnation' }>;
 
-/** What partition 0 is told. */
+/** Builds the `BeginIncarnation` command for partition 0. */
 export function incarnationCommand(state: SystemState, after: NewIncarnation): IncarnationCommand {
   const { clusterId, disks, expected, kinds, rules } = after;
   const isNewer = kinds.generation > state.kinds.generation;
@@ -47,7 +50,10 @@ export function incarnationCommand(state: SystemState, after: NewIncarnation): I
   };
 }
 
-/** The first entries of a new history, which may have lost all that happened from a moment on. */
+/**
+ * Encodes the first log entries of a new incarnation, which may have lost everything after
+ * `lostSince`.
+ */
 export class FirstEntries {
   constructor(
     private readonly lostSince: LogTime,
@@ -63,7 +69,9 @@ export class FirstEntries {
     return encodeEntry('incarnation', this.stamp, { versionsSkipped: lostMs * versionsPerMsMax });
   }
 
-  /** No process measures time in their term. */
+  /**
+   * Timestamp of the first entries. The monotonic time is 0 because no process leads their term.
+   */
   private get stamp() {
     return { time: this.now, monotonic: 0, level: FEATURE_LEVELS.length };
   }
@@ -72,15 +80,15 @@ export class FirstEntries {
 interface Begun {
   readonly partition: PartitionId;
   readonly end: LogEnd;
-  /** Whose votes count from now on. */
+  /** Disk identities of the nodes that may vote in the new incarnation. */
   readonly disks: Disks;
   readonly to: PartitionStores;
 }
 
 /**
- * Adds the first entry of the new history to a partition, in a term of its own, and writes an image
- * behind it: whoever is given that never takes part in the old one. Returns what the log goes on
- * from.
+ * Appends the first entry of the new incarnation to a partition, in a new term, and writes a
+ * snapshot after it. A node that receives this snapshot never takes part in the old incarnation.
+ * Returns the metadata of the snapshot, from which the log continues.
  */
 export async function beginHistory(
   machine: StateMachine,
@@ -103,7 +111,7 @@ async function* only<T>(item: T): AsyncGenerator<T> {
   yield item;
 }
 
-/** Has a new log go on from there in all partitions. */
+/** Initializes each partition of a new log to continue after its snapshot. */
 export async function beginLogs(
   log: NodeLog,
   begun: ReadonlyMap<PartitionId, SnapshotMeta>,

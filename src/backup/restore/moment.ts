@@ -4,33 +4,38 @@ import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
 import { momentsOf, type BackupManifest } from '../manifest.js';
 
-/** What was asked for cannot be had, or not there. Nothing was changed. */
+/**
+ * The requested restore is not possible with this backup or target directory. Nothing was changed.
+ */
 export class RestoreRefused extends Error {
   override readonly name = 'RestoreRefused';
 }
 
-/** Where the history of a partition ends: before the first entry that is beyond one of these. */
+/**
+ * Limits of a restored history, which ends before the first entry that exceeds the index or the
+ * time.
+ */
 export interface Cut {
   readonly last: LogIndex;
-  /** Null: whatever their stamps say. */
+  /** Latest entry timestamp to restore, or null for no time limit. */
   readonly moment: LogTime | null;
 }
 
-/** The latest moment at which all partitions are known. */
+/** Returns the latest time to which all partitions can be restored. */
 export const newestMoment = (manifest: BackupManifest): LogTime =>
   timeOf(momentsOf(manifest).until);
 
-/** Throws `RestoreRefused` for a moment at which some partition is not known. */
+/** Throws `RestoreRefused` if the backup does not cover the given time for every partition. */
 export function checkMoment(manifest: BackupManifest, moment: LogTime): void {
   const { from, until } = momentsOf(manifest);
   if (moment >= timeOf(from) && moment <= timeOf(until)) return;
   const asked = formatIsoTime(moment);
-  throw new RestoreRefused(`${asked} is outside of what this backup has: ${from} to ${until}`);
+  throw new RestoreRefused(`${asked} is outside the time range of this backup: ${from} to ${until}`);
 }
 
 const timeOf = (text: string): LogTime => (parseIsoTime(text) ?? 0) as LogTime;
 
-/** Passes on what comes before the cut. */
+/** Yields the log entries that precede the restore cutoff. */
 export async function* entriesBefore(
   { last, moment }: Cut,
   runs: AsyncIterable<readonly Entry[]>,

@@ -4,15 +4,18 @@ import { join } from 'node:path';
 import { realFileSystem } from '@metad/raft';
 import { RestoreRefused } from './moment.js';
 
-/** Below the directory, which may be a mount point: what is being made, until it is whole. */
+/**
+ * Staging directory for an incomplete restore. It is inside the data directory, because that may be
+ * a mount point.
+ */
 const WORK = 'restoring';
 const STAMP = 'metad.stamp';
-/** What a new file system holds, and the lock that is taken meanwhile. */
+/** True for names that may exist in an empty directory: `lost+found` and the lock files. */
 const isNothing = (name: string): boolean => /^(lost\+found|lock(\..*)?)$/.test(name);
 
 /**
- * Has a data directory made, whole or not at all. What an interrupted attempt has left is removed.
- * Throws `RestoreRefused` when the directory holds something else.
+ * Creates a data directory completely or not at all, after removing the remains of an interrupted
+ * attempt. Throws `RestoreRefused` if the directory contains other data.
  */
 export async function makeDirectory<Result>(
   directory: string,
@@ -32,21 +35,23 @@ export async function makeDirectory<Result>(
     await rm(work, { recursive: true });
     return result;
   } catch (fault) {
-    await clear(directory).catch(() => undefined); // The next attempt does it, else.
+    // If the cleanup fails, the next attempt repeats it.
+    await clear(directory).catch(() => undefined);
     throw fault;
   } finally {
     release();
   }
 }
 
-/** Throws `RestoreRefused` unless a data directory can be made there. Changes nothing. */
+/** Throws `RestoreRefused` unless the path can become a new data directory. Changes nothing. */
 export async function checkDirectory(directory: string): Promise<void> {
   const found = existsSync(directory) ? await readdir(directory) : [];
   const held = found.filter((name) => !isNothing(name));
-  // The stamp is put in place last: without it, all the rest is from an interrupted attempt.
+  // The stamp file is moved into place last. Without it, the other files are from an interrupted
+  // attempt.
   if (held.length === 0 || (held.includes(WORK) && !held.includes(STAMP))) return;
   const what = held.slice(0, 3).join(', ');
-  throw new RestoreRefused(`${directory} holds something (${what}): name an empty directory`);
+  throw new RestoreRefused(`${directory} is not empty (it contains ${what}): specify an empty directory`);
 }
 
 async function clear(directory: string): Promise<void> {
@@ -56,7 +61,9 @@ async function clear(directory: string): Promise<void> {
   }
 }
 
-/** A node that is started on a part of them finds a log without a stamp, and refuses. */
+/**
+ * Orders the log first and the stamp file last, so that a node rejects a partially moved directory.
+ */
 function inOrder(names: readonly string[]): readonly string[] {
   const rank = (name: string): number => (name === 'log' ? 0 : name.startsWith(STAMP) ? 2 : 1);
   return [...names].sort((a, b) => rank(a) - rank(b));

@@ -4,26 +4,29 @@ import type { BackedUpHistory } from '../read/history.js';
 import type { PartitionStores } from '../read/stores.js';
 import { entriesBefore } from './moment.js';
 
-/** As a node archives them: to read on from an entry, its file is read from the beginning. */
+/**
+ * Entries per archive file, as on a running node. Files are kept small because each read starts at
+ * the beginning of a file.
+ */
 const fileEntriesMax = 10_000;
 
 export interface ReplayOptions {
   readonly partition: PartitionId;
   readonly history: BackedUpHistory;
-  /** Null: to its end. */
+  /** Time to restore to, or null to restore the whole history. */
   readonly moment: LogTime | null;
   readonly from: PartitionStores;
   readonly to: PartitionStores;
-  /** Called with entries that were copied, and again when they are applied. */
+  /** Called with the number of entries copied, and again with the number applied. */
   readonly onProgress: (entries: number) => void;
 }
 
-/** The newest entry of a log. */
+/** Index and term of the last entry of a log. */
 export type LogEnd = Pick<Entry, 'index' | 'term'>;
 
 /**
- * Brings an empty state machine to where a partition stood at a moment, and copies the entries that
- * led there.
+ * Restores an empty state machine to a partition's state at the requested time, and copies the
+ * entries up to that time.
  */
 export async function replayPartition(
   machine: StateMachine,

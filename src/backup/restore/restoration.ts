@@ -13,24 +13,32 @@ import { replayPartition, type LogEnd } from './replayed-partition.js';
 const SYSTEM = partitionId(0);
 
 export interface RestorationOptions {
-  /** Null: everything that was backed up. */
+  /** Time to restore to, or null to restore everything in the backup. */
   readonly moment: LogTime | null;
-  /** Null: as the cluster was called. Under another name it is a copy. */
+  /**
+   * Name of the restored cluster, or null to keep the original name. A different name creates a
+   * copy of the cluster.
+   */
   readonly cluster: string | null;
-  /** Nodes that come with empty disks. */
+  /** Nodes that will join the restored cluster with empty data directories. */
   readonly expected: readonly string[];
-  /** What the program knows of itself. */
+  /** The kinds that this binary supports, and the fingerprints of its custom kinds. */
   readonly program: {
     readonly registry: KindRegistry;
     readonly fingerprint: Readonly<Record<string, string>>;
   };
-  /** Called with steps: each entry is copied, and then applied. */
+  /**
+   * Reports the progress in steps. Each entry counts twice: once when copied and once when applied.
+   */
   readonly onReplayed: (done: number, total: number) => void;
 }
 
-/** Brings all partitions to a moment, one by one: the records of one are in memory at a time. */
+/**
+ * Restores all partitions to a point in time. They are processed in turn, so only one partition's
+ * records are in memory.
+ */
 export class Restoration {
-  /** What the log of each partition goes on from. */
+  /** The snapshot from which each partition's log continues. */
   readonly begun = new Map<PartitionId, SnapshotMeta>();
   readonly moment: LogTime;
   records = 0;
@@ -38,7 +46,10 @@ export class Restoration {
   private readonly histories: ReadonlyMap<PartitionId, BackedUpHistory>;
   private readonly stepsMax: number;
   private steps = 0;
-  /** The newest that a partition had taken up: by its clock, perhaps before partition 0 did. */
+  /**
+   * The latest kind declarations that any partition has adopted. By its own clock, a partition may
+   * have adopted them before partition 0.
+   */
   private kinds: KindsState = { generation: 0, applied: [] };
 
   constructor(
@@ -55,13 +66,16 @@ export class Restoration {
     this.stepsMax = [...this.histories.values()].reduce((sum, one) => sum + stepsOf(one), 0);
   }
 
-  /** Returns what partition 0 says at the beginning of the new incarnation. */
+  /**
+   * Restores all partitions and returns the state of partition 0 at the start of the new
+   * incarnation.
+   */
   async run(): Promise<SystemState> {
     const { options, disks, manifest } = this;
     const system = new SystemMachine(() => undefined);
     const end = await this.replay(system, SYSTEM);
     const state = system.state();
-    if (state === null) throw new RestoreRefused('the cluster had not begun at that moment');
+    if (state === null) throw new RestoreRefused('the cluster had not been initialized at the requested time');
     const { expected, program } = options;
     checkCluster(state, manifest, program.fingerprint);
     for (const partition of this.histories.keys()) {
@@ -93,7 +107,8 @@ export class Restoration {
     const end = await replayPartition(machine, options).catch((fault: unknown) => {
       throw faultOf(partition, fault);
     });
-    // What lay in an image, or behind the moment, took none.
+    // Also count the entries that were skipped because they are covered by a snapshot or follow the
+    // requested time.
     this.steps = steps + stepsOf(history);
     return end;
   }
@@ -114,14 +129,17 @@ const NO_HISTORY: BackedUpHistory = { after: 0, last: 0, snapshots: [] };
 
 const stepsOf = ({ after, last }: BackedUpHistory): number => 2 * (last - after);
 
-/** Whatever the disks do not complain of, the backup is to blame for. */
+/** Treats every error except an I/O error as damage to the backup. */
 function faultOf(partition: PartitionId, fault: unknown): unknown {
   if ((fault as NodeJS.ErrnoException).errno !== undefined) return fault;
   const message = `partition ${partition} cannot be restored: ${(fault as Error).message}`;
   return new BackupFault(message, { cause: fault });
 }
 
-/** Throws unless the backup has the whole of a cluster that this program can go on with. */
+/**
+ * Throws unless the backup contains all partitions and this binary has the same custom kinds as the
+ * cluster.
+ */
 function checkCluster(
   { began, rules }: SystemState,
   { partitions }: BackupManifest,
@@ -130,9 +148,9 @@ function checkCluster(
   const isWhole = partitions.every(({ partition }, at) => partition === at);
   if (!isWhole || partitions.length !== began.partitions + 1) {
     const what = `${partitions.length - 1} of ${began.partitions} partitions`;
-    throw new BackupFault(`this is the backup of ${what}: it would be half a cluster`);
+    throw new BackupFault(`the backup contains only ${what}, so the cluster cannot be restored from it`);
   }
   if (sameContent(rules?.agreed ?? {}, own)) return;
-  const message = 'the cluster decides by other rules than this program brings';
-  throw new RestoreRefused(`${message}: restore with the program that its nodes run`);
+  const message = 'the cluster uses different custom kind rules than this binary';
+  throw new RestoreRefused(`${message}: restore with the binary that its nodes run`);
 }

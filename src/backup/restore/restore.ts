@@ -9,19 +9,21 @@ import { checkDirectory, makeDirectory } from './new-directory.js';
 import { Restoration, type RestorationOptions } from './restoration.js';
 
 export interface RestoreOptions extends RestorationOptions {
-  /** A path, or `s3://bucket/prefix`. */
+  /** Location of the backup: a path or `s3://bucket/prefix`. */
   readonly backup: string;
-  /** Of its seal; empty where it has none. */
+  /** Secret with which the manifest was sealed, or an empty string if there is none. */
   readonly secret: string;
   readonly directory: string;
-  /** The node that begins alone. */
+  /**
+   * Name of the first node of the restored cluster, which initially has the only copy of the data.
+   */
   readonly node: string;
   readonly clock: Clock;
-  /** Called with bytes. */
+  /** Reports the progress of checksum verification, in bytes. */
   readonly onChecked: (done: number, total: number) => void;
 }
 
-/** What has been made. */
+/** Summary of a completed restore. */
 export interface Restored {
   readonly cluster: string;
   readonly incarnation: string;
@@ -30,9 +32,9 @@ export interface Restored {
 }
 
 /**
- * Makes the data directory of a node from a backup: its partitions as they stood at a moment, and
- * the beginning of a new incarnation, in which this node is the only one that has data. Changes
- * nothing before the backup was found whole. Throws `BackupFault` and `RestoreRefused`.
+ * Creates a node's data directory from a backup. The directory contains the partitions as of the
+ * requested time and starts a new incarnation, in which only this node has data. Nothing is changed
+ * until the backup has been verified. Throws `BackupFault` or `RestoreRefused`.
  */
 export async function restore(options: RestoreOptions): Promise<Restored> {
   const { backup, secret, moment, directory, onChecked } = options;
@@ -44,7 +46,10 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   });
 }
 
-/** All that the log holds at first is where each partition begins. */
+/**
+ * Log segment size during a restore. It is small because the new log holds only the starting point
+ * of each partition.
+ */
 const segmentBytes = 4 * 1024 * 1024;
 
 async function fill(
@@ -69,8 +74,8 @@ async function fill(
     const { incarnation } = await restoration.run();
     const { begun, records, moment } = restoration;
     await beginLogs(log, begun);
-    // As of nothing yet: if a node of the lost history still answers, its word counts for more, and
-    // this one does not start beside it.
+    // Store the disk identities without a log position. If a node of the old incarnation still
+    // responds, its list takes precedence and this node does not start alongside it.
     await identity.remember(undated(disks));
     return { cluster, incarnation, records, moment };
   } finally {

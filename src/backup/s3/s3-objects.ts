@@ -5,28 +5,30 @@ import { BackupFault } from '../manifest.js';
 /** The environment variables that AWS tools read. */
 export type S3Environment = Readonly<Record<string, string | undefined>>;
 
-/** Of one listing; more than that is left for the next. */
+/** Maximum number of objects per listing. Any others are left for the next listing. */
 const listedMax = 10_000;
-/** Nothing of this size is a manifest. */
+/** Size limit for reading a manifest. A larger object cannot be one. */
 const textBytesMax = 64 * 1024 * 1024;
 
 /**
- * The objects below `s3://bucket/prefix`, by the few calls that every S3-compatible store has. A
- * call that the store cannot answer now is repeated a few times.
+ * Accesses the objects under `s3://bucket/prefix`, using only calls that every S3-compatible store
+ * supports. Transient failures are retried a few times.
  */
 export class S3Objects {
   private readonly client: AwsClient;
   private readonly base: string;
   private readonly prefix: string;
 
-  /** Throws `BackupFault` when the address or the environment lacks something. */
+  /**
+   * Throws `BackupFault` if the address is invalid or credentials are missing from the environment.
+   */
   constructor(
     readonly address: string,
     env: S3Environment,
   ) {
     const [, bucket = '', path = ''] =
       /^s3:\/\/([a-z0-9][a-z0-9.-]+)(?:\/(.*))?$/.exec(address) ?? [];
-    if (bucket === '') throw new BackupFault(`${address} is not s3://bucket/prefix`);
+    if (bucket === '') throw new BackupFault(`${address} does not have the form s3://bucket/prefix`);
     const region = env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || 'us-east-1';
     const endpoint = env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL'] || '';
     this.base =
@@ -44,13 +46,13 @@ export class S3Objects {
     });
   }
 
-  /** Null when there is no such object. */
+  /** Returns the content of an object as a string, or null if it does not exist. */
   async text(name: string): Promise<string | null> {
     const reply = await this.read(name);
     if (reply === null) return null;
     const bytes = Number(reply.headers.get('content-length') ?? 0);
     if (bytes <= textBytesMax) return reply.text();
-    throw new BackupFault(`${this.address}/${name} has ${bytes} bytes: it is no manifest`);
+    throw new BackupFault(`${this.address}/${name} is too large to be a backup manifest (${bytes} bytes)`);
   }
 
   async read(name: string): Promise<Response | null> {
@@ -59,7 +61,7 @@ export class S3Objects {
     return this.sound(reply, 'read', name);
   }
 
-  /** The store refuses a body that has another checksum. */
+  /** Uploads an object. The store rejects it if the body does not match `sha256`. */
   async write(name: string, body: Blob | string, sha256: string): Promise<void> {
     const headers = { 'X-Amz-Content-Sha256': sha256 };
     const reply = await this.client.fetch(this.urlOf(name), { method: 'PUT', body, headers });
@@ -75,7 +77,7 @@ export class S3Objects {
     if (reply.status !== 404) await this.sound(reply, 'remove', name);
   }
 
-  /** Names of all objects here. */
+  /** Lists the names of the objects under the prefix. */
   async list(): Promise<readonly string[]> {
     const names: string[] = [];
     let from: string | undefined;
@@ -108,5 +110,5 @@ export class S3Objects {
 function given(env: S3Environment, name: string): string {
   const value = env[name] ?? '';
   if (value !== '') return value;
-  throw new BackupFault(`a backup in S3 needs ${name}`, { code: 'BACKUP_UNREACHABLE' });
+  throw new BackupFault(`set ${name} to use a backup in S3`, { code: 'BACKUP_UNREACHABLE' });
 }

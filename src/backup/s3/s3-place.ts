@@ -11,8 +11,9 @@ import { BackupFault, MANIFEST, openManifest, type BackupManifest } from '../man
 import { S3Objects, type S3Environment } from './s3-objects.js';
 
 /**
- * Where the backup of a place is put together: in the place itself, or, for `s3://bucket/prefix`,
- * in a folder that the next run finds again, below METAD_BACKUP_STAGING or in the user's cache.
+ * Returns the directory in which a backup is assembled. For a path, this is the path itself. For
+ * `s3://bucket/prefix`, it is a directory under METAD_BACKUP_STAGING or the user's cache, which
+ * later runs reuse.
  */
 export function madeIn(
   place: string,
@@ -27,13 +28,16 @@ export function madeIn(
   return { directory, remote };
 }
 
-/** A backup in an object store. It is made, checked and read in a folder of this machine. */
+/**
+ * A backup in an object store. The backup is created, verified and read in a local directory, which
+ * this class synchronizes with the store.
+ */
 export class S3Place {
   private readonly objects: S3Objects;
-  /** The manifest there, as it was seen last; null when there was none. */
+  /** The remote manifest as last read, or null if there was none. */
   private seen: string | null = null;
 
-  /** Null when `place` is a path. */
+  /** Returns the S3 location for an `s3://` URL, or null for a local path. */
   static at(place: string, secret = '', env: S3Environment = process.env): S3Place | null {
     return place.startsWith('s3://') ? new S3Place(place, secret, env) : null;
   }
@@ -46,15 +50,15 @@ export class S3Place {
     this.objects = new S3Objects(address, env);
   }
 
-  /** Null when there is none. */
+  /** Downloads the text of the manifest, or returns null if there is none. */
   async sealed(): Promise<string | null> {
     this.seen = await this.objects.text(MANIFEST);
     return this.seen;
   }
 
   /**
-   * Brings a folder up to the backup that is there. A newer one in the folder, of a run that could
-   * not send it, stays. Throws `BackupFault`.
+   * Updates a local directory from the remote backup. A newer local backup, from a run whose upload
+   * failed, is kept. Throws `BackupFault`.
    */
   async fetch(folder: string): Promise<void> {
     const sealed = await this.sealed();
@@ -69,7 +73,10 @@ export class S3Place {
     await writeWhole(realFileSystem, folder, MANIFEST, Buffer.from(sealed));
   }
 
-  /** Files that the folder has already, by their size, are not asked for. */
+  /**
+   * Downloads the files in a manifest, skipping those that already exist locally with the right
+   * size.
+   */
   async bring(folder: string, { files }: BackupManifest): Promise<void> {
     for (const [path, file] of Object.entries(files)) {
       const size = await stat(join(folder, path)).catch(() => null);
@@ -91,11 +98,14 @@ export class S3Place {
     await rename(temporary, path);
   }
 
-  /** Sends what is new in a folder, the manifest last, and then removes what it does not name. */
+  /**
+   * Uploads the new files of a directory and then the manifest. Finally deletes the remote files
+   * that the manifest does not list.
+   */
   async send(folder: string): Promise<void> {
     const before = this.seen;
     if ((await this.sealed()) !== before) {
-      const message = `somebody else has made a backup in ${this.address} meanwhile`;
+      const message = `another process wrote a backup to ${this.address} during this run`;
       throw new BackupFault(message, { code: 'BACKUP_INCOMPLETE' });
     }
     const held = before === null ? {} : openManifest(before, this.secret).files;

@@ -10,7 +10,7 @@ import {
   type Entry,
 } from '@metad/raft';
 
-/** What a node finds in its data directory when it starts. */
+/** Loads a data directory as a starting node would, and returns its state for tests to inspect. */
 export async function beginNode(directory: string, clock: Clock, cluster = 'metad') {
   const log = await openNodeLog({ directory, clock, cluster, node: 'n1', segmentBytes: 1 << 20 });
   const recovered = log.recovered();
@@ -30,7 +30,7 @@ export async function beginNode(directory: string, clock: Clock, cluster = 'meta
   return { system, users, user, recovered, archived, disk: FileIdentity.read(directory) };
 }
 
-/** The entries of partition 1. */
+/** Reads the archived entries of partition 1. */
 async function archivedIn(directory: string, clock: Clock): Promise<readonly Entry[]> {
   const archive = openArchive({ directory, clock, retention: 'keep' });
   const { first } = archive.ranges(partitionId(1))[0] as ArchiveRange;

@@ -22,7 +22,7 @@ const CONF = {
 };
 const runEntriesMax = 7;
 
-/** A cluster of partition 0 and one user partition, as far as a backup sees it. */
+/** In-memory backup source for tests, with partition 0 and one user partition. */
 export class MemoryCluster implements BackupSource {
   facts: ClusterFacts = {
     cluster: 'metad',
@@ -35,12 +35,12 @@ export class MemoryCluster implements BackupSource {
   readonly snapshots = new MemorySnapshotStore();
   private readonly system: readonly Entry[];
   private readonly systemMachine = new SystemMachine(() => undefined);
-  /** The first entry that is still there, by partition. */
+  /** Index of the first entry that has not been compacted, per partition. */
   readonly firstHeld = new Map<number, number>();
-  /** Called before each answer: what happens to a cluster meanwhile. */
+  /** Called before each reply, so that a test can change the cluster during a backup. */
   onAsked: (what: 'mark' | 'chunks' | 'entries', partition: number) => void | Promise<void> = () =>
     undefined;
-  /** The cluster's; nobody waits by it. */
+  /** Clock that follows the simulated log time. Its timers fire immediately. */
   readonly clock: Clock = {
     now: () => this.log.now,
     monotonic: () => this.log.now,
@@ -49,7 +49,7 @@ export class MemoryCluster implements BackupSource {
       return () => undefined;
     },
   };
-  /** When the newest backup ends that it was told of. */
+  /** End time of the latest backup that was reported to the cluster. */
   noted = 0;
   private sent = 0;
 
@@ -72,7 +72,7 @@ export class MemoryCluster implements BackupSource {
     this.systemMachine.apply(entry, undefined);
   }
 
-  /** So many commands, a second apart. */
+  /** Writes `count` commands with timestamps one second apart. */
   write(count: number): void {
     for (let at = 0; at < count; at += 1) {
       this.sent += 1;
@@ -82,7 +82,10 @@ export class MemoryCluster implements BackupSource {
     }
   }
 
-  /** Takes a snapshot of both partitions, and drops those before the newest `keep`. */
+  /**
+   * Takes a snapshot of both partitions and prunes the user partition to its latest `keep`
+   * snapshots.
+   */
   async snapshot(keep = 1): Promise<void> {
     await this.take(partitionId(0), this.systemMachine);
     await this.take(partitionId(1), this.log.machine);

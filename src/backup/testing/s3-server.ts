@@ -6,10 +6,13 @@ import { AwsV4Signer } from 'aws4fetch';
 const keysPerPage = 3;
 const credentials = { accessKeyId: 'tester', secretAccessKey: 'a secret of this test' };
 
-/** The few calls of an S3-compatible store that a backup needs; it checks signatures and bodies. */
+/**
+ * Fake S3 server for tests. It implements the calls that a backup needs and verifies signatures and
+ * body checksums.
+ */
 export class S3Server {
   readonly objects = new Map<string, Buffer>();
-  /** So many of the next writes are refused. */
+  /** Number of upcoming writes to reject. */
   failing = 0;
   private readonly server: Server;
 
@@ -23,7 +26,7 @@ export class S3Server {
     return store;
   }
 
-  /** What a program needs to get in. */
+  /** Environment variables with the endpoint and credentials of this server. */
   get env(): Record<string, string> {
     const { port } = this.server.address() as AddressInfo;
     return {
