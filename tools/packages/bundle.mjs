@@ -1,37 +1,43 @@
 /**
- * The last step of a build: puts the program of a node and all that it stands on into a few files,
- * which load in half the time of two thousand, and into less memory. `dist/src/main.js` then starts
- * these. Programs of applications import `dist/src/index.js`, which stays in parts: they and the
- * service must have the same Nest.
+ * Last step of the build: bundles the server and its dependencies into a few files, which load in
+ * half the time of the original two thousand and use less memory. `dist/src/main.js` starts the
+ * bundle. Applications import `dist/src/index.js`, which is not bundled, because they must share
+ * one copy of NestJS with metad.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { build } from 'esbuild';
-import { licencesOf } from './licences.mjs';
+import { collectLicences } from './licences.mjs';
 import { repository } from './package.mjs';
 
 const built = join(repository, 'dist/src');
 const target = join(built, 'bundled');
 
-/** As `src/main.ts` does. */
-const MAIN = `import { nameSources } from '${join(repository, 'tools/packages/traces.mjs')}';
+/** Entry point of the bundle, equivalent to `src/main.ts`. */
+const MAIN = `import { enableSourceMappedTraces } from '${join(repository, 'tools/packages/traces.mjs')}';
 import { serve } from './serve.js';
-nameSources();
+enableSourceMappedTraces();
 await serve();`;
 
-/** Machine code; what must be there once; what TypeORM finds by itself; what few nodes load. */
-const APART = ['@node-rs/crc32', 'reflect-metadata', 'pg', '@opentelemetry/*'];
+/**
+ * Packages left out of the bundle: native code, a module that must load only once, the driver that
+ * TypeORM loads itself, and rarely used tracing.
+ */
+const EXTERNAL_PACKAGES = ['@node-rs/crc32', 'reflect-metadata', 'pg', '@opentelemetry/*'];
 
 const BANNER = `import { createRequire as requireFrom } from 'node:module';
 const require = requireFrom(import.meta.url);`;
 
-/** A map that says nothing: traces name places in others' code as they are in the bundle. */
+/**
+ * An empty source map for third-party code, so that stack traces show its positions in the bundle.
+ */
 const UNMAPPED = Buffer.from('{"version":3,"sources":["others"],"mappings":"AAAA"}');
 
 const parts = {
   name: 'parts',
   setup({ onLoad, onResolve, resolve }) {
-    // Drivers that nobody has installed: whoever asks for one learns that it is missing.
+    // Leave optional drivers that are not installed external, so that importing one fails at run
+    // time.
     onResolve({ filter: /^[^./]/ }, async ({ path, pluginData, importer, ...how }) => {
       if (pluginData === parts || !importer.includes('node_modules')) return undefined;
       const { errors } = await resolve(path, { importer, ...how, pluginData: parts });
@@ -41,7 +47,8 @@ const parts = {
       contents: `${readFileSync(path, 'utf8')}
 //# sourceMappingURL=data:application/json;base64,${UNMAPPED.toString('base64')}`,
     }));
-    // What a module finds by its own place, it finds from the bundle's.
+    // Rewrite `import.meta` so that paths relative to a module still resolve from the bundle's
+    // location.
     onLoad({ filter: /dist.(src|libs).*\.js$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8');
       if (!text.includes('import.meta.')) return undefined;
@@ -67,7 +74,7 @@ const { metafile } = await build({
   target: 'node20.15',
   absWorkingDir: repository,
   metafile: true,
-  external: APART,
+  external: EXTERNAL_PACKAGES,
   minifyWhitespace: true,
   keepNames: true,
   legalComments: 'none',
@@ -77,5 +84,5 @@ const { metafile } = await build({
   banner: { js: BANNER },
   plugins: [parts],
 });
-writeFileSync(join(target, 'THIRD-PARTY.txt'), licencesOf(metafile));
+writeFileSync(join(target, 'THIRD-PARTY.txt'), collectLicences(metafile));
 writeFileSync(join(built, 'main.js'), `import 'reflect-metadata';\nimport './bundled/main.js';\n`);

@@ -1,7 +1,7 @@
 /**
- * Compiles a package's entries and what they import into `outDir`. Names of this repository's
- * libraries become relative paths, so that the package needs nothing of it. Throws what the
- * compiler finds in these files.
+ * Compiles a package's entry points and their imports into `outDir`. Imports of this repository's
+ * libraries become relative paths, so the package is self-contained. Throws if the compiler reports
+ * errors in these files.
  */
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -10,13 +10,13 @@ import ts from 'typescript';
 export const repository = fileURLToPath(new URL('../..', import.meta.url));
 const { config } = ts.readConfigFile(join(repository, 'tsconfig.json'), ts.sys.readFile);
 const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, repository);
-/** Where the libraries are, by name. */
+/** Maps each library's import name to its source path. */
 const libraries = Object.fromEntries(
   Object.entries(options.paths).map(([name, [path]]) => [name, join(repository, path)]),
 );
 const paths = Object.fromEntries(Object.entries(libraries).map(([name, path]) => [name, [path]]));
 
-/** Names of modules of this repository, wherever code or types have them. */
+/** Matches import specifiers of this repository's modules, in both code and type declarations. */
 const NAMES = /(['"])(@metad\/[a-z/-]+|\.[^'"\n]*\.js)\1/g;
 
 const COMMON_JS = {
@@ -27,8 +27,8 @@ const COMMON_JS = {
 };
 
 /**
- * `entries` are paths below `rootDir`. `typesOnly`: without what is imported at run time.
- * `isCommonJs`: as modules that `require` can load.
+ * Compiles `entries`, which are paths under `rootDir`. With `typesOnly`, emits only type
+ * declarations. With `isCommonJs`, emits modules that `require` can load.
  */
 export function compile({ entries, rootDir, outDir, typesOnly = false, isCommonJs = false }) {
   const emitted = {
@@ -40,20 +40,21 @@ export function compile({ entries, rootDir, outDir, typesOnly = false, isCommonJ
   const sources = entries.map((entry) => join(rootDir, entry));
   const wanted = { ...options, ...emitted, ...(isCommonJs && COMMON_JS), paths, rootDir, outDir };
   const program = ts.createProgram(sources, wanted);
-  const faults = [];
-  /** What the compiler makes of a source, by its path. */
-  const made = new Map();
+  const diagnostics = [];
+  /** Cache of the compiler's output files, keyed by source path. */
+  const outputsByPath = new Map();
   const outputsOf = (path) => {
-    if (made.has(path)) return made.get(path);
+    if (outputsByPath.has(path)) return outputsByPath.get(path);
     const source = program.getSourceFile(path);
     const outputs = [];
     const write = (file, text) => void outputs.push({ file, text });
-    faults.push(...program.emit(source, write, undefined, typesOnly).diagnostics);
-    if (!typesOnly) faults.push(...program.getSemanticDiagnostics(source));
-    made.set(path, outputs);
+    diagnostics.push(...program.emit(source, write, undefined, typesOnly).diagnostics);
+    if (!typesOnly) diagnostics.push(...program.getSemanticDiagnostics(source));
+    outputsByPath.set(path, outputs);
     return outputs;
   };
-  // What runs needs code, what is seen from outside needs types: either may need less than all.
+  // Follow the imports of code and of declarations separately, because each may need only some of
+  // the files.
   for (const isTypes of typesOnly ? [true] : [false, true]) {
     const known = new Set(sources);
     for (const path of known) {
@@ -68,11 +69,11 @@ export function compile({ entries, rootDir, outDir, typesOnly = false, isCommonJ
       ts.sys.writeFile(output.file, named);
     }
   }
-  if (faults.length === 0) return;
+  if (diagnostics.length === 0) return;
   const host = {
     getCanonicalFileName: (name) => name,
     getCurrentDirectory: () => repository,
     getNewLine: () => '\n',
   };
-  throw new Error(ts.formatDiagnostics(faults, host));
+  throw new Error(ts.formatDiagnostics(diagnostics, host));
 }

@@ -1,6 +1,7 @@
 /**
- * Takes the place of `@node-rs/crc32` in metactl, which reads a log now and then and shall install
- * without native code: the loop that the log itself has for few bytes, over and over.
+ * Replaces `@node-rs/crc32` in the metactl package, which rarely reads a log and must install
+ * without native code. It repeatedly calls the JavaScript checksum that the log uses for short
+ * inputs.
  */
 import { checksum } from '../../libs/raft/src/storage/wal/format/checksum.ts';
 

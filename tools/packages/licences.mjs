@@ -2,8 +2,11 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { repository } from './package.mjs';
 
-/** The licences of others' code in what esbuild has made, as these ask for. */
-export function licencesOf({ outputs }) {
+/**
+ * Collects the licence texts of the third-party packages in an esbuild bundle, as those licences
+ * require.
+ */
+export function collectLicences({ outputs }) {
   const inputs = Object.values(outputs).flatMap((output) => Object.keys(output.inputs));
   const folders = inputs.flatMap(
     (input) => /^node_modules\/(@[^/]+\/)?[^/]+/.exec(input)?.[0] ?? [],

@@ -1,5 +1,5 @@
 /**
- * `npm run packages`: makes all that is published, in `dist/packages`.
+ * `npm run packages` builds all publishable packages in `dist/packages`.
  *
  *     node tools/packages/main.mjs [--into <folder>] [server] [client] [metactl] [chart]
  */
@@ -8,9 +8,9 @@ import { createHash } from 'node:crypto';
 import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { metactlPackage } from './metactl.mjs';
+import { buildMetactlPackage } from './metactl.mjs';
 import { about, releaseNotes, repository } from './package.mjs';
-import { serverPackage } from './server.mjs';
+import { buildServerPackage } from './server.mjs';
 
 const { values, positionals } = parseArgs({
   options: { into: { type: 'string', default: join(repository, 'dist/packages') } },
@@ -18,19 +18,27 @@ const { values, positionals } = parseArgs({
 });
 const into = resolve(values.into);
 
-/** Packs a folder as npm does. Its scripts have done their work, or need this repository. */
+/**
+ * Runs `npm pack` on a folder and returns the file name. Callers skip package scripts that have
+ * already run or that need this repository.
+ */
 function pack(folder, target = into, ...flags) {
   const args = ['pack', folder, '--silent', '--pack-destination', target, ...flags];
   return execFileSync('npm', args, { cwd: repository, encoding: 'utf8' }).trim();
 }
 
-/** Each makes a folder into a package, and says the name of its file. */
+/**
+ * Builder for each package. It assembles the package in a folder and returns the name of the
+ * archive.
+ */
 const MAKERS = {
   async server(folder) {
-    serverPackage(folder);
+    buildServerPackage(folder);
     return pack(folder, into, '--ignore-scripts');
   },
-  /** The client builds itself when it is packed; the licence comes from here. */
+  /**
+   * The client builds itself during `npm pack`. The repository's licence file is added afterwards.
+   */
   async client(folder) {
     mkdirSync(folder, { recursive: true });
     const made = pack(join(repository, 'libs/client'), folder);
@@ -40,10 +48,10 @@ const MAKERS = {
     return pack(folder, into, '--ignore-scripts');
   },
   async metactl(folder) {
-    await metactlPackage(folder);
+    await buildMetactlPackage(folder);
     return pack(folder, into, '--ignore-scripts');
   },
-  /** What `helm package` would make, which not every machine has. */
+  /** Builds the same archive as `helm package`, because helm may not be installed. */
   async chart(folder) {
     cpSync(join(repository, 'deploy/helm/metad'), folder, { recursive: true, dereference: true });
     copyFileSync(join(repository, 'LICENSE'), join(folder, 'LICENSE'));
@@ -60,7 +68,7 @@ const unpack = (file, target) =>
 
 const wanted = positionals.length > 0 ? positionals : Object.keys(MAKERS);
 const unknown = wanted.filter((name) => !(name in MAKERS));
-if (unknown.length > 0) throw new Error(`no package ${unknown}: ${Object.keys(MAKERS)}`);
+if (unknown.length > 0) throw new Error(`unknown package ${unknown}; expected one of ${Object.keys(MAKERS)}`);
 
 mkdirSync(into, { recursive: true });
 const sums = [];

@@ -1,23 +1,29 @@
 /**
- * The package `metactl`: the command line and all that it stands on in one folder of plain
- * JavaScript. It depends on nothing, and what a verb does is read when that verb is asked for.
+ * Builds the `metactl` package: the CLI and its dependencies, bundled as plain JavaScript in one
+ * folder. The package has no dependencies, and each subcommand is loaded on demand.
  */
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build } from 'esbuild';
-import { licencesOf } from './licences.mjs';
-import { about, packageOf, repository } from './package.mjs';
+import { collectLicences } from './licences.mjs';
+import { about, writePackageFiles, repository } from './package.mjs';
 
-/** What a node needs, and metactl must not: libraries name it in parts that metactl leaves out. */
-const OF_NODES = ['@nestjs/*', 'pg', 'pino', 'prom-client', 'reflect-metadata', 'rxjs', 'typeorm'];
+/**
+ * Server-only packages that metactl must not depend on. The libraries import them only in code that
+ * the bundle omits.
+ */
+const SERVER_ONLY_PACKAGES = ['@nestjs/*', 'pg', 'pino', 'prom-client', 'reflect-metadata', 'rxjs', 'typeorm'];
 
 const BANNER = `#!/usr/bin/env node
 import { createRequire } from 'node:module';
 const require = createRequire(import.meta.url);`;
 
-/** Writes it into `target`. Throws if something would be missing where it is installed. */
-export async function metactlPackage(target) {
+/**
+ * Writes the metactl package into `target`. Throws if the bundle imports a package that it does not
+ * include.
+ */
+export async function buildMetactlPackage(target) {
   const { metafile } = await build({
     entryPoints: { metactl: join(repository, 'src/cli/metactl/main.ts') },
     outdir: target,
@@ -31,7 +37,7 @@ export async function metactlPackage(target) {
     tsconfig: join(repository, 'tsconfig.json'),
     absWorkingDir: repository,
     alias: { '@node-rs/crc32': join(repository, 'tools/packages/crc32c.mjs') },
-    external: OF_NODES,
+    external: SERVER_ONLY_PACKAGES,
     banner: { js: BANNER },
     legalComments: 'none',
     metafile: true,
@@ -40,16 +46,16 @@ export async function metactlPackage(target) {
   const outputs = Object.values(metafile.outputs).flatMap(({ imports }) => imports);
   const missing = outputs.filter(({ external, path }) => external && !isBuiltin(path));
   if (missing.length > 0) {
-    throw new Error(`metactl needs what it must not: ${missing.map(({ path }) => path)}`);
+    throw new Error(`the metactl bundle imports server-only packages: ${missing.map(({ path }) => path)}`);
   }
-  packageOf(target, {
+  writePackageFiles(target, {
     name: 'metactl',
-    description: 'The command line of metad: records, nodes, partitions, backups',
+    description: 'Command-line tool for metad: records, nodes, partitions and backups',
     bin: { metactl: 'metactl.mjs' },
     files: ['metactl.mjs', 'parts', 'THIRD-PARTY.txt'],
     texts: {
       'README.md': readFileSync(join(repository, 'docs/reference/metactl.md'), 'utf8'),
-      'THIRD-PARTY.txt': licencesOf(metafile),
+      'THIRD-PARTY.txt': collectLicences(metafile),
     },
     engines: about.engines,
   });

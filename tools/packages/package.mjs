@@ -1,4 +1,4 @@
-/** What all packages of this repository have in common, said by its own package.json. */
+/** Helpers and metadata that all packages share, taken from the root package.json. */
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url';
 export const repository = fileURLToPath(new URL('../..', import.meta.url));
 export const about = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
 
-/** Makes a package of the files in `target`: its manifest, the licence, and `texts` by name. */
-export function packageOf(target, { name, description, texts, ...rest }) {
+/** Writes a package's manifest, its licence and the files in `texts` into `target`. */
+export function writePackageFiles(target, { name, description, texts, ...rest }) {
   mkdirSync(target, { recursive: true });
   const { version, license, type } = about;
   const manifest = { name, version, description, license, type, ...rest };
@@ -16,7 +16,7 @@ export function packageOf(target, { name, description, texts, ...rest }) {
   copyFileSync(join(repository, 'LICENSE'), join(target, 'LICENSE'));
 }
 
-/** What CHANGELOG.md says of this version, and whether it says when it came. */
+/** Returns the section of CHANGELOG.md for this version, and whether it has a release date. */
 export function releaseNotes() {
   const changes = readFileSync(join(repository, 'CHANGELOG.md'), 'utf8').split(/^## /m);
   const section = changes.find((each) => each.startsWith(`${about.version} `)) ?? '';

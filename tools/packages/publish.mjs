@@ -1,6 +1,6 @@
 /**
- * Publishes what `npm run packages` has made, in steps. Without --really it only says what it would
- * do, and what stands in the way.
+ * Publishes the output of `npm run packages` step by step. Without --really, it only prints the
+ * steps and any problems that block them.
  *
  *     npm run packages:publish -- --images registry.example.org/metad [--really] [--from <step>]
  */
@@ -52,25 +52,25 @@ function obstacles() {
   };
   const others = Object.entries(versions).filter(([, each]) => each !== version);
   return [
-    ...missing.map((file) => `${file} is missing: npm run packages`),
+    ...missing.map((file) => `${file} is missing: run npm run packages`),
     ...others.map(([file, each]) => `${file} has version ${each}, package.json ${version}`),
     ...(releaseNotes().isDated
       ? []
-      : [`CHANGELOG.md has no day for ${version}: ## ${version} (2027-01-31)`]),
+      : [`CHANGELOG.md has no release date for ${version}: use a heading such as ## ${version} (2027-01-31)`]),
     ...(git('status', '--porcelain') === '' ? [] : ['the working tree has changes']),
     ...(git('tag', '--list', tag) === '' || !left.some(([, verb]) => verb === 'tag')
       ? []
       : [`the tag ${tag} exists`]),
-    ...(values.images === '<images>' ? ['--images does not say where images and charts go'] : []),
+    ...(values.images === '<images>' ? ['--images must name the registry for the image and the chart'] : []),
   ];
 }
 
 const first = Number(values.from);
-if (STEPS[first - 1] === undefined) throw new Error(`--from: a step from 1 to ${STEPS.length}`);
+if (STEPS[first - 1] === undefined) throw new Error(`--from must be a step from 1 to ${STEPS.length}`);
 const left = STEPS.slice(first - 1);
 const found = obstacles();
-for (const each of found) console.error(`in the way: ${each}`);
-if (!values.really) console.log('would do, with --really:');
+for (const each of found) console.error(`cannot publish: ${each}`);
+if (!values.really) console.log('with --really, these steps would run:');
 else if (found.length > 0) process.exit(1);
 for (const [at, [program, ...args]] of left.entries()) {
   console.log(`${first + at}. ${[program, ...args].join(' ')}`);
@@ -78,7 +78,7 @@ for (const [at, [program, ...args]] of left.entries()) {
   try {
     execFileSync(program, args, { cwd: repository, stdio: 'inherit' });
   } catch {
-    console.error(`stopped; what was done stays. To go on: --really --from ${first + at}`);
+    console.error(`publishing stopped; completed steps are not undone. To resume: --really --from ${first + at}`);
     process.exit(1);
   }
 }

@@ -5,7 +5,7 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { emitDeclarations, libraryExports } from './declarations.mjs';
-import { about, packageOf, repository } from './package.mjs';
+import { about, writePackageFiles, repository } from './package.mjs';
 
 /** The dependencies and files that only `metactl` needs. */
 const METACTL_DEPENDENCIES = ['cli-table3', 'commander'];
@@ -17,7 +17,7 @@ const METACTL_FILES = [
 ];
 
 /** Writes the package into `target`. `npm pack` applies the exclusions in `files`. */
-export function serverPackage(target) {
+export function buildServerPackage(target) {
   const files = about.files.filter((path) => /^!?(src|dist)\//.test(path));
   const excluded = METACTL_FILES.map((path) => join(repository, path));
   const filter = (path) => !excluded.includes(path);
@@ -30,7 +30,7 @@ export function serverPackage(target) {
   const dependencies = Object.entries(about.dependencies).filter(
     ([name]) => !METACTL_DEPENDENCIES.includes(name),
   );
-  packageOf(target, {
+  writePackageFiles(target, {
     name: '@metad/server',
     description: about.description,
     engines: about.engines,

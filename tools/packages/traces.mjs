@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 
 const PLACE = /(file:\/\/[^\s():]+):(\d+):(\d+)/g;
 
-/** By file; gone with the next collection. */
+/** Cache of source maps by file. It is held weakly, so the next garbage collection frees it. */
 let maps = new WeakRef(new Map());
 
 function mapOf(file) {
@@ -24,15 +24,17 @@ function inSources(place, url, line, column) {
     if (fileName === undefined) return place;
     return `${join(dirname(file), fileName)}:${lineNumber}:${columnNumber}`;
   } catch {
-    return place; // A trace has to come, also without its map, or with no file left to open.
+    // Still produce the trace if the map is missing or no file descriptor is available.
+    return place;
   }
 }
 
 /**
- * From now on stack traces of a bundled program name its sources. The maps are read when somebody
- * looks at a trace: `--enable-source-maps` would hold them from the start, in 18 MiB.
+ * Makes stack traces of the bundled program refer to the original sources. Source maps are read
+ * only when a trace is formatted; `--enable-source-maps` would keep 18 MiB of them in memory from
+ * the start.
  */
-export function nameSources() {
+export function enableSourceMappedTraces() {
   Error.prepareStackTrace = (error, calls) =>
     [String(error), ...calls.map((call) => `    at ${call}`)].join('\n').replace(PLACE, inSources);
 }

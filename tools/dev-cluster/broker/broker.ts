@@ -7,18 +7,18 @@ import { LinkFaults } from './link-faults.js';
 import { Router } from './router.js';
 
 /**
- * A broker for the NATS client protocol, for development and tests: one process, no authentication,
- * no TLS, no clustering, no JetStream, nothing stored. What it does do, it does as nats-server
- * does: `test/contract/broker.spec.ts` holds both to the same behaviour, through both clients.
+ * An embedded NATS broker for development and tests. It runs in one process and has no
+ * authentication, TLS, clustering, JetStream or persistence. The features that it has behave as in
+ * nats-server: `test/contract/broker.spec.ts` runs the same tests against both, with both clients.
  */
 export interface BrokerOptions {
-  /** 0 picks a free one. */
+  /** Port to listen on. 0 selects a free port. */
   readonly port?: number;
   readonly host?: string;
   readonly payloadBytesMax?: number;
   readonly pendingBytesMax?: number;
   readonly connectionsMax?: number;
-  /** A client that leaves two PINGs at this interval unanswered is cut. */
+  /** Interval between PINGs. A client that leaves two of them unanswered is disconnected. */
   readonly pingIntervalMs?: number;
 }
 
@@ -32,7 +32,7 @@ export interface Link {
 const pingsOutMax = 2;
 
 export class EmbeddedBroker {
-  /** Rules over deliveries, for tests. */
+  /** Fault injection rules for message deliveries, used by tests. */
   readonly faults = new LinkFaults();
   private readonly clients = new Map<number, ClientConnection>();
   private readonly refused = new Set<string>();
@@ -72,7 +72,7 @@ export class EmbeddedBroker {
     });
   }
 
-  /** The clients of now, by the names they gave in CONNECT. */
+  /** Lists the connected clients, with the names that they sent in CONNECT. */
   links(): Link[] {
     return [...this.clients.values()].map((client) => ({
       id: client.id,
@@ -82,7 +82,10 @@ export class EmbeddedBroker {
     }));
   }
 
-  /** Cuts every connection of this name; the client may come back. Returns how many were cut. */
+  /**
+   * Closes every connection with this client name and returns their number. The client may
+   * reconnect.
+   */
   cut(name: string): number {
     const found = [...this.clients.values()].filter((client) => client.name === name);
     for (const client of found) {
@@ -92,7 +95,7 @@ export class EmbeddedBroker {
     return found.length;
   }
 
-  /** Cuts this name and turns it away until `admit`. */
+  /** Closes the connections with this client name and rejects new ones until `admit` is called. */
   banish(name: string): void {
     this.refused.add(name);
     this.cut(name);

@@ -8,22 +8,24 @@ import { Subscription } from './subscription.js';
 
 export interface ConnectionLimits {
   readonly payloadBytesMax: number;
-  /** A client that leaves more than this unread is cut as a slow consumer. */
+  /**
+   * Maximum number of unsent bytes. A client that exceeds it is disconnected as a slow consumer.
+   */
   readonly pendingBytesMax: number;
   readonly subscriptionsMax: number;
 }
 
-/** What a connection needs of the broker. */
+/** The broker operations that a client connection uses. */
 export interface Exchange {
   subscribe(subscription: Subscription): void;
   unsubscribe(subscription: Subscription): void;
   publish(from: ClientConnection, message: Publication): void;
-  /** Has `client`'s outbox flushed at the end of this turn. */
+  /** Schedules a flush of the client's outbox at the end of this event loop iteration. */
   flushLater(client: ClientConnection): void;
   onClosed(client: ClientConnection, reason: string): void;
 }
 
-/** The part of CONNECT that this broker heeds; the defaults are nats-server's. */
+/** The CONNECT options that this broker supports. The defaults are those of nats-server. */
 interface ConnectOptions {
   readonly name: string;
   readonly verbose: boolean;
@@ -40,15 +42,15 @@ const DEFAULTS: ConnectOptions = {
   noResponders: false,
 };
 
-/** One client: its socket, its subscriptions, and what it said in CONNECT. */
+/** A client connection, with its socket, subscriptions and CONNECT options. */
 export class ClientConnection implements ProtocolHandler {
   readonly subscriptions = new Map<string, Subscription>();
   readonly outbox: Outbox;
   options = DEFAULTS;
   isOpen = true;
-  /** Stands in the list of clients to be flushed at the end of this turn. */
+  /** True if the client is queued for a flush at the end of this event loop iteration. */
   awaitsFlush = false;
-  /** PINGs of ours that have not been answered. */
+  /** Number of PINGs that the client has not answered. */
   pingsOut = 0;
   private readonly parser: ProtocolParser;
 
@@ -88,7 +90,7 @@ export class ClientConnection implements ProtocolHandler {
     if (this.isOpen) this.outbox.flush();
   }
 
-  /** Tells the client why, as far as it still reads, and ends the connection. */
+  /** Sends an `-ERR` line to the client and closes the connection. */
   fail(text: string): void {
     if (!this.isOpen) return;
     this.outbox.text(`-ERR '${text}'\r\n`);
@@ -96,7 +98,7 @@ export class ClientConnection implements ProtocolHandler {
     this.close(text);
   }
 
-  /** Ends the connection at once, what is unsent included. */
+  /** Closes the connection immediately and discards any data still in the outbox. */
   close(reason: string): void {
     if (!this.isOpen) return;
     this.isOpen = false;
@@ -105,7 +107,8 @@ export class ClientConnection implements ProtocolHandler {
     }
     this.subscriptions.clear();
     this.socket.destroySoon();
-    // A reader that has stopped would keep the socket in its closing state for ever.
+    // A client that has stopped reading would otherwise keep the socket in its closing state
+    // forever.
     if (this.outbox.isOver) this.socket.destroy();
     this.exchange.onClosed(this, reason);
   }

@@ -2,7 +2,10 @@ import type { ClientConnection } from './client-connection.js';
 import type { Publication } from './protocol-parser.js';
 import type { Subscription } from './subscription.js';
 
-/** One delivery about to happen, for a test to decide upon. Names are those given in CONNECT. */
+/**
+ * A pending message delivery, which a test's fault rule inspects. `from` and `to` are client names
+ * from CONNECT.
+ */
 export interface Delivery {
   readonly from: string;
   readonly to: string;
@@ -11,16 +14,19 @@ export interface Delivery {
   readonly bytes: number;
 }
 
-/** `hold` keeps the message until `releaseHeld`; a number delays it by so many milliseconds. */
+/**
+ * Action for a delivery. `hold` keeps the message until `releaseHeld`; a number delays it by that
+ * many milliseconds.
+ */
 export type Verdict = 'deliver' | 'drop' | 'hold' | number;
 
-/** Messages delayed or held at once; beyond it they are dropped and counted. */
+/** Maximum number of delayed or held messages. Further messages are dropped and counted. */
 const keptMessagesMax = 100_000;
 
 /**
- * Faults of the links between clients, for tests: a rule sees every delivery and says what becomes
- * of it. A route that stalls and heals later is `hold` followed by `releaseHeld`: the old messages
- * arrive then, in order, as they do on a real network.
+ * Injects network faults between clients in tests. A rule decides whether each message is
+ * delivered, dropped, delayed or held. To simulate a route that stalls and recovers, use `hold` and
+ * then `releaseHeld`: the held messages arrive in order, as on a real network.
  */
 export class LinkFaults {
   rule: ((delivery: Delivery) => Verdict) | null = null;
@@ -28,7 +34,10 @@ export class LinkFaults {
   private readonly held: (() => void)[] = [];
   private readonly timers = new Set<NodeJS.Timeout>();
 
-  /** True if the message is to be delivered now; otherwise it has been taken care of. */
+  /**
+   * Returns true if the message should be delivered now. Otherwise it has been dropped, delayed or
+   * held.
+   */
   passes(from: ClientConnection, to: Subscription, message: Publication): boolean {
     if (this.rule === null) return true;
     const verdict = this.rule({
@@ -55,7 +64,7 @@ export class LinkFaults {
     for (const deliver of this.held.splice(0)) deliver();
   }
 
-  /** Forgets everything delayed or held. */
+  /** Removes the rule and discards all delayed and held messages. */
   clear(): void {
     this.rule = null;
     this.held.length = 0;
@@ -73,7 +82,10 @@ export class LinkFaults {
   }
 }
 
-/** A delivery that survives its turn: the parser uses its message and its buffers again. */
+/**
+ * Copies a message for later delivery, because the parser reuses the message object and its
+ * buffers.
+ */
 function keep(to: Subscription, message: Publication): () => void {
   const source = Buffer.from(message.source.subarray(message.start, message.end + 2));
   const copy: Publication = { ...message, source, start: 0, end: source.length - 2 };

@@ -2,14 +2,15 @@ import type { Socket } from 'node:net';
 import type { Publication } from './protocol-parser.js';
 
 /**
- * Below this a flush copies what it sends and keeps the buffer; above, it gives the buffer away.
+ * Up to this size, a flush copies the data and reuses the buffer. Larger flushes pass the buffer
+ * itself to the socket.
  */
 const copyBytesMax = 8 * 1024;
 const bufferBytes = 64 * 1024;
 
 /**
- * What goes to one client, gathered until the end of the turn and then written at once. Bounded:
- * `isOver` tells that the client reads too slowly and must be cut.
+ * Buffers the output for one client and writes it once per event loop iteration. `isOverLimit` is
+ * true if the client reads too slowly and must be disconnected.
  */
 export class Outbox {
   private buffer = Buffer.allocUnsafeSlow(bufferBytes);
@@ -46,7 +47,7 @@ export class Outbox {
         : `HMSG ${message.subject} ${sid} ${reply}${message.headerBytes} ${size}\r\n`;
     this.reserve(head.length + size + 2);
     this.used += this.buffer.write(head, this.used, 'latin1');
-    // The payload's own line end follows it in the source: it is taken along.
+    // Also copy the CRLF that follows the payload in the source buffer.
     this.used += message.source.copy(this.buffer, this.used, message.start, message.end + 2);
   }
 

@@ -1,8 +1,8 @@
 import { ProtocolViolation } from './protocol-violation.js';
 
 /**
- * The bytes of a client, cut into operations. Works on the chunks as they arrive: no string is made
- * of a payload, and a message that lies whole in one chunk is handed on as a range of it.
+ * Parses a client's byte stream into NATS operations, chunk by chunk. Payloads are never converted
+ * to strings, and a message that fits in one chunk is passed on as a range of that chunk.
  */
 export interface ProtocolHandler {
   onConnect(json: string): void;
@@ -10,11 +10,11 @@ export interface ProtocolHandler {
   onPong(): void;
   onSub(subject: string, queue: string, sid: string): void;
   onUnsub(sid: string, deliveredMax: number): void;
-  /** `message` is used again for the next one: keep nothing of it. */
+  /** Handles PUB and HPUB. The parser reuses `message`, so the handler must not retain it. */
   onPublish(message: Publication): void;
 }
 
-/** One PUB or HPUB. Header and payload lie together at `source[start … end)`. */
+/** A PUB or HPUB message. Its headers and payload occupy `source[start … end)`. */
 export interface Publication {
   subject: string;
   reply: string;
@@ -25,7 +25,7 @@ export interface Publication {
   end: number;
 }
 
-/** As nats-server's default: an operation's line, CONNECT excepted, stays below this. */
+/** Maximum length of a control line other than CONNECT. This matches the default of nats-server. */
 const lineBytesMax = 4_096;
 const connectBytesMax = 64 * 1024;
 const argumentsMax = 5;
@@ -38,7 +38,9 @@ const NOTHING = Buffer.alloc(0);
 
 export class ProtocolParser {
   private carry: Buffer = NOTHING;
-  /** A payload that began in an earlier chunk: its buffer, and how much has arrived. */
+  /**
+   * Buffer for a payload that spans several chunks. `bodyBytes` counts the bytes received so far.
+   */
   private body: Buffer | null = null;
   private bodyBytes = 0;
   private readonly starts = new Int32Array(argumentsMax);
@@ -57,7 +59,10 @@ export class ProtocolParser {
     private readonly payloadBytesMax: number,
   ) {}
 
-  /** Throws `ProtocolViolation`; after a fatal one the parser must not be used again. */
+  /**
+   * Parses the next chunk. Throws `ProtocolViolation`, after which the parser must not be used
+   * again.
+   */
   push(chunk: Buffer): void {
     let at = this.body === null ? 0 : this.fillBody(this.body, chunk);
     if (this.body !== null) return;
@@ -134,7 +139,7 @@ export class ProtocolParser {
     return bytes.length;
   }
 
-  /** Adds a chunk to the waiting payload; returns how much of the chunk it took. */
+  /** Appends a chunk to the incomplete payload and returns the number of bytes consumed. */
   private fillBody(body: Buffer, chunk: Buffer): number {
     const taken = chunk.copy(body, this.bodyBytes);
     this.bodyBytes += taken;
@@ -173,7 +178,10 @@ export class ProtocolParser {
     return count;
   }
 
-  /** Subjects go through as they came, byte for byte: Latin-1 both ways keeps UTF-8 intact. */
+  /**
+   * Decodes an argument as Latin-1. Subjects are also written as Latin-1, so UTF-8 bytes pass
+   * through unchanged.
+   */
   private argument(bytes: Buffer, index: number): string {
     return bytes.toString('latin1', this.starts[index], this.ends[index]);
   }

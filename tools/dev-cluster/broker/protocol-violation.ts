@@ -1,6 +1,6 @@
 /**
- * What a client did against the protocol, in the words that `-ERR` says to it. It ends the
- * connection, as on a real server: where the next operation would begin is no longer known.
+ * A client violated the NATS protocol; `text` is sent to it in `-ERR`. As in nats-server, the
+ * connection is closed, because the start of the next operation is unknown.
  */
 export class ProtocolViolation extends Error {
   override readonly name = 'ProtocolViolation';

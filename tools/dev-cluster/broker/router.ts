@@ -7,7 +7,10 @@ import type { Subscription } from './subscription.js';
 
 const NO_RESPONDERS = Buffer.from('NATS/1.0 503\r\n\r\n\r\n');
 
-/** Takes what clients publish to whom it concerns, and gathers writes until the turn's end. */
+/**
+ * Routes published messages to the matching subscriptions, and batches socket writes per event loop
+ * iteration.
+ */
 export class Router implements Exchange {
   private readonly index = new SubjectIndex();
   private readonly unflushed: ClientConnection[] = [];
@@ -40,7 +43,10 @@ export class Router implements Exchange {
     }
   }
 
-  /** Flushing once per turn of the event loop lets all messages that arrived in it share writes. */
+  /**
+   * Schedules one flush per event loop iteration, so that its messages are combined into few
+   * writes.
+   */
   flushLater(client: ClientConnection): void {
     if (!client.awaitsFlush) {
       client.awaitsFlush = true;
@@ -60,7 +66,10 @@ export class Router implements Exchange {
     this.unflushed.length = 0;
   }
 
-  /** False if this receiver does not take it: closed, or the publisher without echo. */
+  /**
+   * Delivers a message to one subscription. Returns false if the client is closed, or is the
+   * publisher and has disabled echo.
+   */
   private deliver(from: ClientConnection, to: Subscription, message: Publication): boolean {
     const client = to.client;
     if (!client.isOpen || (client === from && !from.options.echo)) return false;
@@ -82,7 +91,7 @@ export class Router implements Exchange {
   }
 }
 
-/** Nobody listens: the requester learns it at once on its own inbox. */
+/** Sends a 503 "no responders" status to the requester's inbox. */
 function answerNoResponders(to: ClientConnection, inbox: string): void {
   for (const subscription of to.subscriptions.values()) {
     if (!covers(subscription.subject, inbox)) continue;

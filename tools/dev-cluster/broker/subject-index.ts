@@ -1,12 +1,18 @@
 import type { Subscription } from './subscription.js';
 
-/** Everyone a subject goes to: each of `plain`, and one member of each of `groups`. */
+/**
+ * Subscriptions that match a subject. A message goes to each of `plain` and to one member of each
+ * queue group.
+ */
 export interface Receivers {
   readonly plain: readonly Subscription[];
   readonly groups: readonly (readonly Subscription[])[];
 }
 
-/** How many matches are remembered; beyond it the memory starts anew (inboxes come and go). */
+/**
+ * Maximum number of cached matches. A full cache is cleared, because reply inboxes keep adding new
+ * subjects.
+ */
 const cachedMatchesMax = 4_096;
 
 class TrieNode {
@@ -20,9 +26,9 @@ class TrieNode {
 }
 
 /**
- * Subscriptions by subject, as a trie of tokens in which `*` and `>` are branches like any other.
- * A match is remembered per subject until the next SUB or UNSUB, so that a busy subject costs one
- * map look-up.
+ * Indexes subscriptions in a trie of subject tokens, in which `*` and `>` are ordinary branches.
+ * Matches are cached per subject until the next SUB or UNSUB, so a busy subject costs one map
+ * lookup.
  */
 export class SubjectIndex {
   private readonly root = new TrieNode();
@@ -103,7 +109,8 @@ function collect(
   if (tail !== undefined) take(tail, plain, groups);
   const any = node.children.get('*');
   if (any !== undefined) collect(any, tokens, at + 1, plain, groups);
-  // A published `*` or `>` is an ordinary word; it must not take the wildcard's branch twice.
+  // In a published subject, `*` and `>` are literal tokens and must not match the wildcard branch
+  // twice.
   if (token === '*' || token === '>') return;
   const exact = node.children.get(token);
   if (exact !== undefined) collect(exact, tokens, at + 1, plain, groups);

@@ -1,6 +1,6 @@
 /**
- * The grammar of NATS subjects: tokens between dots, none empty, no white space. In a subscription
- * `*` stands for one token and a last `>` for one or more.
+ * True if a subject is valid in a subscription: non-empty tokens without whitespace, separated by
+ * dots. `*` matches one token, and a final `>` matches one or more.
  */
 export function isSubscribable(subject: string): boolean {
   const tokens = subject.split('.');
@@ -9,12 +9,15 @@ export function isSubscribable(subject: string): boolean {
   );
 }
 
-/** A subject that names exactly one place: what PUB should carry. */
+/** True if a subject is valid and has no wildcards, as PUB requires. */
 export function isLiteral(subject: string): boolean {
   return isSubscribable(subject) && !/(^|\.)[*>](\.|$)/.test(subject);
 }
 
-/** Whether a subscription's subject covers a published one. For single checks; not the hot path. */
+/**
+ * True if a subscription pattern matches a published subject. Intended for single checks, not for
+ * the hot path.
+ */
 export function covers(pattern: string, subject: string): boolean {
   const wanted = pattern.split('.');
   const given = subject.split('.');

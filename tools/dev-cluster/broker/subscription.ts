@@ -1,6 +1,9 @@
 import type { ClientConnection } from './client-connection.js';
 
-/** One SUB of one client. `deliveredMax` > 0 ends it by itself after so many messages. */
+/**
+ * A client's subscription. If `deliveredMax` is positive, the subscription ends after that many
+ * messages.
+ */
 export class Subscription {
   delivered = 0;
   deliveredMax = 0;

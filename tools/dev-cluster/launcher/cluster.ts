@@ -12,17 +12,20 @@ import { NodeProcess, type NodeExit, type NodePlan } from './node-process.js';
 
 const restartDelayMs = 3_000;
 const restartDelayMsMax = 60_000;
-/** A node that lives shorter than this after a restart waits twice as long before the next. */
+/** If a node exits within this time after starting, the delay before its next restart doubles. */
 const shortLifeMs = 15_000;
 const drainMsMax = 20_000;
 
-/** What the launcher tells its user while the nodes run. */
+/** Callbacks through which the launcher reports node logs and notices to the user. */
 interface ClusterEvents {
   onLine(node: string, line: LogLine): void;
   onNotice(text: string): void;
 }
 
-/** The nodes of this machine: started together, restarted one by one, drained together. */
+/**
+ * Manages the local node processes: starts them together, restarts each one that exits, and drains
+ * them together.
+ */
 export class LocalCluster {
   readonly names: readonly string[];
   private readonly nodes = new Map<string, NodeProcess>();
@@ -43,7 +46,7 @@ export class LocalCluster {
     return this.stopping.signal.aborted;
   }
 
-  /** Holds the process id of a node that runs. */
+  /** Returns the path of the file that contains a node's process id. */
   pidFile(name: string): string {
     return join(this.options.dataDir, name, 'pid');
   }
@@ -53,7 +56,7 @@ export class LocalCluster {
     return this.addresses.get(name) ?? '';
   }
 
-  /** Starts every node and resolves when all of them serve. */
+  /** Starts all nodes and resolves when they are all ready. */
   async start(
     program: string,
     infrastructure: Infrastructure,
@@ -74,7 +77,9 @@ export class LocalCluster {
     await Promise.all([...this.nodes.values()].map((node) => node.ready));
   }
 
-  /** Drains every node, and kills what has not ended in time. Nothing is left afterwards. */
+  /**
+   * Drains all nodes and kills those that do not exit in time. No node process remains afterwards.
+   */
   async stop(): Promise<void> {
     this.stopping.abort();
     const lives = [...this.nodes.values()];
@@ -84,7 +89,7 @@ export class LocalCluster {
     const late = sleep(drainMsMax, 'late' as const, { signal: patience.signal }).catch(() => null);
     if ((await Promise.race([all, late])) === 'late') {
       const names = lives.filter((node) => !node.hasExited).map((node) => node.plan.name);
-      this.events.onNotice(`${names.join(', ')} did not drain in time: killed`);
+      this.events.onNotice(`killing ${names.join(', ')}, which did not drain in time`);
       this.kill();
     }
     await all;
@@ -97,7 +102,10 @@ export class LocalCluster {
     for (const node of this.nodes.values()) node.signal('SIGKILL');
   }
 
-  /** `written` resolves once whoever is told that the node is back finds its pid. */
+  /**
+   * Starts a node process. `written` resolves when its pid file is written, which must precede the
+   * restart notice.
+   */
   private launch(plan: NodePlan): { node: NodeProcess; written: Promise<void> } {
     const node = new NodeProcess(plan, (line) => this.events.onLine(plan.name, line));
     this.nodes.set(plan.name, node);
@@ -138,7 +146,8 @@ export class LocalCluster {
   }
 
   /**
-   * For `kill -9 $(cat data/n1/pid)`. After the node is ready: its directory is its own to make.
+   * Writes the pid file, for use in `kill -9 $(cat data/n1/pid)`. Waits until the node is ready,
+   * because the node must create its own data directory.
    */
   private async writePid({ plan, pid, ready }: NodeProcess): Promise<void> {
     const isReady = await ready.then(
@@ -161,14 +170,16 @@ export class LocalCluster {
     given: { infrastructure: Infrastructure; env: NodeJS.ProcessEnv; port: number; secret: string },
   ): NodePlan {
     const own: Record<string, string> = {
-      ...Object.fromEntries(SECRET_FILES.map((file) => [file, ''])), // Read already.
+      // The launcher has already read the secret files.
+      ...Object.fromEntries(SECRET_FILES.map((file) => [file, ''])),
       METAD_NODE: name,
       METAD_MEMBERS: this.names.join(','),
       METAD_DATA_DIR: join(this.options.dataDir, name),
       METAD_NODE_SECRET: given.secret,
       METAD_PARTITIONS: String(this.options.partitions),
       METAD_HTTP_PORT: String(given.port),
-      METAD_PROBE_PORT: '0', // Each its own: the next ports may be those of another cluster.
+      // Each node picks a free port, because consecutive ports may belong to another cluster.
+      METAD_PROBE_PORT: '0',
       NATS_URL: given.infrastructure.natsUrl,
       DATABASE_URL: given.infrastructure.databaseUrl,
     };

@@ -4,9 +4,9 @@ import { rejectFirstRelease } from '@metad/raft';
 import { UsageError } from './launch-options.js';
 
 /**
- * The launcher's claim on its data folder, so that two of them cannot run one cluster. Returns what
- * gives it up. A claim whose process is gone is taken over. A folder with data of release 12c62f1d
- * is rejected before anything is written.
+ * Locks the data folder so that two launchers cannot run the same cluster, and returns the function
+ * that unlocks it. A lock whose process has exited is taken over. A folder with data of release
+ * 12c62f1d is rejected before anything is written.
  */
 export async function claimDataFolder(folder: string): Promise<() => Promise<void>> {
   await mkdir(folder, { recursive: true });
@@ -31,10 +31,13 @@ export async function claimDataFolder(folder: string): Promise<() => Promise<voi
     }
     await rm(file, { force: true });
   }
-  throw new UsageError(`cannot claim ${folder}: others start on it at the same time`);
+  throw new UsageError(`cannot lock ${folder}: other launchers are starting on it at the same time`);
 }
 
-/** Where the system tells, a process that is no Node has only inherited the number. */
+/**
+ * True if the pid belongs to a running launcher. If /proc shows a program other than Node.js, the
+ * pid has been reused.
+ */
 async function isLauncher(pid: number): Promise<boolean> {
   if (!Number.isInteger(pid) || pid <= 0 || pid === process.pid) return false;
   try {

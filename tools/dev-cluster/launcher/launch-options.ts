@@ -4,54 +4,60 @@ import { parseArgs } from 'node:util';
 const BROKERS = ['auto', 'nats-server', 'embedded'] as const;
 const DATABASES = ['auto', 'postgres', 'pglite'] as const;
 
-/** What `npm start` was asked for. */
+/** Parsed options of `npm start` and `metad start`. */
 export interface LaunchOptions {
   readonly nodes: number;
   readonly partitions: number;
   readonly dataDir: string;
-  /** What a node runs, where that is not `metad` itself. */
+  /** Path of a custom server program to run instead of `metad`, or null. */
   readonly program: string | null;
-  /** First ports to try; the next free one is taken. HTTP 0 lets every node pick its own. */
+  /**
+   * First HTTP port to try; if it is taken, the next free one is used, as for `natsPort`. With 0,
+   * each node picks any free port.
+   */
   readonly httpPort: number;
   readonly natsPort: number;
   /** With `auto`, a server given in the environment is used, or else the best one available. */
   readonly broker: (typeof BROKERS)[number];
   readonly database: (typeof DATABASES)[number];
   readonly restart: boolean;
-  /** Show all that the nodes log, not only warnings. */
+  /** True to show all node log lines, not only warnings and errors. */
   readonly verbose: boolean;
 }
 
 export const LAUNCH_USAGE = `Usage: npm start [-- options], or metad start [options]
 Runs a cluster on this machine for development, with one process per node.
 
-  --nodes <n>        nodes n1, n2, … (default 3, at most 15)
+  --nodes <n>        number of nodes, named n1, n2, … (default 3, at most 15)
   --partitions <n>   user partitions of a new cluster (default 8)
-  --data <folder>    where everything is kept (default ./data)
-  --program <file>   your own node program (default: metad)
+  --data <folder>    folder for all data and logs (default ./data)
+  --program <file>   custom server program to run (default: metad)
   --http-port <n>    first HTTP port to try (default 8080; 0: any)
   --nats-port <n>    first port to try for the broker (default 4222)
   --broker <name>    nats-server, embedded or auto (default): NATS_URL if it is
                      set, else nats-server if it is installed, else embedded
   --database <name>  postgres, pglite or auto (default): DATABASE_URL if it is
                      set, else postgres if it is installed, else pglite
-  --no-restart       leave a node that died dead, and say how to start it
+  --no-restart       do not restart a node that exits; print how to start it
   --verbose          show everything the nodes log, not only warnings
 
 Environment: NATS_URL, DATABASE_URL (empty: no tables), NATS_SERVER (the path of
-nats-server), and what \`metad serve\` reads.
+nats-server), and the variables that \`metad serve\` reads.
 `;
 
-/** A wrong flag: `message` names it. */
+/** An invalid command-line flag of the launcher. The message names the flag. */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
 
-/** As many as METAD_MEMBERS takes. */
+/** Maximum number of nodes that METAD_MEMBERS accepts. */
 const nodesMax = 15;
 const partitionsMax = 16_384;
 
-/** Null: help was asked for. Throws `UsageError` for anything it does not understand. */
+/**
+ * Parses the launcher's arguments. Returns null for `--help`, and throws `UsageError` for invalid
+ * arguments.
+ */
 export function parseLaunchOptions(
   args: readonly string[],
   env: NodeJS.ProcessEnv,

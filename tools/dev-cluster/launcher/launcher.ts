@@ -12,20 +12,21 @@ import { untilListsAnswered } from './lists.js';
 import { shownPath, type Terminal } from './terminal.js';
 
 /**
- * A whole cluster on this machine. The launcher claims the data folder, starts the broker, the
- * database and the nodes, waits for leaders and for lists, and then prints the ready line. It stops
- * them in the reverse order.
+ * Runs a complete development cluster on the local machine. The launcher locks the data folder;
+ * starts the broker, the database and the nodes; waits until partitions have leaders and list
+ * queries work; and then prints the ready line. It stops the components in reverse order.
  */
 const leadersMsMax = 120_000;
 
 const metactlFile = fileURLToPath(new URL('../../../../src/cli/bin/metactl.mjs', import.meta.url));
 /**
- * How the hints run `metactl`. They avoid `npx`, which outside an installation would fetch whichever
- * package has that name. `@metad/server` does not contain the file.
+ * Command that the printed hints use to run `metactl`. They avoid `npx`, which outside an
+ * installation would download any package with that name. `@metad/server` does not contain the
+ * script.
  */
 const metactl = existsSync(metactlFile) ? `node ${shownPath(metactlFile)}` : 'metactl';
 
-/** The built node program. Tests put another one in its place. */
+/** Path of the built server program. Tests substitute another program. */
 const nodeProgram = fileURLToPath(new URL('../../../src/main.js', import.meta.url));
 
 export class Launcher {
@@ -45,7 +46,10 @@ export class Launcher {
     });
   }
 
-  /** Resolves after the ready line. Rejects with what went wrong; call `stop` then too. */
+  /**
+   * Starts the cluster and resolves after printing the ready line. The caller must call `stop` even
+   * if this fails.
+   */
   async start(): Promise<void> {
     this.release = await claimDataFolder(this.options.dataDir);
     const isNew = !readdirSync(this.options.dataDir).includes('n1');
@@ -66,20 +70,23 @@ export class Launcher {
     return this.stopped;
   }
 
-  /** No more waiting: nodes are killed where they stand; `stop` then soon resolves. */
+  /** Kills the nodes without draining them, so that `stop` resolves quickly. */
   kill(): void {
     this.cluster.kill();
   }
 
   private async stopAll(): Promise<void> {
     await this.cluster.stop();
-    // Asked to stop while it was still coming up: what comes must go again.
+    // If the broker or database is still starting, wait for it so that it can be stopped.
     const infrastructure = await this.bringingUp?.catch(() => null);
     await infrastructure?.stop();
     await this.release();
   }
 
-  /** Waits for leaders and, if there are tables, for lists. Returns the number of partitions. */
+  /**
+   * Waits until all partitions have leaders and, if there is a database, list queries work. Returns
+   * the number of partitions.
+   */
   private async untilReady(
     { natsUrl, databaseUrl }: Infrastructure,
     expected: number | null,

@@ -2,11 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { subjectsUnder } from '@metad/contract';
 import type { Requester } from '../../../src/cli/service-requester.js';
 
-/** What the nodes say about who leads. */
+/** Leadership status of the partitions, as reported by the nodes. */
 export interface Leadership {
   /** User partitions known to any node, ascending. */
   readonly partitions: readonly number[];
-  /** The system partition included. */
+  /** Partitions without a leader, including the system partition. */
   readonly leaderless: readonly number[];
 }
 
@@ -18,7 +18,7 @@ interface DescribedPartition {
 const requestMs = 1_000;
 const pollMs = 100;
 
-/** Asks every node at once. A node that does not answer contributes nothing. */
+/** Asks all nodes for their partitions in parallel, ignoring nodes that do not respond. */
 async function readLeadership(
   requester: Requester,
   nodes: readonly string[],
@@ -42,8 +42,8 @@ async function readLeadership(
 }
 
 /**
- * Waits until every partition has a leader; returns the number of user partitions. A new cluster
- * must show as many as it was asked for; an old one knows better than the flags.
+ * Waits until every partition has a leader and returns the number of user partitions. A new cluster
+ * must reach the requested number; an existing cluster keeps its own, regardless of the flags.
  */
 export async function untilAllLed(
   requester: Requester,

@@ -6,7 +6,7 @@ import type { LocalCluster } from './cluster.js';
 
 const requestMs = 10_000;
 const pollMs = 100;
-/** An ordinary start is over before the first notice. */
+/** Delay before the first notice. A normal start finishes sooner. */
 const firstNoticeMs = 3_000;
 /** The shortest interval between two notices. An unchanged reason is not repeated. */
 const noticeIntervalMs = 10_000;
@@ -23,8 +23,8 @@ interface ListsOptions {
 }
 
 /**
- * Waits until every node answers lists, or until the cluster stops. There is no time limit: the
- * nodes serve commands meanwhile, and a database may come back at any time.
+ * Waits until every node can serve list queries, or until the cluster stops. There is no timeout,
+ * because the nodes serve commands in the meantime and the database may recover at any time.
  */
 export async function untilListsAnswered(
   requester: Requester,
@@ -60,9 +60,9 @@ export async function untilListsAnswered(
 }
 
 /**
- * Throws the reason why a node does not answer lists yet. The list is requested over HTTP, because
- * NATS delivers a query to any node. The launcher has no credentials for HTTP, so where a node
- * requires a token or uses TLS, the state of its projections has to suffice.
+ * Throws an error that explains why a node cannot serve list queries yet. The query is sent over
+ * HTTP, because NATS would deliver it to an arbitrary node. The launcher has no HTTP credentials,
+ * so if a node requires a token or uses TLS, only the state of its projections is checked.
  */
 async function checkLists(
   projections: readonly ProjectionStatus[],
@@ -83,8 +83,8 @@ async function checkLists(
     signal: AbortSignal.timeout(requestMs),
   });
   const body = await response.text();
-  // An application may reject the launcher in a guard, or run without the built-in kinds. Waiting
-  // would change neither.
+  // Accept any status below 500: an application's guard may reject the launcher, or the built-in
+  // kinds may be disabled, and waiting would change neither.
   if (response.status < 500) return;
   throw new Error((JSON.parse(body) as ErrorBody).error.message);
 }

@@ -8,7 +8,10 @@ import {
 } from './launch-options.js';
 import { Terminal } from './terminal.js';
 
-/** A signal that repeats sooner than this is the same one: npm passes on what we also got. */
+/**
+ * Signals within this interval count as one, because npm forwards a signal that the launcher also
+ * received directly.
+ */
 const sameSignalMs = 500;
 const parentPollMs = 500;
 const WARN = 40;
@@ -43,14 +46,14 @@ async function runUntilStopped(options: LaunchOptions): Promise<void> {
   process.exit(0);
 }
 
-/** Resolves at the first request to stop; the second one kills. */
+/** Resolves at the first request to stop. A second request kills the nodes. */
 function untilAskedToStop(launcher: Launcher, terminal: Terminal): Promise<void> {
   let firstAt = 0;
   return new Promise((resolve) => {
     const onStop = (cause: string): void => {
       if (firstAt === 0) {
         firstAt = performance.now();
-        terminal.notice(`${cause}: draining the nodes (once more stops them at once) …`);
+        terminal.notice(`${cause}: draining the nodes (repeat the signal to stop them immediately) …`);
         resolve();
       } else if (performance.now() - firstAt > sameSignalMs) {
         terminal.notice(`${cause} again: stopping at once`);
@@ -60,12 +63,15 @@ function untilAskedToStop(launcher: Launcher, terminal: Terminal): Promise<void>
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
       process.on(signal, () => onStop(signal));
     }
-    onReaderGone(() => onStop('nobody reads our output any more'));
-    onParentGone(() => onStop('npm has gone'));
+    onReaderGone(() => onStop('the output pipe was closed'));
+    onParentGone(() => onStop('the parent npm process exited'));
   });
 }
 
-/** `npm start | head` and the like: a closed pipe must not become a crash that leaves nodes. */
+/**
+ * Calls back when stdout or stderr is closed, as in `npm start | head`. An unhandled pipe error
+ * would crash the launcher and leave nodes running.
+ */
 function onReaderGone(callback: () => void): void {
   let isGone = false;
   const onError = (): void => {
@@ -76,7 +82,10 @@ function onReaderGone(callback: () => void): void {
   process.stderr.on('error', onError);
 }
 
-/** An npm that is killed does not tell its script; without npm nobody could stop us by it. */
+/**
+ * Calls back when the parent npm process exits. A killed npm does not signal its script, which
+ * would otherwise keep running.
+ */
 function onParentGone(callback: () => void): void {
   if (process.env['npm_lifecycle_event'] === undefined) return;
   const parent = process.ppid;

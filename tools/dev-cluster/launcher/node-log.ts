@@ -3,14 +3,14 @@ import { open } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import { parseLogLine, type LogLine } from '@metad/foundation';
 
-/** A log file larger than this becomes `<file>.1`, replacing the one before it. */
+/** Size at which a log file is rotated to `<file>.1`, replacing the previous rotated file. */
 const fileBytesMax = 64 * 1024 * 1024;
-/** Lines kept in memory to show when a node fails. */
+/** Number of recent log lines kept in memory, to be shown if a node fails. */
 const tailLinesMax = 20;
-/** Longer lines are cut: nothing a node logs may fill the launcher's memory. */
+/** Longer log lines are truncated, so that a node's output cannot exhaust the launcher's memory. */
 const lineCharsMax = 64 * 1024;
 
-/** What one node says: kept in a file, read line by line. */
+/** Writes a node's output to a log file and parses it line by line. */
 export class NodeLog {
   private partial = '';
   private written: number;
@@ -36,7 +36,7 @@ export class NodeLog {
     for (const line of lines) this.take(line);
   }
 
-  /** Everything given so far is in the file. */
+  /** Waits until all output has been written, and closes the file. */
   async close(): Promise<void> {
     await this.pending;
     await this.handle?.close();

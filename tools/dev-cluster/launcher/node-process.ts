@@ -4,14 +4,14 @@ import { withDeathSignal } from '../process/death-signal.js';
 import { NodeLog } from './node-log.js';
 import type { LogLine } from '@metad/foundation';
 
-/** How one node is started, each time it is. */
+/** Settings for starting and restarting one node process. */
 export interface NodePlan {
   readonly name: string;
-  /** The built `main.js`. */
+  /** Path of the built `main.js` to run. */
   readonly program: string;
   readonly env: NodeJS.ProcessEnv;
   readonly logFile: string;
-  /** Its settings in a file, for starting it by hand. */
+  /** Path of a file with the node's environment variables, for starting it manually. */
   readonly envFile: string;
 }
 
@@ -21,11 +21,10 @@ export interface NodeExit {
 }
 
 /**
- * A node's young objects live for a round trip of consensus: with room for 16 MiB of them most are
- * dead when the collector comes. The old generation may grow to twice what lives in it before it
- * is collected in full; V8 itself would come back after 10 MiB, every few seconds. What larger and
- * smaller heaps cost is in the benchmark's journal. The same flags stand in the Dockerfile, the
- * systemd unit and the first line of `bin/metad.mjs`.
+ * V8 flags for node processes. Most objects live for one consensus round trip, so with a 16 MiB
+ * semi-space they are dead by the next scavenge. The old generation may grow to twice its live size
+ * before a full collection; by default, V8 would collect after 10 MiB, every few seconds. The same
+ * flags appear in the Dockerfile, the systemd unit and the first line of `bin/metad.mjs`.
  */
 export const NODE_FLAGS = [
   '--enable-source-maps',
@@ -35,10 +34,12 @@ export const NODE_FLAGS = [
   '--heap-growing-percent=100',
 ];
 
-/** One life of a node: from spawn to exit. A restart is a new one. */
+/** One node process, from spawn to exit. A restart creates a new instance. */
 export class NodeProcess {
   readonly pid: number;
-  /** Resolves with the node's HTTP address when it serves; rejects if it ends before that. */
+  /**
+   * Resolves with the node's HTTP address when it is ready, or rejects if the process exits first.
+   */
   readonly ready: Promise<string>;
   readonly exited: Promise<NodeExit>;
   hasExited = false;
@@ -64,7 +65,7 @@ export class NodeProcess {
       onReady = resolve;
       void this.exited.then(() => reject(new Error(this.lastWords())));
     });
-    // Whoever does not wait for it must not be hit by its rejection.
+    // Prevent an unhandled rejection if no caller awaits `ready`.
     this.ready.catch(() => undefined);
   }
 
@@ -91,7 +92,10 @@ export class NodeProcess {
   }
 }
 
-/** In a session of its own: Ctrl-C is for the launcher, which then drains the nodes in order. */
+/**
+ * Spawns a node in its own session, so that Ctrl-C reaches only the launcher, which then drains the
+ * nodes.
+ */
 function start(plan: NodePlan): ChildProcess {
   const command = [process.execPath, ...NODE_FLAGS, plan.program];
   const [file = '', ...args] = withDeathSignal('TERM', command);

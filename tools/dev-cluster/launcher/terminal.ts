@@ -2,8 +2,8 @@ import { relative } from 'node:path';
 import { sentenceOf, type LogLine } from '@metad/foundation';
 
 /**
- * What the launcher writes: results to stdout, everything else to stderr. Colours mark the nodes on
- * a terminal, and nothing else depends on them.
+ * Writes the launcher's results to stdout and all other output to stderr. On a terminal, node names
+ * are coloured, but colour carries no other information.
  */
 export class Terminal {
   private readonly isColourful: boolean;

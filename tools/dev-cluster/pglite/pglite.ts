@@ -5,9 +5,9 @@ import { freePort } from '../process/free-port.js';
 import { ServerProcess, type RunningServer, type ServerPlan } from '../process/server-process.js';
 
 export interface PgliteOptions extends Pick<ServerPlan, 'onNotice'> {
-  /** Holds the database and its log. Created if missing. */
+  /** Directory for the database and its log. Created if missing. */
   readonly dataDir: string;
-  /** Default: a free port. */
+  /** Port to listen on. Defaults to a free port. */
   readonly port?: number;
   /** How long a client may be idle in a transaction while others wait. Default: one minute. */
   readonly idleTransactionMs?: number;

@@ -4,7 +4,7 @@ import { PGLiteSocketHandler, type PGLiteSocketHandlerOptions } from '@electric-
 
 type QueryQueue = PGLiteSocketHandlerOptions['queryQueue'];
 
-/** A protocol message that waits for its turn. */
+/** A PostgreSQL protocol message that is queued for execution. */
 interface Pending {
   readonly client: number;
   readonly message: Uint8Array;
@@ -107,7 +107,10 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
     return this.pending.length;
   }
 
-  /** The handler calls this method, and then the next one, when its client has disconnected. */
+  /**
+   * The socket handler calls this method, followed by `clearTransactionIfNeeded`, when its client
+   * disconnects.
+   */
   clearQueueForHandler(client: number): void {
     this.sockets.delete(client);
     this.pending = this.pending.filter((one) => one.client !== client);

@@ -17,7 +17,10 @@ export async function findPostgres(folders: readonly string[] = usualFolders()):
   );
 }
 
-/** The folder for programs from conda-forge. Root's is outside its home, which others cannot enter. */
+/**
+ * Returns the cache folder for programs from conda-forge. For root it is in /var/cache, because
+ * other users cannot enter root's home directory.
+ */
 export function programCache(): string {
   const own = process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache');
   return join(process.getuid?.() === 0 ? '/var/cache' : own, 'metad');
@@ -31,7 +34,10 @@ function usualFolders(): string[] {
   return [...versionsIn('/usr/lib/postgresql'), ...onPath, ...homebrew, cached];
 }
 
-/** The newest first. Debian calls them `18`, Homebrew `postgresql@18`. */
+/**
+ * Lists the PostgreSQL `bin` folders under `root`, newest version first. Debian names versions like
+ * `18`, and Homebrew like `postgresql@18`.
+ */
 function versionsIn(root: string): string[] {
   const names = existsSync(root) ? readdirSync(root) : [];
   return names

@@ -14,27 +14,34 @@ import { giveTo, reachableDataFolder, unprivilegedUser } from './unprivileged-us
 import type { RunAs } from './unprivileged-user.js';
 
 /**
- * A Postgres of our own, for development, demonstration and tests: made on first use, listening on
- * 127.0.0.1 alone with a generated password, gone with the process that started it (where the
- * system can promise that; elsewhere the next start stops what was left).
+ * Runs a private PostgreSQL server for development, demonstrations and tests. The database is
+ * created on first use and listens only on 127.0.0.1, with a generated password. The server exits
+ * with its parent process where the operating system supports that; otherwise the next start stops
+ * the leftover server.
  */
 export interface PostgresOptions {
-  /** Holds the cluster, its password and its log. Created if missing. */
+  /** Directory for the database cluster, its password and its log. Created if missing. */
   readonly dataDir: string;
-  /** Default: a free one, another each time. */
+  /** Port to listen on. Defaults to a random free port. */
   readonly port?: number;
 }
 
 export interface RunningPostgres {
-  /** Superuser on database `metad`. */
+  /** Connection URL for the superuser and the database `metad`. */
   readonly url: string;
   readonly port: number;
   readonly pid: number;
-  /** Where the data really lies: elsewhere if its user cannot enter `dataDir`. */
+  /**
+   * Actual location of the data. It differs from `dataDir` if the PostgreSQL user cannot access
+   * that directory.
+   */
   readonly folder: string;
-  /** Resolves when the server has ended, whoever ended it. */
+  /** Resolves when the server process exits for any reason. */
   readonly exited: Promise<void>;
-  /** Fast shutdown: open transactions are rolled back. Bounded; then it is killed. */
+  /**
+   * Performs a fast shutdown, which rolls back open transactions. Kills the server if it does not
+   * stop in time.
+   */
   stop(): Promise<void>;
 }
 
@@ -47,7 +54,7 @@ const user = 'metad';
 const database = 'metad';
 
 interface Installation {
-  /** The folder of its programs. */
+  /** Folder that contains the PostgreSQL executables. */
   readonly bin: string;
   readonly runAs: RunAs;
   readonly cluster: string;
@@ -75,18 +82,24 @@ export async function startPostgres(options: PostgresOptions): Promise<RunningPo
   return { url, port, pid, folder, exited, stop: () => stop(child) };
 }
 
-/** Each major version of PostgreSQL reads what it wrote itself. */
+/**
+ * Throws if the data was written by a different major version of PostgreSQL, which this one cannot
+ * read.
+ */
 async function assertReadable(cluster: string, bin: string): Promise<void> {
   const written = (await readFile(join(cluster, 'PG_VERSION'), 'utf8')).trim();
   const found = execFileSync(join(bin, 'postgres'), ['--version'], { encoding: 'utf8' });
   if (/\d+/.exec(found)?.[0] === written) return;
   throw new Error(
     `${cluster} was written by PostgreSQL ${written}, and ${bin} has another version: install ` +
-      'that one, or remove the folder; the nodes then write their tables anew',
+      'that version, or remove the folder and let the nodes rebuild their tables',
   );
 }
 
-/** Made aside and renamed when complete: an interrupted initdb leaves nothing that looks usable. */
+/**
+ * Runs initdb in a temporary folder and renames it when complete, so that an interrupted run leaves
+ * nothing that looks usable.
+ */
 async function initialize(installation: Installation, folder: string): Promise<void> {
   const { bin, runAs, cluster, log, password } = installation;
   const draft = `${cluster}.new`;
@@ -108,7 +121,10 @@ async function initialize(installation: Installation, folder: string): Promise<v
   await rename(draft, cluster);
 }
 
-/** Between finding a free port and listening on it somebody else may take it: tried again. */
+/**
+ * Starts the server. Retries with a new port, because another process may take a free port before
+ * PostgreSQL binds it.
+ */
 async function launch(
   installation: Installation,
   wanted: number | undefined,
@@ -139,7 +155,10 @@ function startServer(installation: Installation, port: number): ChildProcess {
   return run(join(bin, 'postgres'), ['-D', cluster, ...flags], runAs, log);
 }
 
-/** In a session of its own: Ctrl-C in the terminal is for the launcher, which stops it last. */
+/**
+ * Spawns a PostgreSQL program in its own session, so that Ctrl-C reaches only the launcher, which
+ * stops the database after the nodes.
+ */
 function run(file: string, args: readonly string[], runAs: RunAs, log: string): ChildProcess {
   const output = openSync(log, 'a', 0o600);
   try {
@@ -190,7 +209,7 @@ async function stop(child: ChildProcess): Promise<void> {
     }
   }
   if (child.pid !== undefined && isAlive(child.pid)) {
-    throw new Error(`Postgres ${child.pid} does not stop`);
+    throw new Error(`failed to stop PostgreSQL (process ${child.pid})`);
   }
 }
 

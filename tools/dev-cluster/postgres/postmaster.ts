@@ -2,7 +2,7 @@ import { readFile, readlink, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** What postmaster.pid says: the server's process, and how far its start has come. */
+/** Contents of postmaster.pid: the server's process id and port, and whether it is ready. */
 interface Postmaster {
   readonly pid: number;
   readonly port: number;
@@ -20,9 +20,9 @@ export async function readPostmaster(dataDir: string): Promise<Postmaster | null
 }
 
 /**
- * Makes a data directory free to start on. A server left behind by a launcher that was killed is
- * stopped; one whose launcher still lives is respected, with an error; a stale file is removed (its
- * process number may by now belong to something else, which would keep Postgres from starting).
+ * Prepares a data directory for starting PostgreSQL. Stops a server left behind by a killed
+ * launcher, and throws if the server's launcher is still running. Removes a stale postmaster.pid,
+ * because a reused process id would prevent PostgreSQL from starting.
  */
 export async function reclaim(dataDir: string, ownerFile: string): Promise<void> {
   const found = await readPostmaster(dataDir);
@@ -41,12 +41,12 @@ export async function reclaim(dataDir: string, ownerFile: string): Promise<void>
   interrupt(found.pid);
   const deadline = Date.now() + orphanStopMs;
   while (isAlive(found.pid)) {
-    if (Date.now() > deadline) throw new Error(`Postgres ${found.pid} in ${dataDir} does not stop`);
+    if (Date.now() > deadline) throw new Error(`failed to stop PostgreSQL (process ${found.pid}) in ${dataDir}`);
     await sleep(pollMs);
   }
 }
 
-/** It may be ending by itself: the system has told it that its launcher is gone. */
+/** Sends SIGINT to a server. It may already have exited because of its parent-death signal. */
 function interrupt(pid: number): void {
   try {
     process.kill(pid, 'SIGINT');
@@ -64,7 +64,10 @@ export function isAlive(pid: number): boolean {
   }
 }
 
-/** Postgres works in its data directory. Without /proc the pid alone must do. */
+/**
+ * True if the process is the PostgreSQL server of this data directory, judged by its working
+ * directory. Without /proc, any live process counts.
+ */
 async function serves(pid: number, dataDir: string): Promise<boolean> {
   if (!Number.isInteger(pid) || pid <= 0 || !isAlive(pid)) return false;
   if (process.platform !== 'linux') return true;

@@ -3,16 +3,19 @@ import { readFileSync } from 'node:fs';
 import { chmod, chown, lstat, mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
-/** Whom Postgres runs as. Empty for "as ourselves". */
+/** User and group ids under which PostgreSQL runs. Empty for the current user. */
 export interface RunAs {
   readonly uid?: number;
   readonly gid?: number;
 }
 
-/** Outlives reboots, and every user may enter it. */
+/** Fallback location for the data, which survives reboots and is accessible to all users. */
 const sharedFolder = '/var/tmp';
 
-/** Postgres refuses to run as root: then it runs as `postgres`, or else as `nobody`. */
+/**
+ * Returns the user for PostgreSQL, which cannot run as root. If this process is root, the user is
+ * `postgres` or else `nobody`.
+ */
 export function unprivilegedUser(): RunAs {
   if (process.getuid?.() !== 0) return {};
   const users = readFileSync('/etc/passwd', 'utf8').split('\n');
@@ -23,7 +26,7 @@ export function unprivilegedUser(): RunAs {
   throw new Error('Postgres cannot run as root, and there is no user `postgres` or `nobody`');
 }
 
-/** `folder` if this user can use what lies in it, else a folder elsewhere that stands for it. */
+/** Returns `folder` if the user can access it, and otherwise a substitute folder under /var/tmp. */
 export async function reachableDataFolder(folder: string, user: RunAs): Promise<string> {
   await mkdir(folder, { recursive: true, mode: 0o711 });
   if (user.uid === undefined) return folder;
@@ -31,7 +34,7 @@ export async function reachableDataFolder(folder: string, user: RunAs): Promise<
   return reachableFolder(folder);
 }
 
-/** Whether everybody may pass through every folder down to this one. */
+/** True if all users may traverse every directory on the path to this folder. */
 async function canEnter(folder: string): Promise<boolean> {
   for (let path = folder; ; path = dirname(path)) {
     const { mode } = await lstat(path);
@@ -41,8 +44,8 @@ async function canEnter(folder: string): Promise<boolean> {
 }
 
 /**
- * A folder under /var/tmp, the same one each time for the same original. Everybody can write there,
- * so one that somebody else made under this name is refused, not trusted.
+ * Returns a folder under /var/tmp whose name is derived from the original path. Anyone can write to
+ * /var/tmp, so a folder that another user created under that name is rejected.
  */
 async function reachableFolder(original: string): Promise<string> {
   const name = createHash('sha256').update(original).digest('hex').slice(0, 16);
@@ -52,12 +55,12 @@ async function reachableFolder(original: string): Promise<string> {
   });
   const found = await lstat(folder);
   const ours = found.isDirectory() && found.uid === process.getuid?.();
-  if (!ours || (found.mode & 0o022) !== 0) throw new Error(`${folder} belongs to somebody else`);
+  if (!ours || (found.mode & 0o022) !== 0) throw new Error(`cannot use ${folder}: it belongs to another user or is writable by others`);
   await chmod(folder, 0o711);
   return folder;
 }
 
-/** Gives a file or folder to the user that Postgres runs as. */
+/** Changes the owner of a file or folder to the user that runs PostgreSQL. */
 export async function giveTo(user: RunAs, path: string): Promise<void> {
   if (user.uid !== undefined && user.gid !== undefined) await chown(path, user.uid, user.gid);
 }

@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process';
 let isSupported: boolean | null = null;
 
 /**
- * A command line that sends `signal` to the process when the one that started it dies, however it
- * dies. util-linux' setpriv does it by an attribute of the process and then becomes the command:
- * the process id stays that of the child. Where it is missing the command is returned unchanged.
+ * Wraps a command so that its process receives `signal` when its parent dies for any reason.
+ * `setpriv` from util-linux sets the parent-death signal and then executes the command, so the
+ * process id is unchanged. If `setpriv` is unavailable, the command is returned as is.
  */
 export function withDeathSignal(signal: 'INT' | 'TERM', command: readonly string[]): string[] {
   isSupported ??=

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
 
-/** Whether this port can be listened on now; another process may take it a moment later. */
+/** Checks whether a port is currently free. Another process may still take it a moment later. */
 export function isPortFree(port: number, host = '127.0.0.1'): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -15,13 +15,16 @@ const chosenFrom = 10_000;
 const chosenBelow = 20_000;
 
 /**
- * A free port below the range that the system takes ports of outgoing connections from: one of
- * those may be gone before a server listens on it, or while the server is being restarted.
+ * Returns a free port below the ephemeral range. An outgoing connection could take an ephemeral
+ * port before the server binds it, or while the server restarts.
  */
 export const freePort = (): Promise<number> =>
   nextFreePort(randomInt(chosenFrom, chosenBelow - portsTriedMax));
 
-/** The first free port from `first` on, not among `taken`. Throws after 200. */
+/**
+ * Returns the first free port at or above `first` that is not in `taken`. Throws after trying 200
+ * ports.
+ */
 export async function nextFreePort(
   first: number,
   taken: ReadonlySet<number> = new Set(),
@@ -29,5 +32,5 @@ export async function nextFreePort(
   for (let port = first; port < first + portsTriedMax && port < 65_536; port += 1) {
     if (!taken.has(port) && (await isPortFree(port))) return port;
   }
-  throw new Error(`no free port among the ${portsTriedMax} from ${first} on`);
+  throw new Error(`none of the ${portsTriedMax} ports starting at ${first} is free`);
 }

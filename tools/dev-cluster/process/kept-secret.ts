@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 
-/** The secret in this file; made when there is none. */
+/** Reads the secret from a file, or generates and stores one if there is none. */
 export async function keptSecret(file: string): Promise<string> {
   const known = await readFile(file, 'utf8').catch(() => '');
   if (known !== '') return known;

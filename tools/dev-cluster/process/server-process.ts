@@ -8,7 +8,7 @@ export interface ServerPlan {
   readonly name: string;
   readonly program: string;
   readonly args: readonly string[];
-  /** Both outputs of the server are appended to this file. */
+  /** The server's stdout and stderr are appended to this file. */
   readonly logFile: string;
   /** The server accepts connections once it has logged this string. */
   readonly readyText: string;
