@@ -15,7 +15,7 @@ const manifest: BackupManifest = {
 };
 
 describe('the manifest of a backup', () => {
-  it('is read as it was written', () => {
+  it('survives a round trip', () => {
     expect(openManifest(sealManifest(manifest))).toEqual(manifest);
     expect(openManifest(sealManifest(manifest, 'secret'), 'secret')).toEqual(manifest);
   });
@@ -25,11 +25,11 @@ describe('the manifest of a backup', () => {
     ['a lost end', sealManifest(manifest).slice(0, -9)],
     ['nothing', ''],
     ['a format of the future', sealManifest({ ...manifest, format: 2 as 1 })],
-  ])('is refused with %s', (_what, text) => {
+  ])('is rejected with %s', (_what, text) => {
     expect(() => openManifest(text)).toThrow(BackupFault);
   });
 
-  it('is refused when it was sealed without the secret', () => {
+  it('is rejected if it was sealed without the secret', () => {
     expect(() => openManifest(sealManifest(manifest), 'secret')).toThrow(/another secret/);
   });
 });

@@ -14,7 +14,7 @@ const anyFile = fc
   .map(([first, length]) => fileOf(first, first + length));
 
 describe('a span', () => {
-  it('leads as far as entries follow on each other, by files that are all needed', () => {
+  it('extends as far as the entries are contiguous, using only the necessary files', () => {
     const given = fc.tuple(fc.array(anyFile, { maxLength: 12 }), fc.nat(20));
     const property = fc.property(given, ([files, after]) => {
       const covers = (some: readonly EntriesFile[], index: number): boolean =>
@@ -30,7 +30,7 @@ describe('a span', () => {
     fc.assert(property);
   });
 
-  it('grows in files with the logarithm of its bytes, each rewritten a few times', () => {
+  it('has a file count logarithmic in its size, and rewrites each entry only a few times', () => {
     let files: readonly EntriesFile[] = [];
     let written = 0;
     for (let index = 1; index <= 5_000; index += 1) {
@@ -48,7 +48,7 @@ describe('a span', () => {
 });
 
 describe('kept snapshots', () => {
-  it('are the first, the newest, and some that share the history between them', () => {
+  it('are the first, the latest, and some spread evenly between them', () => {
     let kept: readonly number[] = [];
     for (let index = 10; index <= 1_000; index += 10) kept = keptSnapshots([...kept, index], 10);
     expect(kept).toHaveLength(6);

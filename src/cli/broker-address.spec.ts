@@ -15,8 +15,8 @@ const env = {
   NATS_INBOX_PREFIX: '_INBOX.ops',
 };
 
-describe('the broker of an environment', () => {
-  it('is reached with all that the environment proves itself by', () => {
+describe('the broker address from the environment', () => {
+  it('includes all credentials in the environment', () => {
     expect(brokerOf(env.NATS_URL, env)).toEqual({
       servers: ['nats://a:4222', 'nats://b:4222'],
       nkey: '/keys/ops.nk',
@@ -32,7 +32,7 @@ describe('the broker of an environment', () => {
     expect(broker).toEqual(brokerOf(env.NATS_URL, env));
   });
 
-  it('may stand in a file, which no list of processes shows', () => {
+  it('can be read from a file, which keeps it out of the process list', () => {
     const file = join(mkdtempSync(join(tmpdir(), 'metad-url-')), 'nats');
     writeFileSync(file, 'nats://ops:secret@c:4222\n');
     const { broker } = standingOf(undefined, { NATS_URL_FILE: file });

@@ -8,7 +8,7 @@ import { restoreBackup, restoreFlags } from './restore.js';
 const backup = '/backups/prod';
 
 describe('metad restore', () => {
-  it('takes the settings of the node that is to begin', () => {
+  it('reads the settings of the first node', () => {
     const flags = ['--node', 'n2', '--at', '2026-12-22T12:00:00+01:00', '--data-dir', '/data'];
     const environment = { METAD_MEMBERS: 'n3,n1,n2', METAD_BACKUP_SECRET: 'sesame' };
     expect(restoreFlags([backup, ...flags], environment)).toEqual({
@@ -33,22 +33,22 @@ describe('metad restore', () => {
   });
 
   it.each([
-    [['--node', 'n1'], /which backup/],
+    [['--node', 'n1'], /no backup location/],
     [[backup], /METAD_NODE: is required/],
-    [[backup, '--node', 'n1', '--at', 'yesterday'], /--at needs a time/],
-    [[backup, '--node', 'n1', '--at'], /--at needs a time/],
+    [[backup, '--node', 'n1', '--at', 'yesterday'], /--at requires a time/],
+    [[backup, '--node', 'n1', '--at'], /--at requires a time/],
     [[backup, '--node', 'n1', '--members', 'n1,n1'], /must not name a node twice/],
     [[backup, '--node', 'n1', '--since', '1h'], /unknown flag --since/],
-  ])('refuses %j', (flags, reason) => {
+  ])('rejects %j', (flags, reason) => {
     expect(() => restoreFlags(flags, {})).toThrow(reason);
   });
 
-  it('says in one line why nothing was restored', async () => {
+  it('explains in one line why nothing was restored', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'metad-restore-'));
     const wanted = restoreFlags([folder, '--node', 'n1', '--data-dir', join(folder, 'n1')], {});
     expect(await restoreBackup(wanted, BUILT_IN)).toEqual({
       isDone: false,
-      text: expect.stringMatching(/^not restored: .* holds no complete backup.*$/),
+      text: expect.stringMatching(/^not restored: .* contains no complete backup.*$/),
     });
     rmSync(folder, { recursive: true });
   });

@@ -15,7 +15,7 @@ const about = {
   partitions: [],
 };
 
-/** What each node does when it is asked. */
+/** Request handlers of the fake nodes, by node name. */
 let nodes: Record<string, (act: string) => object | null>;
 let asked: string[];
 let now: number;
@@ -48,8 +48,8 @@ beforeEach(async () => {
   await cluster.cluster();
 });
 
-describe('a cluster that is asked for a backup', () => {
-  it('goes on with another node when one is away, or is of an older release', async () => {
+describe('reading a cluster through the admin API', () => {
+  it('fails over when a node is unreachable or runs an older release', async () => {
     nodes['n1'] = () => null;
     nodes['n2'] = () => {
       throw new MetadError('UNKNOWN_COMMAND', 'there is no backup.mark');
@@ -60,23 +60,23 @@ describe('a cluster that is asked for a backup', () => {
     expect(asked).toEqual(['_any backup.cluster', ...marks]);
   });
 
-  it('takes entries from whoever has them', async () => {
+  it('reads entries from any node that has them', async () => {
     const found = await cluster.entries(one, logIndex(5));
     expect(found).toEqual([{ ...entry, data: Buffer.of(0, 1) }]);
     nodes['n2'] = holding('n2');
     await expect(cluster.entries(one, logIndex(5))).resolves.toEqual([]);
   });
 
-  it('never takes entries for gone while a node does not answer that may have them', async () => {
+  it('does not treat entries as lost while an unresponsive node may have them', async () => {
     nodes['n2'] = () => null;
     await expect(cluster.entries(one, logIndex(5))).rejects.toMatchObject({
       code: 'BACKUP_INCOMPLETE',
-      message: 'n2 does not answer, and no other node has partition 1 from entry 5 on',
+      message: 'node n2 does not respond, and no other node has partition 1 from entry 5 on',
     });
     expect(now).toBeGreaterThan(60_000);
   });
 
-  it('believes one survivor alone what was never confirmed', async () => {
+  it('takes uncommitted entries from the chosen survivor only', async () => {
     const survivors = new Map([
       [0, 'n1'],
       [1, 'n3'],
@@ -84,14 +84,14 @@ describe('a cluster that is asked for a backup', () => {
     cluster = new AskedCluster({ ask, clock, survivors });
     await cluster.cluster();
     asked = [];
-    nodes['n1'] = () => null; // Its log ends before, and nobody can confirm more.
+    nodes['n1'] = () => null; // Its log ends earlier, and no node can confirm later entries.
     await expect(cluster.entries(one, logIndex(5))).resolves.toEqual([]);
     expect(asked).toEqual(['n3 log.entries unconfirmed', 'n1 log.entries']);
     nodes['n3'] = () => null;
-    await expect(cluster.entries(one, logIndex(5))).rejects.toThrow('does not answer');
+    await expect(cluster.entries(one, logIndex(5))).rejects.toThrow('does not respond');
   });
 
-  it('says at once what no other node would answer differently', async () => {
+  it('fails immediately on an error that every node would return', async () => {
     nodes['n1'] = () => {
       throw new MetadError('FORBIDDEN', 'operators only');
     };

@@ -21,7 +21,7 @@ const verify = () =>
 const iso = (time: number): string => new Date(time).toISOString();
 
 describe('a backup', () => {
-  it('has all history and the newest snapshot, and replays to the same state', async () => {
+  it('contains the full history and the latest snapshot, and replays to the same state', async () => {
     cluster.write(120);
     await cluster.snapshot();
     const began = cluster.log.now - 120_000;
@@ -37,7 +37,7 @@ describe('a backup', () => {
     await expect(verify()).resolves.toMatchObject({ partitions });
   });
 
-  it('is gone on with, and its many small files become few', async () => {
+  it('can be updated, and merges its small files', async () => {
     for (let round = 0; round < 100; round += 1) {
       cluster.write(1);
       await make();
@@ -49,7 +49,7 @@ describe('a backup', () => {
     await verify();
   });
 
-  it('begins at a snapshot where nobody has older entries, or is to have none', async () => {
+  it('starts at a snapshot if older entries are unavailable or not requested', async () => {
     cluster.write(80);
     await cluster.snapshot();
     cluster.write(20);
@@ -64,7 +64,7 @@ describe('a backup', () => {
     await verify();
   });
 
-  it('begins anew behind entries that left the cluster before it was gone on with', async () => {
+  it('restarts from a snapshot if entries were deleted before the next update', async () => {
     cluster.write(10);
     await make();
     cluster.write(50);
@@ -76,7 +76,7 @@ describe('a backup', () => {
     await verify();
   });
 
-  it('looks again when a snapshot is pruned while it is read, and gives up one day', async () => {
+  it('retries a limited number of times if a snapshot is pruned during the read', async () => {
     cluster.write(100);
     await cluster.snapshot();
     let asked = 0;
@@ -95,7 +95,7 @@ describe('a backup', () => {
     await verify();
   });
 
-  it('takes newer snapshots now and then', async () => {
+  it('fetches newer snapshots periodically', async () => {
     for (let round = 0; round < 30; round += 1) {
       cluster.write(10);
       await cluster.snapshot();
@@ -107,7 +107,7 @@ describe('a backup', () => {
     await verify();
   });
 
-  it('is refused in the folder of another cluster, of another history, of a node', async () => {
+  it('rejects the directory of another cluster, another incarnation or a node', async () => {
     cluster.write(1);
     await make();
     const { facts } = cluster;
@@ -119,15 +119,15 @@ describe('a backup', () => {
     await expect(make()).rejects.toThrow(/before cluster metad was restored/);
     disk.open('/data/n1/identity', 'create').close();
     await expect(make({ directory: '/data/n1' })).rejects.toThrow(
-      /holds identity and is no backup/,
+      /contains identity and is not a backup/,
     );
     disk.lock(directory);
     await expect(make()).rejects.toThrow(/in use/);
   });
 });
 
-describe('the last backup', () => {
-  it('stays whole when the disk is full', async () => {
+describe('the previous backup', () => {
+  it('stays intact when the disk is full', async () => {
     cluster.write(50);
     const before = await make();
     cluster.write(5_000);
@@ -140,7 +140,7 @@ describe('the last backup', () => {
     await verify();
   });
 
-  it('stays whole wherever power is cut, and the next run goes on', async () => {
+  it('stays intact after a power failure at any point, and the next run continues', async () => {
     cluster.write(40);
     await make();
     cluster.write(40);

@@ -31,15 +31,15 @@ const verify = (given = secret) =>
     withReplay: true,
   });
 
-/** The manifest as somebody else would write it, who knows the secret or does not. */
+/** Rewrites the manifest as a third party would, with or without the secret. */
 function forge(changed: Partial<BackupManifest>, sealedWith = secret): void {
   const file = disk.open(manifestPath, 'create');
   file.write(Buffer.from(sealManifest({ ...manifest, ...changed }, sealedWith)), 0);
   file.close();
 }
 
-describe('a backup is refused', () => {
-  it('when any bit of any file has turned', async () => {
+describe('backup verification fails', () => {
+  it('when any bit of any file is flipped', async () => {
     for (const path of [manifestPath, ...Object.keys(manifest.files)]) {
       for (const share of [0, 0.3, 0.6, 0.99]) {
         disk = whole.clone(1);
@@ -61,7 +61,7 @@ describe('a backup is refused', () => {
     await expect(verify()).rejects.toMatchObject({ code: 'NO_BACKUP' });
   });
 
-  it('when the manifest was written without the secret, or names files elsewhere', async () => {
+  it('when the manifest was sealed without the secret, or lists files outside the backup', async () => {
     disk = whole.clone(1);
     forge({ featureLevel: 2 }, 'guessed');
     await expect(verify()).rejects.toThrow(/another secret/);
@@ -77,7 +77,7 @@ describe('a backup is refused', () => {
     await expect(verify()).rejects.toThrow('entries of partition 1 are missing');
   });
 
-  it('when its entries lead to another state than its snapshot has', async () => {
+  it('when replaying its entries gives a state that differs from its snapshot', async () => {
     const other = new MemoryCluster();
     other.write(59);
     other.log.send('AssignResource', { tenantId: 'acme', resourceId: 'db-1', node: 'elsewhere' });
@@ -91,12 +91,12 @@ describe('a backup is refused', () => {
     });
     disk = new SimulatedDisk({ clock: cluster.clock, seed: 1 });
     await makeBackup({ directory, source, clock: cluster.clock, fileSystem: disk, secret });
-    await expect(verify()).rejects.toThrow(/lead to another state than snapshot 60 has/);
+    await expect(verify()).rejects.toThrow(/gives a state that differs from snapshot 60/);
   });
 });
 
 describe('a manifest', () => {
-  it('names what a restore needs and ignores what lies beside', async () => {
+  it('lists the files that a restore needs, and other files are ignored', async () => {
     disk = whole.clone(1);
     disk.open(`${directory}/archive/p1.000000000000200-000000000000300.1.arc`, 'create').close();
     disk.open(`${directory}/notes.txt`, 'create').close();

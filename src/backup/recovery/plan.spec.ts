@@ -14,8 +14,8 @@ const report = (node: string, partition: number, last: [term: number, index: num
 const about = { cluster: 'metad', incarnation: 'i' };
 const dead = ['n3', 'n4', 'n5'];
 
-describe('a plan for recovery', () => {
-  it('takes the log of the highest term, then the longest, partition by partition', () => {
+describe('a recovery plan', () => {
+  it('chooses the log with the highest term, then the longest, for each partition', () => {
     const reports: ReplicaReport[] = [
       report('n1', 0, [3, 9]),
       report('n2', 0, [4, 7]),
@@ -34,7 +34,7 @@ describe('a plan for recovery', () => {
     expect(stranded(reports, dead)).toEqual([0, 1]);
   });
 
-  it('is needed where too many voters do not speak for the partition, whoever else does', () => {
+  it('is needed if too few voters report on a partition, regardless of other nodes', () => {
     const of = (node: string, partition: number) => ({
       ...report(node, partition, [3, 9]),
       voters: partition === 0 ? ['n1', 'n3'] : ['n1', 'n2'],
@@ -44,16 +44,16 @@ describe('a plan for recovery', () => {
     expect(unheard([...reports, of('n2', 1)])).toEqual({ lost: [], silent: [] });
   });
 
-  it('never takes a log that has lost something', () => {
+  it('never chooses a log that has lost data', () => {
     const damaged = { ...report('n2', 0, [9, 9]), state: 'corrupt' };
     const plan = planRecovery(about, [report('n1', 0, [3, 9]), damaged], dead);
     expect(plan.partitions[0]?.node).toBe('n1');
-    expect(() => planRecovery(about, [damaged], dead)).toThrow(/no living node has a whole log/);
+    expect(() => planRecovery(about, [damaged], dead)).toThrow(/no surviving node has an intact log/);
   });
 
-  it('is refused while a majority lives, or who is called dead answers', () => {
+  it('is rejected if a majority survives or a node listed as dead responds', () => {
     const reports = [report('n1', 0, [3, 9]), report('n2', 0, [3, 9]), report('n3', 0, [3, 9])];
     expect(() => planRecovery(about, reports, ['n4', 'n5'])).toThrow(NoRecovery);
-    expect(() => planRecovery(about, reports, dead)).toThrow('n3 answers: it is not dead');
+    expect(() => planRecovery(about, reports, dead)).toThrow('n3 is listed as dead but still responds');
   });
 });

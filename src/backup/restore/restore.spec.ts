@@ -34,7 +34,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 const newFolder = (): string => join(folder, `${(made += 1)}`);
 
-/** Makes a backup, and what to say to have all of it restored. */
+/** Creates a backup and returns the options for restoring all of it. */
 async function backedUp(cluster: MemoryCluster, withHistory = true): Promise<RestoreOptions> {
   const [backup, { clock }] = [newFolder(), cluster];
   await makeBackup({ directory: backup, source: cluster, clock, withHistory });
@@ -53,14 +53,14 @@ async function backedUp(cluster: MemoryCluster, withHistory = true): Promise<Res
   };
 }
 
-/** Restores, and starts on what was made. */
+/** Restores the backup and loads the resulting data directory. */
 async function restored(options: RestoreOptions) {
   const result = await restore(options);
   return { result, ...(await beginNode(options.directory, options.clock)) };
 }
 
 describe('a restored partition', () => {
-  it('holds what a model held before the first entry that is later', async () => {
+  it("matches the model's state before the first entry after the restore time", async () => {
     const step = fc.record({
       tenant: fc.nat(5),
       cell: fc.option(fc.nat(3)),
@@ -95,7 +95,7 @@ describe('a restored partition', () => {
     await fc.assert(property, { numRuns: dueRuns(30).numRuns });
   });
 
-  it('answers a repeated command as before, and gives no version away twice', async () => {
+  it('gives the same reply to a repeated command, and never reuses a version', async () => {
     const cluster = new MemoryCluster();
     const { log } = cluster;
     const request = { commandId: log.freshId(), data: { tenantId: 'acme', cell: 'eu' } };
@@ -112,7 +112,7 @@ describe('a restored partition', () => {
     expect(outcome.accepted && outcome.version).toBeGreaterThan(lostMs * 1_000);
   });
 
-  it('gives leases their full time again', async () => {
+  it('restarts the full time to live of leases', async () => {
     const cluster = new MemoryCluster();
     const { log } = cluster;
     const data = { tenantId: 'acme', resourceId: 'db' };
@@ -127,7 +127,7 @@ describe('a restored partition', () => {
     expect(ownership?.lease?.endsAt).toBe(log.now + 10_000);
   });
 
-  it('can begin at a snapshot, without what was before', async () => {
+  it('can start from a snapshot without the earlier entries', async () => {
     const cluster = new MemoryCluster();
     cluster.write(30);
     await cluster.snapshot();
@@ -139,7 +139,7 @@ describe('a restored partition', () => {
 });
 
 describe('a restored cluster', () => {
-  it('is one node in a new incarnation; the others may come, their old disks may not', async () => {
+  it('starts a new incarnation with one node; others may join, but not with their old disks', async () => {
     const cluster = new MemoryCluster();
     const kind = { kind: 'pool', about: 'Pools', key: ['pool'], fields: {} };
     cluster.log.kinds({ type: 'ApplyKind', written: kind });
@@ -156,12 +156,12 @@ describe('a restored cluster', () => {
     });
     expect(disk?.members?.disks).toEqual({ n1: own });
     expect(recovered.map(({ snapshot }) => snapshot.conf.voters)).toEqual([['n1'], ['n1']]);
-    // By the clock of its leader, the partition had heard of the kind before partition 0 did.
+    // By its leader's clock, the partition adopted the kind before partition 0 did.
     expect(system.state()?.kinds.applied).toEqual(user.kinds.applied);
     expect(system.state()?.kinds.generation).toBe(1);
   });
 
-  it('is a copy under another name, without a claim to the tables of the original', async () => {
+  it('becomes a copy under another name, and does not own the tables of the original', async () => {
     const options = { ...(await backedUp(new MemoryCluster())), cluster: 'drill' };
     await restore(options);
     const { system } = await beginNode(options.directory, options.clock, 'drill');
@@ -171,20 +171,20 @@ describe('a restored cluster', () => {
 });
 
 describe('a restore', () => {
-  it('refuses a moment that the backup does not have, and names those that it has', async () => {
+  it('rejects a time outside the backup and reports the available range', async () => {
     const cluster = new MemoryCluster();
     cluster.write(3);
     const options = await backedUp(cluster);
     const until = cluster.log.now as LogTime;
     for (const moment of [logTime(0), logTime(until + 1)]) {
-      const window = `outside of what this backup has: 1970-01-01T00:16:40.000Z to`;
+      const window = `outside the time range of this backup: 1970-01-01T00:16:40.000Z to`;
       const refused = `${window} ${formatIsoTime(until)}`;
       await expect(restore({ ...options, moment })).rejects.toThrow(refused);
     }
     expect(() => readdirSync(options.directory)).toThrow('ENOENT');
   });
 
-  it('refuses a backup of which any part is not as it was written', async () => {
+  it('rejects a backup in which any part was modified', async () => {
     const cluster = new MemoryCluster();
     cluster.write(20);
     await cluster.snapshot();
@@ -205,7 +205,7 @@ describe('a restore', () => {
     expect((await restored(options)).user.records.size).toBe(20);
   });
 
-  it('says which partition is damaged inside, where checksums were forged to match', async () => {
+  it('names the damaged partition even if the file checksums were forged to match', async () => {
     const cluster = new MemoryCluster();
     cluster.write(20);
     const options = await backedUp(cluster);
@@ -221,7 +221,7 @@ describe('a restore', () => {
     expect(readdirSync(options.directory)).toEqual([]);
   });
 
-  it('ignores what somebody has put beside the files that the manifest names', async () => {
+  it('ignores files that the manifest does not list', async () => {
     const [cluster, other] = [new MemoryCluster(), new MemoryCluster()];
     cluster.write(3);
     other.write(9);
@@ -230,15 +230,15 @@ describe('a restore', () => {
     expect((await restored(options)).user.records.size).toBe(3);
   });
 
-  it('refuses a directory that holds something, and leaves it as it is', async () => {
+  it('rejects a non-empty directory and leaves it unchanged', async () => {
     const options = await backedUp(new MemoryCluster());
     mkdirSync(options.directory);
     writeFileSync(join(options.directory, 'metad.stamp'), 'somebody');
-    await expect(restore(options)).rejects.toThrow('holds something (metad.stamp)');
+    await expect(restore(options)).rejects.toThrow('is not empty (it contains metad.stamp)');
     expect(readdirSync(options.directory)).toEqual(['metad.stamp']);
   });
 
-  it('begins anew after one that was interrupted, on a file system of its own too', async () => {
+  it('starts again after an interrupted restore, also on a mount point', async () => {
     const cluster = new MemoryCluster();
     cluster.write(3);
     const options = await backedUp(cluster);
@@ -253,10 +253,10 @@ describe('a restore', () => {
     expect(names).not.toContain('restoring');
   });
 
-  it('by a program with other rules is given up, and leaves nothing behind', async () => {
+  it('fails with different custom kind rules and leaves no files behind', async () => {
     const options = await backedUp(new MemoryCluster());
     const program = { registry: KINDS, fingerprint: { pool: 'rules 1' } };
-    await expect(restore({ ...options, program })).rejects.toThrow('by other rules');
+    await expect(restore({ ...options, program })).rejects.toThrow('different custom kind rules');
     expect(readdirSync(options.directory)).toEqual([]);
   });
 });

@@ -38,7 +38,7 @@ const make = (machine = 'one') => {
 const verify = () => verifyBackup(place, { secret, clock: cluster.clock, withReplay: true });
 
 describe('a backup in S3', () => {
-  it('is sent whole, verified from there, and gone on with, from another machine too', async () => {
+  it('can be uploaded, verified and updated, also from another machine', async () => {
     cluster.write(40);
     await cluster.snapshot();
     const made = await make();
@@ -55,7 +55,7 @@ describe('a backup in S3', () => {
     expect(cluster.noted).toBe(cluster.log.now);
   });
 
-  it('stays as it was when files cannot be sent, and has them the next time', async () => {
+  it('stays unchanged if an upload fails, and is completed by the next run', async () => {
     cluster.write(10);
     const first = await make();
     const { noted } = cluster;
@@ -68,7 +68,7 @@ describe('a backup in S3', () => {
     expect((await verify()).partitions[1]?.last).toBe(20);
   });
 
-  it('is refused when an object is damaged, and names what is wrong with the address', async () => {
+  it('reports damaged objects, invalid addresses and invalid credentials', async () => {
     cluster.write(10);
     await make();
     const key = [...store.objects.keys()].find((name) => name.includes('/archive/p1')) ?? '';
@@ -78,7 +78,7 @@ describe('a backup in S3', () => {
     process.env['AWS_SECRET_ACCESS_KEY'] = 'wrong';
     await expect(readManifest(place)).rejects.toThrow(/403 SignatureDoesNotMatch/);
     delete process.env['AWS_SECRET_ACCESS_KEY'];
-    await expect(readManifest(place)).rejects.toThrow('needs AWS_SECRET_ACCESS_KEY');
-    await expect(readManifest('s3://')).rejects.toThrow('is not s3://bucket/prefix');
+    await expect(readManifest(place)).rejects.toThrow('set AWS_SECRET_ACCESS_KEY');
+    await expect(readManifest('s3://')).rejects.toThrow('does not have the form s3://bucket/prefix');
   });
 });

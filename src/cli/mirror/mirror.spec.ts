@@ -19,7 +19,7 @@ const MAPPINGS = new KeyMappings([
   },
 ]);
 
-/** Another store with one writer: each change has the next revision. */
+/** Fake source store with a single writer. Each change gets the next revision. */
 class Store implements KeySource {
   readonly name = 'a store of this test';
   private readonly keys = new Map<string, { value: string; revision: number }>();
@@ -33,7 +33,7 @@ class Store implements KeySource {
     this.changes.push({ key, value, revision: String(this.revision) });
   }
 
-  /** All keys, then, if asked for, what was put since. */
+  /** Yields all keys and then, if requested, the later changes. */
   async *follow(): AsyncGenerator<Batch> {
     const entries = Array.from(this.keys, ([key, { value, revision }]) => ({
       key,
@@ -53,7 +53,7 @@ class Store implements KeySource {
   }
 }
 
-/** Records with a rule: a tenant goes after its resources. */
+/** Fake target in which a tenant can be removed only after its resources. */
 class Records {
   readonly held = new Map<string, object>();
   readonly log: string[] = [];
@@ -85,8 +85,8 @@ async function run(store: Store, records: Records, isOnce = false): Promise<Mirr
   return mirror;
 }
 
-describe('what keys mean', () => {
-  it('is told by their form, and by what their value holds', () => {
+describe('key mappings', () => {
+  it('derive commands from the key pattern and the value', () => {
     const entry = { key: '/t/acme/r/db-1', value: '{"at":{"host":"n1"}}' };
     expect(MAPPINGS.meant(entry)).toEqual({
       place: 1,
@@ -96,7 +96,7 @@ describe('what keys mean', () => {
     });
     expect(MAPPINGS.meant({ key: '/t/acme/other', value: '' })).toBeNull();
     expect(MAPPINGS.prefix).toBe('/t/');
-    expect(() => MAPPINGS.meant({ ...entry, value: 'n1' })).toThrow(/is no JSON/);
+    expect(() => MAPPINGS.meant({ ...entry, value: 'n1' })).toThrow(/is not valid JSON/);
   });
 });
 
@@ -117,7 +117,7 @@ describe('a mirror', () => {
     ]);
   });
 
-  it('tells what has no meaning and what was refused, and goes on', async () => {
+  it('reports unmapped and rejected keys, and continues', async () => {
     const [store, records] = [new Store(), new Records()];
     store.put('/t/acme/r/db-1', 'no JSON');
     store.put('/t/acme/what', '');
@@ -129,7 +129,7 @@ describe('a mirror', () => {
     expect((await run(store, records)).counts).toMatchObject({ keys: 2, refused: 0 });
   });
 
-  it('takes back in the end what could not be removed at first', async () => {
+  it('retries a removal that was rejected at first', async () => {
     const [store, records] = [new Store(), new Records()];
     store.put('/t/acme', 'eu-1');
     store.put('/t/acme/r/db-1', '{"at":{"host":"n1"}}');
@@ -146,12 +146,12 @@ describe('a mirror', () => {
     expect(mirror.counts).toEqual({ keys: 1, refused: 0, leftOut: 0 });
   });
 
-  it('refuses to go on with the state of something else', async () => {
+  it('rejects the state file of another source', async () => {
     await KeysFile.open(file, 'one');
-    await expect(KeysFile.open(file, 'other')).rejects.toThrow(/name another file/);
+    await expect(KeysFile.open(file, 'other')).rejects.toThrow(/choose another file/);
   });
 
-  it('holds what the store holds, however often it stops and begins again', async () => {
+  it('converges to the source store after any number of restarts', async () => {
     const tenant = fc.constantFrom('a', 'b');
     const step = fc.oneof(
       fc.record({ tenant, value: fc.option(fc.constantFrom('eu', 'us')) }),
@@ -173,7 +173,7 @@ describe('a mirror', () => {
           const { data } = MAPPINGS.meant({ key, value }) ?? { data: {} };
           return [key.slice(3).replace('/r/', '/'), data] as const;
         });
-        // A tenant whose resources are still there stays, and is told.
+        // A tenant that still has resources is kept and reported.
         for (const [id, data] of meant) expect(records.held.get(id)).toEqual(data);
         for (const id of records.held.keys()) {
           const isKept = [...records.held.keys()].some((other) => other.startsWith(`${id}/`));

@@ -39,8 +39,8 @@ function changed(
   return { kind, id, namespace: 'prod', before: was, now: is, last, ...more };
 }
 
-describe('the plan of an undo', () => {
-  it('takes away from below, and gives back from above', () => {
+describe('an undo plan', () => {
+  it('deletes children first and restores parents first', () => {
     const came = ['tenant', 'resource', 'pool'].map((kind) => changed([kind, 'new'], null, {}));
     const left = ['pool', 'resource', 'tenant'].map((kind) => changed([kind, 'old'], {}, null));
     const { rounds } = planUndo([...came, ...left], kinds);
@@ -80,13 +80,13 @@ describe('the plan of an undo', () => {
       changed(['tenant', 'a'], null, {}, { isUnknown: true }),
       'what it was is not known: its history begins later',
     ],
-  ])('leaves alone what %s', (_what, record, reason) => {
+  ])('skips a record that %s', (_what, record, reason) => {
     const { rounds, conflicts } = planUndo([record], kinds);
     expect(rounds).toEqual([]);
     expect(conflicts.map((one) => one.reason)).toEqual(reason === null ? [] : [reason]);
   });
 
-  it('tells what differs, and who stays the owner', () => {
+  it('reports the differing fields and the unchanged owner', () => {
     const [was, is] = [
       { node: 'n1', labels: {} },
       { node: 'n2', labels: {}, type: 'db' },
@@ -102,10 +102,10 @@ describe('the plan of an undo', () => {
   });
 });
 
-describe('an undo that is carried out', () => {
+describe('executing an undo', () => {
   const records = ['a', 'b', 'c'].map((id) => changed(['tenant', id], {}, { cell: id }));
 
-  it('comes back to what was in the way of itself, and names what stays', async () => {
+  it('retries records that other records blocked, and reports the conflicts', async () => {
     const done: string[] = [];
     const refusal = new MetadError('RULE_VIOLATED', 'taken', { rule: 'unique' });
     const conflicts = await carryOut({ rounds: [records] }, async ({ id }) => {
@@ -118,7 +118,7 @@ describe('an undo that is carried out', () => {
     expect(conflicts).toEqual([{ record: records[2], reason: 'it changed meanwhile' }]);
   });
 
-  it('gives up what can never be done, and begins nothing after what ends it', async () => {
+  it('gives up on permanent rejections, and starts nothing after a fatal error', async () => {
     const refusal = new MetadError('RULE_VIOLATED', 'taken', { rule: 'unique' });
     const [first] = records as [ChangedRecord];
     const conflicts = await carryOut({ rounds: [[first]] }, async () => refusal);

@@ -41,7 +41,7 @@ afterEach(async () => {
 });
 
 describe('a link of the embedded broker', () => {
-  it('drops what a rule says, and nothing else', async () => {
+  it('drops only the messages that the rule selects', async () => {
     broker = await startBroker();
     const [sender, receiver] = [await client('n1'), await client('n2')];
     const got = await heard(receiver, 'x.*');
@@ -87,7 +87,7 @@ describe('a link of the embedded broker', () => {
     expect(got).toEqual(bodies);
   });
 
-  it('can be cut, and turned away until it is admitted again', async () => {
+  it('can be disconnected, and rejected until it is admitted again', async () => {
     broker = await startBroker();
     const [sender, receiver] = [await client('n1'), await client('n2')];
     const got = await heard(receiver, 'x');
@@ -107,7 +107,7 @@ describe('a link of the embedded broker', () => {
 });
 
 describe('the embedded broker', () => {
-  it('cuts a client that does not read, and goes on serving the others', async () => {
+  it('disconnects a client that does not read, and keeps serving the others', async () => {
     broker = await startBroker({ pendingBytesMax: 256 * 1024 });
     const slow = connectSocket(broker.port, '127.0.0.1');
     await once(slow, 'data');
@@ -128,7 +128,7 @@ describe('the embedded broker', () => {
     slow.destroy();
   });
 
-  it('cuts a client that leaves its PINGs unanswered', async () => {
+  it('disconnects a client that leaves its PINGs unanswered', async () => {
     broker = await startBroker({ pingIntervalMs: 5 });
     const silent = connectSocket(broker.port, '127.0.0.1');
     let received = '';
@@ -138,12 +138,12 @@ describe('the embedded broker', () => {
     expect(received).toMatch(/-ERR 'Stale Connection'/);
   });
 
-  it('says so when its port is taken', async () => {
+  it('fails if its port is in use', async () => {
     broker = await startBroker();
     await expect(startBroker({ port: broker.port })).rejects.toMatchObject({ code: 'EADDRINUSE' });
   });
 
-  it('turns away more clients than its limit', async () => {
+  it('rejects clients beyond its connection limit', async () => {
     broker = await startBroker({ connectionsMax: 1 });
     await client('first');
     const second = connectSocket(broker.port, '127.0.0.1');

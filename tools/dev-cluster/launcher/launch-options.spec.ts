@@ -17,13 +17,13 @@ describe('launch options', () => {
     });
   });
 
-  it('take flags over the environment over defaults', () => {
+  it('prefer flags to the environment, and the environment to defaults', () => {
     const env = { METAD_PARTITIONS: '30', METAD_HTTP_PORT: '0' };
     expect(parseLaunchOptions([], env)).toMatchObject({ partitions: 30, httpPort: 0 });
     expect(parseLaunchOptions(['--partitions', '4'], env)).toMatchObject({ partitions: 4 });
   });
 
-  it('take no more nodes than a cluster has members, and empty variables for none', () => {
+  it('limit the number of nodes, and treat empty variables as unset', () => {
     expect(parseLaunchOptions(['--nodes', '15'], {})).toMatchObject({ nodes: 15 });
     const empty = { METAD_PARTITIONS: '', METAD_HTTP_PORT: '' };
     expect(parseLaunchOptions([], empty)).toMatchObject({ partitions: 8, httpPort: 8080 });
@@ -37,11 +37,11 @@ describe('launch options', () => {
     ['--database', ''],
     ['--nope'],
     ['stray'],
-  ])('refuse %s %s', (...args) => {
+  ])('reject %s %s', (...args) => {
     expect(() => parseLaunchOptions(args, {})).toThrow(UsageError);
   });
 
-  it('know when help was asked for', () => {
+  it('recognize a request for help', () => {
     expect(parseLaunchOptions(['--help'], {})).toBeNull();
   });
 });

@@ -13,7 +13,7 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
 describe('a node log', () => {
-  it('keeps every byte and hands on whole lines, however they are cut', async () => {
+  it('stores every byte and emits whole lines, regardless of chunk boundaries', async () => {
     const lines: LogLine[] = [];
     const log = new NodeLog(join(folder, 'n1.log'), (line) => lines.push(line));
     const text = '{"level":"warn","msg":"slow","ms":7}\nplain text\n{"level":30,"msg":"ready"}\n';
@@ -27,7 +27,7 @@ describe('a node log', () => {
     ]);
   });
 
-  it('remembers the last lines for when the node fails', () => {
+  it('keeps the last lines for reporting a failure', () => {
     const log = new NodeLog(join(folder, 'n1.log'), () => undefined);
     for (let at = 0; at < 100; at += 1) log.add(Buffer.from(`line ${at}\n`));
     expect(log.tail).toHaveLength(20);

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { faultsOf } from './check.js';
 
 describe('metactl check health', () => {
-  it('misses nodes that are away, and those that have not come yet', () => {
+  it('reports nodes that are unreachable or still starting', () => {
     const nodes = [
       { node: 'n1', state: 'up' },
       { node: 'n2', state: 'drained' },

@@ -14,7 +14,7 @@ async function rows(text: string, size: number): Promise<(readonly string[])[]> 
 const text = 'a,b,c\r\n1,"two, with comma",3\n\n"with ""quotes""",,"line\nend"\nlast,1,2';
 
 describe('CSV', () => {
-  it.each([1, 2, 7, 1_000])('reads the same rows in pieces of %d', async (size) => {
+  it.each([1, 2, 7, 1_000])('reads the same rows from chunks of %d characters', async (size) => {
     expect(await rows(text, size)).toEqual([
       ['a', 'b', 'c'],
       ['1', 'two, with comma', '3'],
@@ -23,7 +23,7 @@ describe('CSV', () => {
     ]);
   });
 
-  it('gives up on a quote that never ends instead of reading everything into memory', async () => {
-    await expect(rows(`"${'x'.repeat(3_000_000)}`, 65_536)).rejects.toThrow(/is a quote missing/);
+  it('fails on an unterminated quote instead of reading everything into memory', async () => {
+    await expect(rows(`"${'x'.repeat(3_000_000)}`, 65_536)).rejects.toThrow(/missing closing quote/);
   });
 });

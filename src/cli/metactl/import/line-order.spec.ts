@@ -3,7 +3,7 @@ import { MetadError } from '@metad/contract';
 import { Kinds } from '../session/kinds.js';
 import { LineOrder, recordPath } from './line-order.js';
 
-/** Applied kinds: slots belong to pools, which belong to tenants. */
+/** Dynamic kinds for the test: slots belong to pools, which belong to tenants. */
 const APPLIED: Readonly<Record<string, object>> = {
   pool: { kind: 'pool', key: ['pool', 'tenant'], parent: { kind: 'tenant', by: ['tenant'] } },
   slot: {
@@ -27,8 +27,8 @@ const acme = await path('EvictTenant', { tenantId: 'acme' });
 const other = await path('PlaceTenant', { tenantId: 'acme2' });
 const anything = await path('SomethingNew', { name: 'x' });
 
-describe('the order of lines', () => {
-  it('lets different records overtake each other, and never the same', () => {
+describe('the ordering of import lines', () => {
+  it('reorders commands for different records, but never for the same record', () => {
     const order = new LineOrder();
     order.begin(db1);
     expect([db1, db2, other].map((each) => order.admits(each))).toEqual([false, true, true]);
@@ -36,7 +36,7 @@ describe('the order of lines', () => {
     expect(order.admits(db1)).toBe(true);
   });
 
-  it('makes a tenant wait for its resources, and them for it', () => {
+  it('orders the commands of a tenant with those of its resources', () => {
     const order = new LineOrder();
     order.begin(db1);
     expect(order.admits(acme)).toBe(false);
@@ -45,7 +45,7 @@ describe('the order of lines', () => {
     expect([db1, db2, other].map((each) => order.admits(each))).toEqual([false, false, true]);
   });
 
-  it('makes a command that it does not know wait for its whole namespace', () => {
+  it('makes an unknown command wait for its whole namespace', () => {
     const order = new LineOrder();
     order.begin(db1);
     expect(order.admits(anything)).toBe(false);
@@ -55,7 +55,7 @@ describe('the order of lines', () => {
     expect(order.admits(['staging', 'tenant', 'acme'])).toBe(true);
   });
 
-  it('keeps members of services apart, and takes maps and tables for one record each', async () => {
+  it('treats service instances separately, and each map or table as one record', async () => {
     const of = async (command: string, data: Record<string, unknown>): Promise<string> =>
       (await path(command, data)).join('/');
     const member = { service: 's', instanceId: 'i' };
@@ -68,7 +68,7 @@ describe('the order of lines', () => {
     expect(asked).toEqual([]);
   });
 
-  it('finds the place of an applied kind below its parents, and asks for each once', async () => {
+  it('places a dynamic kind under its parents, and fetches each kind once', async () => {
     const slot = { tenant: 'acme', name: 'a100', slot: '7' };
     expect(await path('PutSlot', slot)).toEqual(['prod', 'tenant', 'acme', 'a100', '7']);
     const pool = await path('DeletePool', { pool: 'a100', tenant: 'acme' });

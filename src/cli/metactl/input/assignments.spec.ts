@@ -4,7 +4,7 @@ import { commandLine } from '@metad/kinds';
 import { parseAssignments, parseExpectation } from './assignments.js';
 
 describe('assignments', () => {
-  it('read text, JSON and nested fields', () => {
+  it('parse strings, JSON and nested fields', () => {
     const texts = ['a=1', 'b:=1', 'c.d=x', 'c.e:=[true]', 'url=http://h?q=1', 'empty='];
     expect(parseAssignments('--set', texts)).toEqual({
       a: '1',
@@ -16,19 +16,19 @@ describe('assignments', () => {
   });
 
   it.each([
-    ['node', /write key=value/],
-    ['=x', /write key=value/],
+    ['node', /expected key=value/],
+    ['=x', /expected key=value/],
     ['a:=x', /must be JSON/],
     ['a:=9223372036854775807', /more digits than are kept/],
-    ['__proto__.polluted=1', /not a field/],
-    ['a.constructor=1', /not a field/],
-  ])('refuse %s', (text, words) => {
+    ['__proto__.polluted=1', /field name is not allowed/],
+    ['a.constructor=1', /field name is not allowed/],
+  ])('reject %s', (text, words) => {
     expect(() => parseAssignments('--set', [text])).toThrow(words);
     expect(({} as Record<string, unknown>)['polluted']).toBeUndefined();
   });
 
-  it('refuse a field that is both a value and an object', () => {
-    expect(() => parseAssignments('--set', ['a=1', 'a.b=2'])).toThrow(/a has a value/);
+  it('reject a field that is both a value and an object', () => {
+    expect(() => parseAssignments('--set', ['a=1', 'a.b=2'])).toThrow(/a already has a value/);
   });
 });
 
@@ -41,13 +41,13 @@ describe('expectations', () => {
     expect(parseExpectation(texts)).toEqual(expected);
   });
 
-  it('want a number for a version', () => {
-    expect(() => parseExpectation(['version=new'])).toThrow(/not a number/);
+  it('require the version to be a number', () => {
+    expect(() => parseExpectation(['version=new'])).toThrow(/must be a whole number/);
   });
 });
 
-describe('the line that the dashboard shows', () => {
-  it('says the same in a shell', () => {
+describe('the metactl command that the dashboard shows', () => {
+  it('parses to the same request in a shell', () => {
     const data = {
       tenantId: "it's",
       node: 'a "b" $HOME `c` \\ *',
@@ -73,7 +73,7 @@ describe('the line that the dashboard shows', () => {
     expect(parseExpectation(words.slice(at + 1))).toEqual({ version: 7, owner: 'me' });
   });
 
-  it('names a record that must not be there', () => {
+  it('can require that a record is absent', () => {
     const said = { command: 'EvictTenant', namespace: 'prod', data: { tenantId: 'a' } };
     const line = 'metactl cmd EvictTenant -n prod --set tenantId=a --expect absent';
     expect(commandLine({ ...said, expect: { absent: true } })).toBe(line);

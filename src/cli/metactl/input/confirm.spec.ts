@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream';
 import { describe, expect, it } from '@jest/globals';
 import { confirm } from './confirm.js';
 
-/** Asks somebody who types this, at a terminal or not. */
+/** Asks for confirmation and supplies the given input, with or without a terminal. */
 function asked(typed: string, isTTY = true): Promise<void> {
   const stdin = Object.assign(new PassThrough(), { isTTY });
   stdin.end(typed);
@@ -10,15 +10,15 @@ function asked(typed: string, isTTY = true): Promise<void> {
   return confirm('Remove it?', terminal as unknown as Pick<NodeJS.Process, 'stdin' | 'stderr'>);
 }
 
-describe('a question before what cannot be undone', () => {
-  it.each(['y\n', 'Yes\n'])('takes %j for a yes', (typed) =>
+describe('the confirmation of an irreversible action', () => {
+  it.each(['y\n', 'Yes\n'])('treats %j as yes', (typed) =>
     expect(asked(typed)).resolves.toBeUndefined(),
   );
 
-  it.each(['\n', 'no\n', 'yesterday\n', ''])('takes %j for a no', (typed) =>
+  it.each(['\n', 'no\n', 'yesterday\n', ''])('treats %j as no', (typed) =>
     expect(asked(typed)).rejects.toThrow('nothing was changed'),
   );
 
-  it('is no question where nobody can answer', () =>
-    expect(asked('y\n', false)).rejects.toThrow('Remove it? Say so with --yes'));
+  it('fails without prompting if stdin is not a terminal', () =>
+    expect(asked('y\n', false)).rejects.toThrow('Remove it? Pass --yes to confirm'));
 });

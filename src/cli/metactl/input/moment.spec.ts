@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { momentOf } from './moment.js';
 
-describe('a moment', () => {
+describe('parsing a past time', () => {
   const now = Date.parse('2026-12-22T14:00:00.000Z');
   it.each([
     ['90s', '2026-12-22T13:58:30.000Z'],
@@ -10,7 +10,7 @@ describe('a moment', () => {
     ['2026-12-22T13:00:00+01:00', '2026-12-22T12:00:00.000Z'],
     ['2026-12-22T14:00:01Z', null],
     ['999999d', null],
-    ['2026-12-22T12:00:00', null], // Whose noon?
+    ['2026-12-22T12:00:00', null], // The time zone is missing.
     ['yesterday', null],
     ['2', null],
   ])('reads %s as %s', (said, expected) => {

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { instance, type KindDeclaration } from '@metad/kinds';
 import { typedFor } from './typed.js';
 
-describe('values that were written as text', () => {
-  it('become what the fields of their kind are', () => {
+describe('string values', () => {
+  it('are converted to the types of their fields', () => {
     const fields: KindDeclaration['fields'] = {
       size: { type: 'integer' },
       ratio: { type: 'number' },
@@ -23,7 +23,7 @@ describe('values that were written as text', () => {
     });
   });
 
-  it('stay as they are where they cannot be that', () => {
+  it('are left unchanged if they cannot be converted', () => {
     const written = { port: 'http', tags: ['a,b'], metadata: { a: '1' } };
     expect(typedFor(instance, written)).toEqual(written);
     expect(typedFor(instance, { port: '', tags: '' })).toEqual({ port: '', tags: [] });

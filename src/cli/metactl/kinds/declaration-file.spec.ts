@@ -25,7 +25,7 @@ fields:
 describe('a file of declarations', () => {
   const { found, faults } = readDeclarations(text);
 
-  it('holds as many as it says', () => {
+  it('yields every declaration in the file', () => {
     expect(faults).toEqual([]);
     expect(found.map(({ written }) => (written as { kind: string }).kind)).toEqual([
       'gpu-pool',
@@ -44,7 +44,7 @@ describe('a file of declarations', () => {
     ['fields.state.values.1', '11:9'],
     ['fields.state.initial.0', '10:9'],
     ['fields.state.moves.a.b.0', '13:28'],
-  ])('has %s at %s', (path, place) => expect(found[0]?.placeOf(path)).toBe(place));
+  ])('locates %s at %s', (path, place) => expect(found[0]?.placeOf(path)).toBe(place));
 
   it.each([
     ['about', '2:1'],
@@ -52,13 +52,13 @@ describe('a file of declarations', () => {
     ['fields.node.type', '4:1'],
     ['key.7', '3:1'],
     ['', '2:1'],
-  ])('has %s, which is missing, where it should stand: %s', (path, place) =>
+  ])('locates the missing field %s at its closest ancestor, %s', (path, place) =>
     expect(found[0]?.placeOf(path)).toBe(place),
   );
 
-  it('counts the lines of all', () => expect(found[1]?.placeOf('key.0')).toBe('18:10'));
+  it('counts lines across documents', () => expect(found[1]?.placeOf('key.0')).toBe('18:10'));
 
-  it('names what is no YAML', () => {
+  it('reports YAML syntax errors', () => {
     expect(readDeclarations('kind: a\nkey: [b\nfields: {}\n').faults[0]).toMatchObject({
       place: expect.stringMatching(/^[23]:/),
       reason: expect.stringMatching(/./),

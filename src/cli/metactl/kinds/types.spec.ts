@@ -30,7 +30,7 @@ describe('the JSON Schema of applied kinds', () => {
   const takes = (name: string, data: object): boolean =>
     z.fromJSONSchema({ ...definitions[name] }).safeParse(data).success;
 
-  it('names records, commands and queries', () => {
+  it('defines records, commands and queries', () => {
     expect(Object.keys(definitions)).toEqual([
       'GpuPool',
       'PutGpuPool',
@@ -55,7 +55,7 @@ describe('the JSON Schema of applied kinds', () => {
     ['ClaimGpuPool', { ...key, owner: 'me' }, true],
     ['ListGpuPools', { size: 8, label: 'zone=b' }, true],
     ['ListGpuPools', { spec: 8 }, false],
-  ])('tells of %s what the service would say', (name, data, isRight) => {
+  ])('validates %s as the server does', (name, data, isRight) => {
     expect(takes(name, data)).toBe(isRight);
   });
 });

@@ -15,7 +15,8 @@ import { encodeEntry, SystemMachine, type SystemCommand } from '@metad/state-mac
 import { systemClock } from '@metad/client';
 import { withIdentity } from './verify-identity.js';
 
-// The identity of a data directory against what its own copy of partition 0 has registered.
+// Tests the comparison of a data directory's identity with the one registered in its copy of
+// partition 0.
 
 const node = nodeName('n1');
 const conf = { voters: [node], votersOutgoing: [], learners: [], learnersNext: [] };
@@ -39,7 +40,7 @@ const entryOf = (command: SystemCommand, at: number): Entry => ({
 const open = (): Promise<NodeLog> =>
   openNodeLog({ directory, segmentBytes: 1 << 20, cluster: 'metad', node, clock: systemClock });
 
-/** The entries of a small cluster's beginning, of which so many are committed. */
+/** Writes the initial entries of a small cluster, of which the given number are committed. */
 async function begin(committed: number): Promise<Entry[]> {
   const about = { clusterId: 'metad', incarnation: 'c7f3' };
   const commands: SystemCommand[] = [
@@ -54,7 +55,7 @@ async function begin(committed: number): Promise<Entry[]> {
   return entries;
 }
 
-/** Takes a snapshot of all that and lets the log begin behind it. */
+/** Takes a snapshot of the entries and starts the log after it. */
 async function compacted(entries: readonly Entry[]): Promise<void> {
   const machine = new SystemMachine(() => undefined);
   for (const entry of entries) machine.apply(entry, undefined);
@@ -75,7 +76,7 @@ beforeEach(async () => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('the identity of a data directory', () => {
-  it('is sound when it is the one that is registered', async () => {
+  it('is sound if it matches the registered identity', async () => {
     await begin(1);
     expect(await verdict()).toMatchObject({
       sound: true,
@@ -87,7 +88,7 @@ describe('the identity of a data directory', () => {
     });
   });
 
-  it('can be put back by what is registered, when it is missing', async () => {
+  it('can be restored from the registered identity if it is missing', async () => {
     await begin(1);
     rmSync(join(directory, 'identity'));
     const found = await verdict();
@@ -99,19 +100,19 @@ describe('the identity of a data directory', () => {
     expect(await verdict()).toMatchObject({ sound: true, identity: 'sound' });
   });
 
-  it('is known from a snapshot too', async () => {
+  it('is also found in a snapshot', async () => {
     await compacted(await begin(1));
     rmSync(join(directory, 'identity'));
     expect(await verdict()).toMatchObject({ identity: 'missing', registered: identity });
   });
 
-  it('is not known from what may never be committed', async () => {
+  it('is not taken from uncommitted entries', async () => {
     await begin(0);
     put(`${'0'.repeat(24)}\n`);
     expect(await verdict()).toMatchObject({ identity: 'sound', registered: null });
   });
 
-  it('makes the start refuse when it is damaged, as the verdict says', async () => {
+  it('prevents a start if it is damaged, with the reported error', async () => {
     await begin(1);
     put('0123');
     const found = await verdict();
@@ -121,7 +122,7 @@ describe('the identity of a data directory', () => {
     expect(() => FileIdentity.read(directory)).toThrow(refusal);
   });
 
-  it('is another one than partition 0 has registered', async () => {
+  it('is reported if it differs from the one registered in partition 0', async () => {
     await begin(1);
     put(`${'0'.repeat(24)}\n`);
     const found = await verdict();
@@ -130,7 +131,7 @@ describe('the identity of a data directory', () => {
     expect(found.advice[0]).toMatch(identity);
   });
 
-  it('is compared with nothing while a node runs there', async () => {
+  it('is not compared while a node is using the directory', async () => {
     await begin(1);
     const log = await open();
     rmSync(join(directory, 'identity'));

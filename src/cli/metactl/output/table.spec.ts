@@ -23,7 +23,7 @@ describe('a table', () => {
     expect(lines.join()).toMatch(/…/);
   });
 
-  it('cuts what yields before anything else, and leaves out what holds nothing', () => {
+  it('truncates the marked columns first, and drops empty columns', () => {
     const reasons = field('reason');
     const narrow = [field('name'), reasons, yielding(field('labels'))];
     expect(renderTable(rows, narrow, 60).split('\n')[0]).toBe('NAME                REASON  LABELS');
@@ -34,20 +34,20 @@ describe('a table', () => {
     ]);
   });
 
-  it('never cuts an id, which is typed again', () => {
+  it('never truncates an id', () => {
     const id = 'acme-production/database-primary-00001';
     expect(
       renderTable([{ id, node: 'node-a-eu-west-1' }], [field('id'), field('node')], 40),
     ).toMatch(new RegExp(`^${id}  node-…$`, 'm'));
   });
 
-  it('lets no control character through to the terminal', () => {
+  it('does not pass control characters to the terminal', () => {
     expect(cellText('a\u001b[31mb\nc')).toBe('a [31mb c');
   });
 });
 
 describe('progress', () => {
-  it('tells rate and remaining time', () => {
+  it('shows the rate and the remaining time', () => {
     expect(paceText(0, 100, 1_000)).toBe('starting');
     expect(paceText(50, 100, 1_000)).toBe('50.0/s, 1 s left');
     expect(paceText(2_500, 10_000, 1_000)).toBe('2,500/s, 3 s left');

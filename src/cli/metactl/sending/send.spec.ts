@@ -8,7 +8,7 @@ import { send } from './send.js';
 const applied = { outcome: 'applied', version: 1 } as CommandReply;
 const request = { commandId: 'id', data: { a: 1 }, deadline: '2026-11-22T12:00:05Z' };
 
-/** Sends to a client that answers so; and what that client was asked. */
+/** Creates a client stub with the given reply, and records the calls that it receives. */
 function meeting(answer: Error | CommandReply) {
   const asked: unknown[] = [];
   const command = async (name: string, data: unknown, options: CommandOptions) => {
@@ -21,19 +21,19 @@ function meeting(answer: Error | CommandReply) {
 }
 
 describe('sending a command', () => {
-  it('hands a request on to the client library', async () => {
+  it('passes the request to the client library', async () => {
     const { send: sent, asked } = meeting(applied);
     expect(await sent()).toBe(applied);
     const options = { commandId: 'id', deadline: new Date(request.deadline), timeoutMs: 5_000 };
     expect(asked).toEqual([{ name: 'Assign', data: { a: 1 }, options }]);
   });
 
-  it('takes a refusal as the answer', async () => {
+  it('throws a rejection unchanged', async () => {
     const { send: sent } = meeting(new MetadError('VERSION_CONFLICT', 'is 7'));
     await expect(sent()).rejects.toMatchObject({ code: 'VERSION_CONFLICT' });
   });
 
-  it('names the id under which an unknown outcome can be asked for again', async () => {
+  it('names the command id for retrying after an unknown outcome', async () => {
     const { send: sent } = meeting(new MetadError('OUTCOME_UNKNOWN', 'lost'));
     await expect(sent()).rejects.toThrow(OutcomeUnknown);
     await expect(sent()).rejects.toThrow(/--command-id id/);
@@ -44,11 +44,11 @@ describe('sending a command', () => {
     ['the broker refuses', 'FORBIDDEN', { reason: 'forbidden' }, NotPermitted],
     ['a node says that nobody leads', 'NO_LEADER', { partition: 1 }, MetadError],
     ['a node says that it is forbidden', 'FORBIDDEN', {}, MetadError],
-  ] as const)('tells apart that %s', async (_what, code, details, kind) => {
+  ] as const)('throws the matching error if %s', async (_what, code, details, kind) => {
     await expect(meeting(new MetadError(code, 'no', details)).send()).rejects.toThrow(kind);
   });
 
-  it('sends nothing where a name would change the subject', async () => {
+  it('rejects a name that would change the subject, without sending', async () => {
     const { send: sent, asked } = meeting(applied);
     await expect(sent('As.sign')).rejects.toThrow(UsageError);
     expect(asked).toEqual([]);
@@ -56,7 +56,7 @@ describe('sending a command', () => {
 });
 
 describe('a command id', () => {
-  it('follows from a text when it must be the same again', () => {
+  it('is derived deterministically from a string', () => {
     const uuid = /^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/;
     expect(commandIdOf('a')).toMatch(uuid);
     expect(commandIdOf('a')).toBe(commandIdOf('a'));
