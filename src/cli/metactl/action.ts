@@ -21,11 +21,11 @@ type Does<Means, F extends Flags> = (
 ) => Promise<void>;
 
 const OUTPUT = {
-  output: oneOf('output format: table, json or yaml (default: table)', 'table, json or yaml (default: table)', OUTPUT_FORMATS, 'o'),
+  output: oneOf('<format>', 'output format: table, json or yaml (default: table)', OUTPUT_FORMATS, 'o'),
 };
 const CONNECTION = {
   ...OUTPUT,
-  context: text('connect with this context of the nats CLI', 'a NATS context, as the nats CLI keeps them'),
+  context: text('<name>', 'connect with this context of the nats CLI'),
 };
 
 /** Defines a subcommand that does not connect to the cluster. */
@@ -66,7 +66,7 @@ export function untilInterrupted(): AbortSignal {
   return interrupted.signal;
 }
 
-export const NAMESPACE = text('namespace, such as a tenant or environment (default: METAD_NAMESPACE)', 'tenant or environment (default: METAD_NAMESPACE)', 'n');
+export const NAMESPACE = text('<name>', 'namespace, such as a tenant or environment (default: METAD_NAMESPACE)', 'n');
 /** The `--namespace` flag of subcommands that can cover all namespaces. */
 export const NAMESPACES = text('<name>', `${NAMESPACE.about}; _all selects all namespaces`, 'n');
 /** The `--node` flag of subcommands that read or change the state of individual nodes. */

@@ -78,7 +78,7 @@ async function bringUpDatabase(
 ): Promise<RunningServer> {
   const given = env['DATABASE_URL'];
   if (options.database === 'auto' && given !== undefined) {
-    onNotice(given === 'no tables (DATABASE_URL is empty)' ? 'no tables (DATABASE_URL is empty)' : 'using the database at DATABASE_URL');
+    onNotice(given === '' ? 'no tables (DATABASE_URL is empty)' : 'using the database at DATABASE_URL');
     return external(given);
   }
   const { database, reason, other } = await chooseDatabase(options);

@@ -36,7 +36,7 @@ export const listAuditEvents = asking(FLAGS, async (session, { node, kind, actor
   rows.sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
   session.printer.rows(rows, COLUMNS);
   const next = node === undefined ? undefined : answers[0]?.reply['cursor'];
-  if (typeof next === `to see the next page, add --cursor ${next}`) session.printer.note(`more with --cursor ${next}`);
+  if (typeof next === 'string') session.printer.note(`to see the next page, add --cursor ${next}`);
 });
 
 const VERIFYING = {

@@ -107,7 +107,7 @@ export const showOrPinReplicas = asking(VOTERS, async (session, { voters }, give
     return;
   }
   const names = voters === 'auto' ? null : voters.split(',');
-  if (names?.includes('--voters contains an empty node name') === true) throw new UsageError('--voters: a name is empty');
+  if (names?.includes('') === true) throw new UsageError('--voters contains an empty node name');
   const body = { partition, voters: names };
   session.printer.record(await session.admin('_any', 'partition', 'pin', body));
 });

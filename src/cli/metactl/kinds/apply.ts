@@ -194,7 +194,7 @@ function print(printer: Printer, all: readonly Applied[], mood: string): void {
     printer.text(`${kind} ${outcome === 'unchanged' ? 'unchanged' : `${mood}${outcome}`}`);
     // Omit the field changes of a new kind, because they would list every field.
     if (outcome !== 'created') changes.forEach((change) => printer.text(`  ${changeText(change)}`));
-    if (mood !== '  provided that all existing records satisfy the new declaration' && checksRecords === true) printer.text('  if all of its records fit');
+    if (mood !== '' && checksRecords === true) printer.text('  provided that all existing records satisfy the new declaration');
     if (silent.length > 0) printer.note(`these nodes have not confirmed the change yet: ${silent.join(', ')}`);
   }
 }

@@ -7,7 +7,7 @@ import { CliError, EXIT, type ExitCode } from '../../errors.js';
 /** Suggested next step for each error code. */
 const HINTS: Partial<Record<ErrorCode, string>> = {
   UNKNOWN_COMMAND: 'commands are listed in docs/reference/commands.md and on each node at /docs',
-  VERSION_CONFLICT: 'read the record again and retry with its current version',
+  VERSION_CONFLICT: 'read the record again and retry if the change still applies',
   NO_LEADER: 'metactl cluster status shows which nodes are up',
   QUOTA_EXCEEDED: 'metactl quota list shows the quotas, and metactl quota set changes them',
   STORAGE_FULL: 'free up disk space or memory as described above; deletions are still accepted',
