@@ -26,7 +26,7 @@ export const systemRandom: Random = {
   below: (bound) => Math.floor(Math.random() * bound),
 };
 
-/** What all clients over one connection share, whatever their namespace or session. */
+/** The state shared by all clients on one connection, whatever their namespace or session. */
 export class ClientCore {
   readonly clock: Clock;
   readonly random: Random;
@@ -64,38 +64,38 @@ export class ClientCore {
     this.caller = this.newCaller(options);
   }
 
-  /** Loads the hash function that routing needs, and begins to follow the connection. */
+  /** Loads the hash function that routing needs, and starts tracking the connection's status. */
   static async start(connection: WireConnection, options: ClientOptions): Promise<ClientCore> {
     await loadHasher();
     const core = new ClientCore(connection, options);
-    void core.follower.follow(); // Ends with the connection.
+    void core.follower.follow(); // Runs until the connection closes.
     return core;
   }
 
-  /** An inbox for a watch of a namespace. */
+  /** Returns a new NATS inbox subject for a watch in the namespace. */
   newInbox(namespace: string): string {
     const { inboxPrefix = INBOX_PREFIX } = this.options;
     return `${inboxPrefixOf(inboxPrefix, namespace)}.${this.newInboxToken()}`;
   }
 
-  /** A subject token that nobody else on the broker will guess or use. */
+  /** Returns a random subject token that no other NATS client will guess or use. */
   private newInboxToken(): string {
     return `metad${randomBytes(12).toString('hex')}`;
   }
 
-  /** Calls `closing` when the client is closed; returns how to forget about it. */
+  /** Calls `closing` when the client is closed. Returns a function that removes the callback. */
   onClose(closing: () => void): () => void {
     this.closers.add(closing);
     return () => void this.closers.delete(closing);
   }
 
-  /** Calls `listener` after every reconnect; returns how to stop that. */
+  /** Calls `listener` after every reconnect. Returns a function that removes the listener. */
   onRestored(listener: () => void): () => void {
     this.restoredListeners.add(listener);
     return () => void this.restoredListeners.delete(listener);
   }
 
-  /** Ends what is under way; the connection is its owner's to close. */
+  /** Ends all pending calls and watches. Does not close the NATS connection. */
   close(): void {
     for (const closing of this.closers) closing();
     this.follower.stop();

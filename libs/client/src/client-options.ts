@@ -8,61 +8,68 @@ import type { InboxOptions } from './wire/reply-inboxes.js';
 export interface ClientOptions<
   Kind extends KindDeclaration = KindDeclaration,
 > extends InboxOptions {
-  /** The namespace that calls go to; `client.in(other)` is the same client in another one. */
+  /** The namespace for all calls. `client.in(other)` returns a client for another namespace. */
   readonly namespace: string;
   /**
-   * Declarations of applied kinds, as `kind.show` tells them: requests about their records go
-   * straight to the leader too, and are typed where the declaration is `as const`. Requests about
-   * kinds that are not given go through any node.
+   * Declarations of dynamic kinds, as returned by `kind.show`. Requests for these kinds are sent
+   * directly to the partition leader, and are typed if the declaration is `as const`. Requests for
+   * unlisted kinds are sent through any node.
    */
   readonly kinds?: readonly Kind[];
-  /** Default `metad.v1`. */
+  /** Prefix of the cluster's NATS subjects. Default `metad.v1`. */
   readonly subjectPrefix?: string;
-  /** `leader`: straight to the partition's leader where allowed. `any`: always through any node. */
+  /**
+   * `leader` sends requests directly to the partition leader if the broker permits it. `any` always
+   * sends them to an arbitrary node, which forwards them.
+   */
   readonly routing?: 'leader' | 'any';
-  /** Time for a call with all its retries, milliseconds; default 10,000. */
+  /** Timeout of a call including all its retries, in milliseconds. Default 10,000. */
   readonly timeoutMs?: number;
-  /** Time for one attempt, milliseconds; default 2,500. */
+  /** Timeout of a single attempt, in milliseconds. Default 2,500. */
   readonly attemptTimeoutMs?: number;
-  /** Waits between attempts; default 20 ms doubling to 1,000 ms, with full jitter. */
+  /** Delay between attempts. Default: 20 ms, doubling up to 1,000 ms, with full jitter. */
   readonly backoff?: BackoffOptions;
-  /** Calls under way; the next one fails with OVERLOADED. Default 16,384. */
+  /** Maximum number of calls in flight. Further calls fail with OVERLOADED. Default 16,384. */
   readonly pendingMax?: number;
-  /** Sent as `meta.actor` unless a command brings its own. */
+  /** The name sent as `meta.actor` with every command that does not set its own. */
   readonly actor?: string;
   /**
-   * Sends commands to the subject `….by.<user>.…`, where the broker lets this user alone publish:
-   * history then says who was proved to have sent them. They go through any node.
+   * The NATS user to send commands as. Commands are published to `….by.<user>.…`, where the broker
+   * lets only this user publish, so the history records an authenticated sender. These commands are
+   * sent through any node, not directly to the leader.
    */
   readonly user?: string;
-  /** Session reads also never go behind what this client has read. Default false. */
+  /** If true, session queries never return older data than this client has read. Default false. */
   readonly monotonicReads?: boolean;
   /** Called once at the end of every call. Must not throw. */
   readonly onCall?: (report: CallReport) => void;
-  /** Called before every new attempt of a call: why it is made, and when. Must not throw. */
+  /** Called before every retry with the error and the delay. Must not throw. */
   readonly onRetry?: (report: RetryReport) => void;
-  /** For tests: time and chance as inputs. */
+  /** Replaces the system clock, for tests. `random` likewise replaces the random source. */
   readonly clock?: Clock;
   readonly random?: Random;
 }
 
 export interface CommandOptions {
-  /** Default: a new UUID of version 7. Give one to repeat a command of an earlier process. */
+  /**
+   * Deduplication id of the command. Default: a new version 7 UUID. Set it to retry a command that
+   * an earlier process sent.
+   */
   readonly commandId?: string;
   readonly expect?: Expectation;
-  /** The command is refused when it would be applied after this, in log time. */
+  /** The command is rejected if its log timestamp would be later than this time. */
   readonly deadline?: Date;
   readonly meta?: CommandMeta;
   readonly dryRun?: boolean;
   readonly timeoutMs?: number;
-  /** Ends the call with the signal's reason; what was sent may still take effect. */
+  /** Aborts the call with the signal's reason. A command already sent may still take effect. */
   readonly signal?: AbortSignal;
 }
 
 export interface QueryOptions {
-  /** Default `linearizable`: nothing that was acknowledged anywhere is missing. */
+  /** Read consistency. The default, `linearizable`, reflects every acknowledged write. */
   readonly consistency?: Consistency;
-  /** Instead of the positions that this client carries by itself. */
+  /** The log position that the reply must reflect. Overrides the client's session position. */
   readonly position?: string;
   readonly maxLagMs?: number;
   readonly limit?: number;

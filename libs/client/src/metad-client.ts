@@ -20,9 +20,12 @@ const timeoutMsDefault = 10_000;
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Commands and queries for one namespace. Every command is safe to repeat and is repeated here
- * until it has an answer: all attempts carry the same `commandId`. Positions of writes are carried
- * into later `session` queries, so that a caller reads what it wrote on whichever node answers.
+ * The metad client: sends commands and queries, and opens watches, in one namespace.
+ *
+ * Invariants:
+ * - All attempts of a command carry the same `commandId`, so automatic retries are safe.
+ * - Later `session` queries carry the log positions of earlier writes, so a caller reads its own
+ *   writes on any node.
  */
 export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   private constructor(
@@ -32,7 +35,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     private readonly closeConnection: () => Promise<void>,
   ) {}
 
-  /** Opens a connection of its own, closed by `close()`. */
+  /** Creates a client with its own NATS connection, which `close()` closes. */
   static async connect<const K extends KindDeclaration = KindDeclaration>(
     options: ClientOptions<K> & OpenOptions,
   ): Promise<MetadClient<K>> {
@@ -42,7 +45,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     return new MetadClient(core, options.namespace, new SessionPositions(), close);
   }
 
-  /** Works over a connection that the caller owns and closes. */
+  /** Creates a client on an existing NATS connection, which the caller must close. */
   static async over<const K extends KindDeclaration = KindDeclaration>(
     connection: WireConnection,
     options: ClientOptions<K>,
@@ -51,17 +54,20 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     return new MetadClient(core, options.namespace, new SessionPositions(), async () => {});
   }
 
-  /** The same client, session included, in another namespace; `_all` reads across namespaces. */
+  /** Returns a client for another namespace, sharing this session. `_all` reads all namespaces. */
   in(namespace: string): MetadClient<K> {
     return new MetadClient(this.core, namespace, this.session, this.closeConnection);
   }
 
-  /** The same client with a session of its own: one per end user, say. */
+  /** Returns a client on the same connection with a separate session, for example per end user. */
   newSession(): MetadClient<K> {
     return new MetadClient(this.core, this.namespace, new SessionPositions(), this.closeConnection);
   }
 
-  /** Throws MetadError; only OUTCOME_UNKNOWN leaves open whether the command took effect. */
+  /**
+   * Sends a command. Throws a MetadError on failure; only after OUTCOME_UNKNOWN may the command
+   * have taken effect.
+   */
   async command<Name extends string>(
     name: Name,
     data: DataOf<Name, K>,
@@ -69,18 +75,20 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   ): Promise<CommandReply> {
     const reply = await this.core.caller.run(this.commandCall(name, data, options));
     const { position } = reply;
-    // A dry run wrote nothing that this session could fall behind.
+    // A dry run writes nothing, so it does not advance the session position.
     const wrote = options.dryRun !== true && typeof position === 'string' && position !== '';
     if (wrote) this.session.note(position);
     return reply as unknown as CommandReply;
   }
 
-  /** All or nothing. The commands' records lie in one partition, else CROSS_PARTITION. */
+  /**
+   * Applies commands atomically. Fails with CROSS_PARTITION unless all records share a partition.
+   */
   batch(commands: readonly BatchEntry[], options: CommandOptions = {}): Promise<CommandReply> {
     return this.command('Batch', { commands }, options);
   }
 
-  /** Throws MetadError. */
+  /** Runs a query. Throws a MetadError on failure. */
   async query<Name extends string>(
     name: Name,
     params: ParamsOf<Name, K>,
@@ -92,8 +100,9 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       if (this.core.options.monotonicReads === true) this.session.note(reply.position);
       return reply as AnswerOf<Name, K>;
     } catch (error) {
-      // What this session's positions belong to is gone. The caller learns it once; of a position
-      // that it gave itself it says nothing about the session's.
+      // The cluster's incarnation changed, so the session's positions are invalid. Drop them, so
+      // that the caller sees this error only once. An error about an explicit `position` option
+      // says nothing about the session.
       if (isOfHistory(error) && options.position === undefined) {
         this.session.forget(error.details['incarnation']);
       }
@@ -101,7 +110,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     }
   }
 
-  /** As `query`, for look-ups: null where there is no such record. */
+  /** Runs a lookup like `query`, but returns null if the record does not exist. */
   async find<Name extends string>(
     name: Name,
     params: ParamsOf<Name, K>,
@@ -115,7 +124,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     }
   }
 
-  /** All items of a list query, page by page as they are asked for. */
+  /** Iterates over all items of a list query, fetching pages on demand. */
   async *each<Name extends string>(
     name: Name,
     params: ParamsOf<Name, K>,
@@ -132,14 +141,15 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     } while (cursor !== undefined);
   }
 
-  /** Committed events of this namespace, and records if asked for, as an endless sequence. */
+  /** Opens an endless stream of this namespace's committed events, optionally after a snapshot. */
   watch(filter: WatchFilter = {}, options: WatchOptions = {}): Watch {
     return new Watch(watchPorts(this.core, this.namespace), filter, options);
   }
 
   /**
-   * A watched copy of one kind, usable while the cluster is away. Await `ready()` before relying
-   * on what is not in it.
+   * Returns a local cache of one kind's records, which a watch keeps current and which stays
+   * readable while the cluster is unreachable. Await `ready()` before concluding that a record does
+   * not exist.
    */
   cache<Name extends keyof KindRecords>(
     kind: Name,
@@ -150,12 +160,14 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     return new RecordCache(this.namespace, watch, filter, options);
   }
 
-  /** What this client's session must not fall behind; undefined before its first write. */
+  /**
+   * Returns the log position that session queries must reflect. Undefined before the first write.
+   */
   position(): string | undefined {
     return this.session.position();
   }
 
-  /** Takes up a position that was handed over, say by the service that made the write. */
+  /** Adds a position from another client to this session, so that its writes are visible here. */
   continueFrom(position: string): void {
     this.session.continueFrom(position);
   }
@@ -164,7 +176,10 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     return this.core.statistics();
   }
 
-  /** Ends what is under way (its outcome is unknown) and the connection, if it is this client's. */
+  /**
+   * Ends pending calls, whose outcome is then unknown, and closes the connection if the client owns
+   * it.
+   */
   async close(): Promise<void> {
     this.core.close();
     await this.closeConnection();
@@ -224,7 +239,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       name,
       payload: JSON.stringify(body),
       subject: core.subjects.query(namespace, name),
-      // Only a linearizable look-up gains from asking the leader; the others spread over all nodes.
+      // Only linearizable lookups benefit from the leader. Other queries are spread over all nodes.
       point: consistency === undefined || consistency === 'linearizable' ? point : null,
       timeoutMs: options.timeoutMs ?? core.options.timeoutMs ?? timeoutMsDefault,
       signal: options.signal,

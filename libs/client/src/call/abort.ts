@@ -1,4 +1,4 @@
-/** The signal's reason as an Error, which is what gets thrown. */
+/** Returns the abort signal's reason as an Error that can be thrown. */
 export function abortReason(signal: AbortSignal): Error {
   const reason: unknown = signal.reason;
   return reason instanceof Error ? reason : new Error('the call was aborted', { cause: reason });

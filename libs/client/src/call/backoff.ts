@@ -6,9 +6,9 @@ export interface BackoffOptions {
 }
 
 /**
- * How long to wait before attempt number `attempt` (1 is the first retry): exponential with full
- * jitter, so that clients that failed together do not return together; on top of what the server
- * asked for.
+ * Returns the delay before retry number `attempt` (1 is the first retry). The delay is the
+ * `retryAfterMs` that the server asked for, plus exponential backoff with full jitter, so that
+ * clients that failed together do not retry together.
  */
 export function backoffMs(
   options: BackoffOptions,

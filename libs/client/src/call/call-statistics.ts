@@ -1,31 +1,31 @@
 import type { ErrorCode, MetadError } from '@metad/contract';
 
-/** What became of one call. */
+/** The result and timing of one finished command or query, passed to `onCall`. */
 export interface CallReport {
   readonly kind: 'command' | 'query';
   readonly namespace: string;
   readonly name: string;
-  /** The partition whose leader answered; null when any node did. */
+  /** The partition whose leader was called directly, or null if the call was sent to any node. */
   readonly partition: number | null;
   readonly attempts: number;
   readonly durationMs: number;
-  /** `ABORTED`: the caller's signal ended it. */
+  /** `ok`, an error code, or `ABORTED` if the caller's abort signal ended the call. */
   readonly result: 'ok' | 'ABORTED' | ErrorCode;
 }
 
-/** An attempt that failed and is followed by another one. */
+/** Describes a failed attempt that is about to be retried, passed to `onRetry`. */
 export interface RetryReport {
   readonly kind: 'command' | 'query';
   readonly namespace: string;
   readonly name: string;
-  /** How many attempts there were so far. */
+  /** Number of attempts made so far. */
   readonly attempts: number;
-  /** Until the next one, milliseconds. */
+  /** Delay before the next attempt, in milliseconds. */
   readonly waitMs: number;
   readonly error: MetadError;
 }
 
-/** Counters since the client was made. */
+/** Counters of calls, retries and failures since the client was created. */
 export interface ClientStatistics {
   readonly calls: number;
   readonly failed: number;
@@ -34,6 +34,6 @@ export interface ClientStatistics {
   readonly noResponders: number;
   readonly disconnects: number;
   readonly mapRefreshes: number;
-  /** Requests under way, or waiting for the link. */
+  /** Number of requests that are in flight or waiting for the NATS connection. */
   readonly pending: number;
 }

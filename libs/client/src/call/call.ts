@@ -1,23 +1,25 @@
 import { ERROR_CODES, MetadError, type Point } from '@metad/contract';
 import type { RequestOutcome } from '../wire/requester.js';
 
-/** One command or query, ready to be sent as often as it takes: every attempt has these bytes. */
+/** A serialized command or query. Every attempt sends the same payload. */
 export interface Call {
   readonly kind: 'command' | 'query';
   readonly namespace: string;
   readonly name: string;
   readonly payload: string;
-  /** Where any node takes it. */
+  /** The NATS subject on which any node accepts this call. */
   readonly subject: string;
-  /** Null: not a matter of one partition, or not of its leader. */
+  /**
+   * The hash point that selects the partition leader to call. Null if any node should be called.
+   */
   readonly point: Point | null;
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /** True of a refusal, final by its code, that only a node that lags would give. */
+  /** Returns true if a normally final error came from a lagging node and is worth a retry. */
   readonly isOfLaggard?: (error: MetadError) => boolean;
 }
 
-/** The error that an outcome without an answer amounts to. `failure`: to connect. */
+/** Returns the error for a request that got no reply. `failure` is the last connection error. */
 export function unansweredError(
   kind: Call['kind'],
   subject: string,
@@ -48,8 +50,8 @@ export function unansweredError(
 }
 
 /**
- * Refusals that are decided at the door, without looking whether the command is already in the
- * log: they say nothing about an earlier attempt.
+ * Error codes that a node returns before it checks whether the command is already in the log. These
+ * errors do not reveal whether an earlier attempt took effect.
  */
 const DOOR_CODES: ReadonlySet<MetadError['code']> = new Set<MetadError['code']>([
   'UNAUTHENTICATED',
@@ -57,17 +59,17 @@ const DOOR_CODES: ReadonlySet<MetadError['code']> = new Set<MetadError['code']>(
   'DEADLINE_EXCEEDED',
   'QUOTA_EXCEEDED',
   'TOO_LARGE',
-  'NO_LEADER', // Final only where the connection is closed.
+  'NO_LEADER', // NO_LEADER is final only if the connection is closed.
 ]);
 
-/** Whether a refusal also tells that no earlier attempt at the same command has taken effect. */
+/** Returns true if the error proves that no earlier attempt of the command took effect either. */
 export const isAboutCommand = ({ code }: MetadError): boolean =>
   !ERROR_CODES[code].retryable && !DOOR_CODES.has(code);
 
 /**
- * What the caller may conclude at the end. Once an attempt may have been received, only an answer
- * about the command itself is definite: "no leader" is true of the last attempt and says nothing
- * about the first.
+ * Returns the error to throw after the last attempt. If an earlier attempt may have been received,
+ * the result is OUTCOME_UNKNOWN unless the command itself was rejected. An error such as NO_LEADER
+ * applies only to the last attempt.
  */
 export function concludingError(
   last: MetadError,

@@ -10,7 +10,7 @@ import { backoffMs, type BackoffOptions } from './backoff.js';
 import { concludingError, unansweredError, type Call } from './call.js';
 import type { CallReport, RetryReport } from './call-statistics.js';
 
-/** What a caller works with; made once per client. */
+/** The dependencies of a `Caller`, created once per client. */
 export interface CallerParts {
   readonly requester: NatsRequester;
   readonly connection: ConnectionFollower;
@@ -27,16 +27,16 @@ export interface CallerOptions {
   readonly onRetry: ((report: RetryReport) => void) | null;
 }
 
-/** How far one call has come. */
+/** The retry state of one call. */
 interface Progress {
   readonly startedAt: number;
   readonly dueAt: number;
   attempts: number;
-  /** The leader asked by the last attempt; null when it went to any node. */
+  /** The partition whose leader the last attempt called, or null if it was sent to any node. */
   partition: PartitionId | null;
-  /** An attempt may have been received without our learning what became of it. */
+  /** True if the server may have received an attempt whose outcome is unknown. */
   inDoubt: boolean;
-  /** The last attempt failed at the leader's door: the next one goes through any node. */
+  /** True if calling the leader directly failed, so that the next attempt is sent to any node. */
   avoidsLeader: boolean;
 }
 
@@ -44,11 +44,11 @@ const DISCONNECTED: RequestOutcome = { kind: 'noResponders', reason: 'disconnect
 const CLOSED: RequestOutcome = { kind: 'noResponders', reason: 'closed' };
 const FULL: RequestOutcome = { kind: 'noResponders', reason: 'full' };
 
-/** A leader that is away, or that no longer is one: another way in may work at once. */
+/** Error codes for an unreachable or former leader. A retry through any node may work at once. */
 const LEADER_AWAY: ReadonlySet<string> = new Set(['NO_LEADER', 'NOT_LEADER', 'PARTITION_MOVED']);
 
 /**
- * Sends a call until it has an answer, a definite refusal, or no time left. All attempts carry the
+ * Retries a call until it succeeds, is definitely rejected or times out. All attempts carry the
  * same bytes, so the server sees one command however often it is sent.
  */
 export class Caller {
@@ -63,7 +63,7 @@ export class Caller {
     private readonly options: CallerOptions,
   ) {}
 
-  /** Throws MetadError, or the signal's reason. */
+  /** Sends the call with retries. Throws a MetadError, or the abort signal's reason. */
   async run(call: Call): Promise<ReplyValue> {
     const startedAt = this.parts.clock.monotonic();
     const progress: Progress = {
@@ -115,9 +115,10 @@ export class Caller {
   }
 
   /**
-   * In a message with others there was no room for all of the answer to a command. Repeated alone,
-   * the command is told all of its first outcome. Where that fails, what is known is the answer. A
-   * refusal is not asked for again: one that never came to the log might be done the second time.
+   * Fetches the full reply to a command whose reply was shortened to fit into a batched message.
+   * Resending the command alone returns its original outcome in full. If that fails, the shortened
+   * reply is returned. Rejected commands are never resent this way, because one that never reached
+   * the log might be executed the second time.
    */
   private async inFull(call: Call, progress: Progress, cut: ReplyValue): Promise<ReplyValue> {
     progress.avoidsLeader = true;
@@ -172,7 +173,7 @@ export class Caller {
     return unansweredError(call.kind, call.subject, outcome, this.parts.connection.failure);
   }
 
-  /** Null: another attempt would only get the same answer. */
+  /** Returns the delay before the next attempt, or null if a retry would get the same error. */
   private waitBeforeRetry(
     call: Call,
     error: MetadError,
@@ -182,7 +183,7 @@ export class Caller {
     const wasLeader = progress.partition !== null;
     if (error.code === 'PARTITION_MOVED') void this.parts.routes.refresh();
     const { reason, limit } = error.details;
-    // A look-up whose answer had no room beside others in one message is made again alone.
+    // A lookup whose reply did not fit into a batched message is retried alone.
     const isCrowded = limit === 'listReplyBytesMax';
     const away = LEADER_AWAY.has(error.code) || reason === 'forbidden' || isCrowded;
     progress.avoidsLeader = wasLeader && away;
@@ -210,7 +211,10 @@ export class Caller {
   }
 }
 
-/** What is remembered in brief only is said of a duplicate, and asking again would not help. */
+/**
+ * Returns true if the reply was shortened to fit into a batched message. A brief reply to a
+ * duplicate does not count: the server has stored no more than that, so a retry would not help.
+ */
 const isCut = (reply: ReplyValue): boolean =>
   reply['brief'] === true && reply['outcome'] !== 'duplicate';
 

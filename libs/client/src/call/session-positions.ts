@@ -4,23 +4,27 @@ const leftIncarnationsMax = 8;
 const partitionsMax = 4_096;
 
 /**
- * How far this client has written (and, if asked, read), by partition: what a `session` query must
- * not fall behind. All positions are of one incarnation; the first reply of another replaces them,
- * and late answers from an incarnation that was left are ignored.
+ * Tracks the highest log index per partition that this client has written (and, with
+ * `monotonicReads`, read). A `session` query must reflect at least these positions. All positions
+ * belong to one cluster incarnation. The first reply from another incarnation replaces them, and
+ * late replies from a replaced incarnation are ignored.
  *
- * Nothing in an incarnation tells which of two is the newer. Assumed is that a reply of one that
- * this session has not met is of a newer history than all it has. A node that lags behind a restore
- * can break that: then the newer history counts as left, until the cluster, asked with a position
- * of the older one, names the newer as its own for as long as the query lasts. That is believed.
+ * Incarnation ids are not ordered, so an incarnation that this session has not seen before is
+ * assumed to be the newest. A node that lags behind a restore can break this assumption, and the
+ * newer incarnation is then wrongly marked as replaced. The mark is removed when a query keeps
+ * failing with that incarnation's id until the query times out.
  */
 export class SessionPositions {
   private incarnation = '';
   private readonly indexes = new Map<number, number>();
   private readonly left: string[] = [];
-  /** The joined text, made when first asked for after a change. */
+  /** Cached result of `position()`. Null after a change, until the next call. */
   private joined: string | null = null;
 
-  /** Takes a reply's position. Beyond 4,096 partitions the one noted longest ago is forgotten. */
+  /**
+   * Records the position of a reply. Beyond 4,096 partitions, the least recently updated partition
+   * is dropped.
+   */
   note(position: string): void {
     const { incarnation, indexes } = parsePosition(position);
     if (this.hasLeft(incarnation)) return;
@@ -29,8 +33,9 @@ export class SessionPositions {
   }
 
   /**
-   * Takes up a position that is no reply's: one of another incarnation replaces what is here, but
-   * may be old itself, so that the incarnation before is not left by it.
+   * Adopts a position that the application supplied. A position of another incarnation replaces the
+   * stored positions. That position may itself be outdated, so the previous incarnation is not
+   * marked as replaced.
    */
   continueFrom(position: string): void {
     const { incarnation, indexes } = parsePosition(position);
@@ -39,21 +44,22 @@ export class SessionPositions {
     this.raise(indexes);
   }
 
-  /** True of an incarnation that a newer one has replaced here: a node that names it lags. */
+  /**
+   * Returns true if a newer incarnation has replaced this one. A node that reports it is lagging.
+   */
   hasLeft(incarnation: unknown): boolean {
     return this.left.includes(incarnation as string);
   }
 
-  /** The position to ask with; undefined when nothing was written. */
+  /** Returns the position to send with a session query, or undefined if nothing was written. */
   position(): string | undefined {
     this.joined ??= formatPositions(this.incarnation, this.indexes);
     return this.joined === '' ? undefined : this.joined;
   }
 
   /**
-   * The cluster says that its history is `incarnation`: what is noted here of another one means
-   * nothing there. Which of the two is the newer shows with the next reply, so none is left by
-   * this.
+   * Drops the stored positions if the cluster reports a different `incarnation`, in which they are
+   * meaningless. Neither incarnation is marked as replaced; the next reply shows which is newer.
    */
   forget(incarnation: unknown): void {
     if (incarnation === this.incarnation) return;
@@ -62,7 +68,7 @@ export class SessionPositions {
     this.begin(this.incarnation);
   }
 
-  /** The incarnation that a reply replaces counts as left. */
+  /** Switches to a new incarnation and marks the previous one as replaced. */
   private enter(incarnation: string): void {
     if (this.incarnation !== '') this.left.push(this.incarnation);
     if (this.left.length > leftIncarnationsMax) this.left.shift();
@@ -78,7 +84,7 @@ export class SessionPositions {
   private raise(indexes: Position['indexes']): void {
     for (const [partition, index] of indexes) {
       if (index <= (this.indexes.get(partition) ?? -1)) continue;
-      this.indexes.delete(partition); // So that the map stays ordered by the last change.
+      this.indexes.delete(partition); // Keeps the map ordered by last update.
       this.indexes.set(partition, index);
       this.joined = null;
       if (this.indexes.size > partitionsMax) this.forgetOldest();

@@ -9,12 +9,12 @@ const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(
 const hex = (byte: number | undefined): string => HEX[(byte ?? 0) & 0xff] as string;
 
 /**
- * A UUID of version 7 (RFC 9562): 48 bits of milliseconds, 74 random bits. Ids made later sort
- * later from one millisecond to the next, which keeps histories and indexes in order of time.
+ * Returns a version 7 UUID (RFC 9562): 48 bits of milliseconds and 74 random bits. Ids from later
+ * milliseconds sort later, which keeps histories and indexes in time order.
  */
 export function uuidV7(nowMs: number): string {
   if (used === poolIds) {
-    randomFillSync(pool); // One system call for many ids.
+    randomFillSync(pool); // One system call fills many ids.
     used = 0;
   }
   const at = used * randomBytesEach;

@@ -2,25 +2,25 @@ import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 
 /**
- * Keeps how far an application has handled events. A position is an opaque text; a subscription is
- * known by its name.
+ * Stores the position up to which an application has handled events, per subscription name. A
+ * position is an opaque string.
  */
 export interface CheckpointStore {
-  /** What was saved last; null where nothing was. */
+  /** Returns the subscription's last saved position, or null if there is none. */
   load(name: string): Promise<string | null>;
   /**
-   * Saves `position` in place of `before`, which was loaded or saved last. False, and nothing is
-   * changed, where another instance has saved since.
+   * Saves `position` if the stored position is still `before` (compare-and-set). Returns false and
+   * changes nothing if another instance has saved in the meantime.
    */
   save(name: string, position: string, before: string | null): Promise<boolean>;
   /**
-   * Runs handlers and the `save` after them so that all of it takes effect or nothing. `load` then
-   * keeps other instances waiting until `work` is done.
+   * Runs the event handlers and the following `save` atomically. Inside the transaction, `load`
+   * blocks other instances until `work` is done.
    */
   transaction?(work: () => Promise<void>): Promise<void>;
 }
 
-/** For tests: forgets with the process. */
+/** An in-memory checkpoint store for tests. Checkpoints are lost when the process exits. */
 export class MemoryCheckpointStore implements CheckpointStore {
   private readonly positions = new Map<string, string>();
 
@@ -35,7 +35,9 @@ export class MemoryCheckpointStore implements CheckpointStore {
   }
 }
 
-/** A file for each name, replaced as a whole. For an application that runs once. */
+/**
+ * Stores each checkpoint in its own file, replaced atomically. For single-instance applications.
+ */
 export class FileCheckpointStore implements CheckpointStore {
   constructor(private readonly folder: string) {}
 

@@ -16,15 +16,15 @@ import type { GivenQueryName } from '../kinds/given.js';
 import type { ChangeMessage } from '../watch/watch-types.js';
 
 interface Elsewhere {
-  /** Another namespace than the client's. */
+  /** Overrides the client's namespace. */
   readonly namespace?: string;
 }
 export type SentCommandOptions = CommandOptions & Elsewhere;
 export type SentQueryOptions = QueryOptions & Elsewhere;
 
 /**
- * How `execute` of `@nestjs/cqrs` knows the type of a result. Version 10 has no such classes: there
- * the caller names the type.
+ * Carries the result type that `execute` of `@nestjs/cqrs` infers from its `Command` and `Query`
+ * classes. Version 10 lacks those classes, so there the caller must name the result type.
  */
 type Yielding<Base extends 'Command' | 'Query', Result> = typeof Cqrs extends {
   readonly [Name in Base]: abstract new () => infer Carrier;
@@ -48,19 +48,19 @@ export type QueryClass<
 > = SentClass<ParamsOf<Name, K>, SentQueryOptions, Yielding<'Query', AnswerOf<Name, K>>>;
 
 export interface EventClass<Name extends string, K extends KindDeclaration = KindDeclaration> {
-  /** By which handlers of committed events are found. */
+  /** The event name, used to find the handlers of a committed event. */
   readonly happens: string;
   new (
     data: EventDataOf<Name, K>,
     change: ChangeMessage,
   ): {
     readonly data: EventDataOf<Name, K>;
-    /** The event with all that is known of it: the record, its position, who did it. */
+    /** The full change message, including the record, the log position and the actor. */
     readonly change: ChangeMessage;
   };
 }
 
-/** Something to send, as a class of this name. */
+/** Creates a command or query class with the given name. */
 function sentAs(name: string): unknown {
   const named = {
     [name]: class {
@@ -96,21 +96,21 @@ export const eventNamed = <Name extends keyof Events>(name: Name) =>
 const classes = (names: readonly string[], make: (name: string) => unknown): object =>
   Object.fromEntries(names.map((name) => [name, make(name)]));
 
-/** The commands of a declared kind as classes, always the same ones. */
+/** Returns a class for each command of a kind. Repeated calls return the same classes. */
 export const commandsOf = madeOnce((kind: KindDeclaration) =>
   classes(Object.keys(kind.commands), sentAs),
 ) as <const K extends KindDeclaration>(
   kind: K,
 ) => { readonly [Name in keyof CommandsOf<K> & string]: CommandClass<Name, K> };
 
-/** The same for what it can be asked. */
+/** Returns a class for each query of a kind. Repeated calls return the same classes. */
 export const queriesOf = madeOnce((kind: KindDeclaration) =>
   classes([...Object.values(queryNames(kind)), ...(kind.lookUps ?? [])], sentAs),
 ) as <const K extends KindDeclaration>(
   kind: K,
 ) => { readonly [Name in GivenQueryName<K>]: QueryClass<Name, K> };
 
-/** The same for what happens to its records. */
+/** Returns a class for each event of a kind. Repeated calls return the same classes. */
 export const eventsOf = madeOnce((kind: KindDeclaration) =>
   classes(Object.keys(kind.events), happened),
 ) as <const K extends KindDeclaration>(

@@ -1,6 +1,6 @@
 import { commandNamed } from './classes.js';
 
-// Every command of the catalog has a class: the test beside this file names those that lack one.
+// Every built-in command has a class here. cqrs.module.spec.ts fails if one is missing.
 
 export class PlaceTenant extends commandNamed('PlaceTenant') {}
 export class EvictTenant extends commandNamed('EvictTenant') {}

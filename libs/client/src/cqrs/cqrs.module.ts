@@ -17,7 +17,7 @@ interface Sent {
   readonly options: SentCommandOptions & SentQueryOptions;
 }
 
-/** `@nestjs/cqrs` wants a handler of its own for each class. */
+/** Creates handler classes, because `@nestjs/cqrs` needs one per command or query class. */
 const handlerBy =
   (way: 'command' | 'query', handles: (type: Type) => ClassDecorator) =>
   (name: string, type: Type): Type => {
@@ -42,13 +42,14 @@ const each = (classes: object, make: (name: string, type: Type) => Type): Type[]
   Object.entries(classes).map(([name, type]) => make(name, type as Type));
 
 export interface MetadataCqrsOptions {
-  /** Declared kinds whose commands and queries go the same way: `commandsOf(kind)`. */
+  /** Additional kinds whose `commandsOf(kind)` and `queriesOf(kind)` classes get handlers. */
   readonly kinds?: readonly KindDeclaration[];
 }
 
 /**
- * Lets `CommandBus` and `QueryBus` of `@nestjs/cqrs` reach the cluster, through the client that
- * `MetadataClientModule` made. The application imports `CqrsModule` as it always does.
+ * Registers handlers that send commands and queries from the `CommandBus` and `QueryBus` of
+ * `@nestjs/cqrs` to the cluster, using the client from `MetadataClientModule`. The application
+ * still imports `CqrsModule` itself.
  */
 @Module({})
 export class MetadataCqrsModule {

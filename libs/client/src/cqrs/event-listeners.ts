@@ -3,20 +3,20 @@ import { ContextIdFactory, type DiscoveryService, type ModuleRef } from '@nestjs
 import type { RecordBody } from '@metad/contract';
 import type { ChangeMessage, RestartMessage, SnapshotMessage } from '../watch/watch-types.js';
 
-/** Where `@EventsHandler` of `@nestjs/cqrs` keeps its classes; the package does not export it. */
+/** The metadata key under which `@EventsHandler` stores event classes. Nest does not export it. */
 const EVENTS_HANDLER_METADATA = '__eventsHandler__';
 
 /**
- * Events may have been missed: the checkpoint is older than the history that is kept, or the
- * cluster was restored. What was built from events is to be dropped; a `RecordFound` follows for
- * every record that there is.
+ * Signals that events may have been missed, because the checkpoint is older than the retained
+ * history or the cluster was restored. The application must discard state built from events. A
+ * `RecordFound` follows for every existing record.
  */
 export class HistoryLost {
   static readonly happens = 'restart';
   constructor(readonly reason: string) {}
 }
 
-/** A record as it is, where events do not tell how it came about. */
+/** Delivers the current state of one record, from a snapshot instead of from its events. */
 export class RecordFound {
   static readonly happens = 'snapshot';
   constructor(readonly record: RecordBody) {}
@@ -30,12 +30,12 @@ interface Handler {
   handle(event: object): unknown;
 }
 
-/** One handler of the application, for one class of event. */
+/** Calls one of the application's event handlers for one event class. */
 export interface EventListener {
   take(occurrence: Occurrence): Promise<void>;
 }
 
-/** What the application's `@EventsHandler` classes listen to, by the name of the event. */
+/** Finds the application's `@EventsHandler` providers and groups them by event name. */
 export function listenersIn(
   discovery: DiscoveryService,
   moduleRef: ModuleRef,
@@ -51,7 +51,7 @@ export function listenersIn(
         ? instance
         : moduleRef.resolve(type as never, ContextIdFactory.create(), { strict: false });
     for (const event of heard as readonly HeardClass[]) {
-      if (typeof event.happens !== 'string') continue; // The application's own.
+      if (typeof event.happens !== 'string') continue; // Not a metad event.
       const take = async (occurrence: Occurrence): Promise<void> => {
         await (await handler())?.handle(new event(...partsOf(occurrence)));
       };

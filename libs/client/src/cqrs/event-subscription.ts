@@ -8,22 +8,24 @@ import type { CheckpointStore } from './checkpoint-store.js';
 import type { EventListener, Occurrence } from './event-listeners.js';
 
 export interface EventSubscriptionOptions {
-  /** What the checkpoint is saved under. */
+  /** The name under which the subscription's checkpoint is saved. */
   readonly name: string;
   readonly checkpoints: CheckpointStore;
   /**
-   * Where the first start begins: with what happens from then on (`now`, the default), or with a
-   * `RecordFound` for each record that there is (`snapshot`).
+   * Where a subscription without a checkpoint starts: `now` (the default) delivers only new events,
+   * and `snapshot` first delivers a `RecordFound` for each existing record.
    */
   readonly from?: 'now' | 'snapshot';
-  /** Another namespace than the client's. */
+  /** Overrides the client's namespace. */
   readonly namespace?: string;
-  /** Waits before a handler is tried again; default 100 ms doubling to 10 s, with full jitter. */
+  /**
+   * Delay before a failed handler is retried. Default: 100 ms, doubling up to 10 s, with jitter.
+   */
   readonly backoff?: BackoffOptions;
 }
 
 export interface SubscriptionPorts {
-  /** Committed events from a position on, with progress. */
+  /** Streams committed events and progress messages, starting at the position `from`. */
   watch(from: string, signal: AbortSignal): AsyncIterable<WatchMessage>;
   readonly listeners: ReadonlyMap<string, readonly EventListener[]>;
   readonly logger: Pick<LoggerService, 'warn' | 'error'>;
@@ -31,20 +33,20 @@ export interface SubscriptionPorts {
 
 const backoffDefault = { baseMs: 100, capMs: 10_000 };
 
-/** Another instance has handled what comes next. */
+/** Thrown when another instance of the application has advanced the shared checkpoint. */
 class CheckpointMoved extends Error {}
 
 /**
- * Hands committed events to handlers, one after the other, and saves the position after them. A
- * handler that fails holds up what follows and is tried again until it succeeds.
+ * Delivers committed events to handlers in order, and saves the position after each log entry. A
+ * failing handler blocks later events and is retried until it succeeds.
  *
- *     load position → watch from there → handlers of an entry's events → save → next entry
+ *     load position → watch from there → run the handlers of an entry's events → save → next entry
  */
 export class EventSubscription {
   private readonly ending = new AbortController();
   private running: Promise<void> = Promise.resolve();
   private saved: string | null = null;
-  /** In a row, since a position was saved. */
+  /** Number of consecutive failures since a position was last saved. */
   private failures = 0;
 
   constructor(
@@ -56,7 +58,10 @@ export class EventSubscription {
     this.running = this.run();
   }
 
-  /** Resolves when the handlers that run have ended and their position is saved. */
+  /**
+   * Stops the subscription. Resolves when running handlers have finished and their position is
+   * saved.
+   */
   async stop(): Promise<void> {
     this.ending.abort();
     await this.running;
@@ -74,7 +79,7 @@ export class EventSubscription {
       } catch (error) {
         if (this.isEnding) return;
         if (error instanceof CheckpointMoved) await this.wait(backoff.capMs);
-        else await this.retryLater(`events of ${name} cannot be followed`, error);
+        else await this.retryLater(`failed to read events for subscription ${name}`, error);
       }
     }
   }
@@ -96,7 +101,8 @@ export class EventSubscription {
       } else if (message.event === 'restart' || message.event === 'snapshot') {
         if (message.event === 'restart') cursor.forget();
         entry = [];
-        isSnapshot = true; // A position within it would stand for records that have not come yet.
+        // No position is saved during a snapshot, because it would cover records not yet received.
+        isSnapshot = true;
         await this.deliver([message], null);
       } else {
         if (message.event === 'snapshot-end') isSnapshot = false;
@@ -106,7 +112,10 @@ export class EventSubscription {
     }
   }
 
-  /** Without handlers, the position is saved with the next progress. */
+  /**
+   * Runs the handlers and saves the position. If the events have no handlers, the position is saved
+   * with the next progress message instead.
+   */
   private async deliver(occurrences: readonly Occurrence[], position: string | null) {
     const isAtomic = this.options.checkpoints.transaction !== undefined;
     const calls = occurrences.flatMap((each) => this.callsFor(each));
@@ -123,9 +132,9 @@ export class EventSubscription {
         return;
       } catch (error) {
         if (error instanceof CheckpointMoved) throw error;
-        if (isAtomic) done = 0; // Whatever they wrote was undone.
+        if (isAtomic) done = 0; // The handlers' writes were rolled back.
         const about = occurrences.map((each) => ('type' in each ? each.type : each.event));
-        await this.retryLater(`a handler of ${about.join(', ')} failed and holds up events`, error);
+        await this.retryLater(`a handler of ${about.join(', ')} failed and is blocking later events`, error);
         if (this.isEnding) throw error;
       }
     }

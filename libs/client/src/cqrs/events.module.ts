@@ -25,9 +25,9 @@ export interface MetadataEventsAsyncOptions {
 const OPTIONS = Symbol('EventSubscriptionOptions');
 
 /**
- * Hands committed events to the application's `@EventsHandler` classes from when it has started
- * until it shuts down. They are called here and not by `EventBus`, which awaits no handler and
- * drops what one throws.
+ * Delivers committed events to the application's `@EventsHandler` classes, from startup to
+ * shutdown. The module calls the handlers itself, because Nest's `EventBus` does not await handlers
+ * and discards their errors.
  */
 @Module({})
 export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDestroy {
@@ -70,7 +70,10 @@ export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDes
     this.subscription.start();
   }
 
-  /** Before connections are closed. Needs `app.enableShutdownHooks()` to run on signals. */
+  /**
+   * Stops the subscription before connections are closed. Runs on signals only if the application
+   * calls `app.enableShutdownHooks()`.
+   */
   async onModuleDestroy(): Promise<void> {
     await this.subscription?.stop();
   }

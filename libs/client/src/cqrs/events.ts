@@ -1,6 +1,6 @@
 import { eventNamed } from './classes.js';
 
-// Every event of the catalog has a class: the test beside this file names those that lack one.
+// Every built-in event has a class here. cqrs.module.spec.ts fails if one is missing.
 
 export class TenantPlaced extends eventNamed('TenantPlaced') {}
 export class TenantEvicted extends eventNamed('TenantEvicted') {}

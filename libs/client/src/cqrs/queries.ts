@@ -1,6 +1,6 @@
 import { queryNamed } from './classes.js';
 
-// Every query of the catalog has a class: the test beside this file names those that lack one.
+// Every built-in query has a class here. cqrs.module.spec.ts fails if one is missing.
 
 export class Browse extends queryNamed('Browse') {}
 export class ChangedSince extends queryNamed('ChangedSince') {}

@@ -3,7 +3,7 @@ import type { KindRecords } from './catalog.js';
 
 export type KindName = keyof KindRecords;
 
-/** One command of a batch; the batch is all or nothing and lies in one partition. */
+/** One command of a batch. A batch is atomic, and all its records must be in one partition. */
 export interface BatchEntry {
   readonly command: string;
   readonly data: object;
@@ -16,7 +16,7 @@ export interface AnyKindCommands {
 
 type Plain = Readonly<Record<string, unknown>>;
 
-/** Records of one kind; `id` is what theirs begin with, `where` the parameters of its list. */
+/** Selects records of one kind. `id` is an id prefix, and `where` holds the kind's list filters. */
 interface Selection {
   readonly kind: KindName;
   readonly id?: string;

@@ -18,14 +18,14 @@ import type {
 } from './routing-table.js';
 import type { ShardMapCommands, ShardMapQueries, ShardMapRecord } from './shard-map.js';
 
-// Types of applied kinds join these interfaces: `metactl kind types` writes
-// `declare module '@metad/client/kinds'`.
+// Types of dynamic kinds are merged into the interfaces below: `metactl kind types` generates a
+// `declare module '@metad/client/kinds'` block for them.
 
-/** What such types are made of. */
+/** Helper types used by the declarations that `metactl kind types` generates. */
 export type { CommandsOf, RecordDataOf } from '@metad/kinds';
 export type { Get, List, RecordOf } from './declared.js';
 
-/** Every command that this version of the library knows, with the shape of its `data`. */
+/** Maps the name of each known command to the type of its `data`. */
 export interface Commands
   extends
     DeclaredCommands,
@@ -34,25 +34,25 @@ export interface Commands
     RoutingTableCommands,
     AnyKindCommands {}
 
-/** Every query that this version knows: its `params`, and its `item` or `items`. */
+/** Maps the name of each known query to the types of its `params` and its `item` or `items`. */
 export interface Queries
   extends DeclaredQueries, ShardMapQueries, RoutingTableQueries, AnyKindQueries {}
 
-/** Every event that this version knows, with the shape of its `data`. */
+/** Maps the name of each known event to the type of its `data`. */
 export interface Events extends DeclaredEvents, ShardMapEvents, RoutingTableEvents {}
 
 type Plain = Readonly<Record<string, unknown>>;
 
 /**
- * The `data` of a known command exactly; of any other name a plain object. `K`: kinds that the
- * client was given.
+ * The type of a command's `data`, or a plain object if the command name is unknown. `K` is the
+ * union of the kinds passed to the client.
  */
 export type DataOf<
   Name extends string,
   K extends KindDeclaration = KindDeclaration,
 > = Name extends keyof Commands ? Commands[Name] : OrPlain<GivenData<Name, K>>;
 
-/** The same for events. */
+/** The type of an event's `data`, or a plain object if the event name is unknown. */
 export type EventDataOf<
   Name extends string,
   K extends KindDeclaration = KindDeclaration,
@@ -60,7 +60,9 @@ export type EventDataOf<
 
 type OrPlain<T> = [T] extends [never] ? Plain : T;
 
-/** A known query, of a built-in kind or a given one; never for any other name. */
+/**
+ * The types of a query of a built-in kind or of a kind in `K`. `never` for an unknown query name.
+ */
 type QueryOf<Name extends string, K extends KindDeclaration> = Name extends keyof Queries
   ? Queries[Name]
   : GivenQuery<Name, K>;
@@ -71,7 +73,7 @@ export type ParamsOf<Name extends string, K extends KindDeclaration = KindDeclar
 
 type Standing = Pick<QueryReply, 'position' | 'lagMs'>;
 
-/** What a query answers: one item (else it throws NOT_FOUND), or a page of items. */
+/** The reply type of a query: a single item (a missing one throws NOT_FOUND) or a page of items. */
 export type AnswerOf<Name extends string, K extends KindDeclaration = KindDeclaration> = [
   QueryOf<Name, K>,
 ] extends [never]
@@ -82,7 +84,7 @@ export type AnswerOf<Name extends string, K extends KindDeclaration = KindDeclar
       ? Standing & { readonly items: readonly Item[]; readonly cursor?: string }
       : never;
 
-/** What a list query yields one by one. */
+/** The type of one item of a list query. */
 export type ItemOf<Name extends string, K extends KindDeclaration = KindDeclaration> = [
   QueryOf<Name, K>,
 ] extends [never]
@@ -91,7 +93,7 @@ export type ItemOf<Name extends string, K extends KindDeclaration = KindDeclarat
     ? Item
     : never;
 
-/** The records of each kind. */
+/** Maps each kind name to its record type. */
 export interface KindRecords {
   tenant: TenantRecord;
   resource: ResourceRecord;

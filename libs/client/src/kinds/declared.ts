@@ -31,12 +31,12 @@ export interface ServiceRecord {
   readonly instances: number;
 }
 
-/** Commands whose data follow from the declarations of their kinds. */
+/** Commands whose `data` types are derived from the declarations of the built-in kinds. */
 export type DeclaredCommands = CommandsOf<typeof tenant> &
   CommandsOf<typeof resource> &
   CommandsOf<typeof instance>;
 
-/** The same of their events. */
+/** Events whose `data` types are derived from the declarations of the built-in kinds. */
 export type DeclaredEvents = EventsOf<typeof tenant> &
   EventsOf<typeof resource> &
   EventsOf<typeof instance>;

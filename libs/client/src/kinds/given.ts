@@ -1,26 +1,26 @@
 import type { CommandsOf, EventsOf, KindDeclaration } from '@metad/kinds';
 import type { Get, List } from './declared.js';
 
-/** `gpu-pool` → `GpuPool`; never where a declaration does not tell its exact name. */
+/** Converts a kind name to PascalCase (`gpu-pool` → `GpuPool`). `never` for a non-literal name. */
 type Pascal<Kind extends string> = string extends Kind
   ? never
   : Kind extends `${infer First}-${infer Rest}`
     ? `${Capitalize<First>}${Pascal<Rest>}`
     : Capitalize<Kind>;
 
-/** Never where a declaration does not tell its exact name, or has no such thing. */
+/** Looks up `Name` in `All`. `never` if it is missing or the kind's name is not a literal type. */
 type Named<Name extends string, K extends KindDeclaration, All> = string extends K['kind']
   ? never
   : Name extends keyof All
     ? All[Name]
     : never;
 
-/** The `data` of a command of one of these kinds; never where it is of none. */
+/** The `data` type of a command of one of the kinds `K`. `never` if no kind has the command. */
 export type GivenData<Name extends string, K extends KindDeclaration> = K extends unknown
   ? Named<Name, K, CommandsOf<K>>
   : never;
 
-/** The same for events. */
+/** The `data` type of an event of one of the kinds `K`. `never` if no kind has the event. */
 export type GivenEvent<Name extends string, K extends KindDeclaration> = K extends unknown
   ? Named<Name, K, EventsOf<K>>
   : never;
@@ -31,11 +31,11 @@ type PluralOf<K extends KindDeclaration> = K extends {
   ? Pascal<Plural>
   : `${Pascal<K['kind']>}s`;
 
-/** Names of the queries that every kind has. */
+/** The names of the `Get…` and `List…` queries that every kind has. */
 export type GivenQueryName<K extends KindDeclaration> =
   `Get${Pascal<K['kind']>}` | `List${PluralOf<K>}`;
 
-/** The same for what every kind can be asked. */
+/** The parameter and result types of a `Get…` or `List…` query of one of the kinds `K`. */
 export type GivenQuery<Name extends string, K extends KindDeclaration> = K extends unknown
   ? Name extends `Get${Pascal<K['kind']>}`
     ? Get<K>

@@ -11,14 +11,14 @@ import { MetadClient } from '../metad-client.js';
 import type { OpenOptions } from '../wire/open-connection.js';
 import type { WireConnection } from '../wire/wire-connection.js';
 
-/** Either where to connect to, or a `connection` that the application owns and closes. */
+/** Client options with either servers to connect to or a `connection` that the application owns. */
 export type MetadataClientOptions = ClientOptions &
   OpenOptions & {
     readonly connection?: WireConnection;
   };
 
 export interface MetadataClientRoot {
-  /** Makes the client injectable everywhere; default true. */
+  /** If true (the default), the client can be injected in every module. */
   readonly global?: boolean;
 }
 
@@ -30,16 +30,16 @@ export interface MetadataClientAsyncOptions extends MetadataClientRoot {
   ) => MetadataClientOptions | Promise<MetadataClientOptions>;
 }
 
-/** The token behind `@InjectMetadataClient()`, for tests that put something in its place. */
+/** The injection token behind `@InjectMetadataClient()`. Tests can override it. */
 export const METADATA_CLIENT = Symbol('MetadClient');
 
-/** Injects the client that `MetadataClientModule` made. */
+/** Injects the client that `MetadataClientModule` provides. */
 export const InjectMetadataClient = (): ParameterDecorator & PropertyDecorator =>
   Inject(METADATA_CLIENT);
 
 /**
- * A client for a Nest application, closed when it shuts down. The application also starts while the
- * broker is away, and serves what needs no metadata: see `waitForConnection`.
+ * Provides a metad client to a Nest application, and closes it on shutdown. By default the
+ * application starts even if the broker is unreachable; see `waitForConnection`.
  */
 @Module({})
 export class MetadataClientModule implements OnApplicationShutdown {
@@ -65,7 +65,9 @@ export class MetadataClientModule implements OnApplicationShutdown {
     return { ...module, providers: [provider], exports: [METADATA_CLIENT] };
   }
 
-  /** Needs `app.enableShutdownHooks()` to run on signals. */
+  /**
+   * Closes the client. Runs on signals only if the application calls `app.enableShutdownHooks()`.
+   */
   async onApplicationShutdown(): Promise<void> {
     await this.client.close();
   }

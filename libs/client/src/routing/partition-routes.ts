@@ -7,14 +7,14 @@ const fetchTimeoutMs = 2_000;
 const retryWaitMs = 1_000;
 const deniedWaitMs = 60_000;
 
-/** `metad.v1.admin._any.cluster.map {}` answers `{ incarnation, map, … }`. */
+/** The request `metad.v1.admin._any.cluster.map {}` returns `{ incarnation, map, … }`. */
 const NOUN = 'cluster';
 const VERB = 'map';
 
 /**
- * The partition map as this client knows it: fetched in the background, and again when a node says
- * that a partition has moved. Without a map (not yet, or the broker does not let this user ask)
- * there is no route, and any node forwards instead: one hop more, the same answers.
+ * The client's copy of the partition map. It is fetched in the background, and again when a node
+ * reports that a partition has moved. While there is no map (not fetched yet, or forbidden by the
+ * broker), requests go to any node, which forwards them at the cost of one extra hop.
  */
 export class PartitionRoutes {
   private map: PartitionMap | null = null;
@@ -22,7 +22,7 @@ export class PartitionRoutes {
   private fetching: Promise<void> | null = null;
   private notBefore = 0;
   private leadersDeniedUntil = 0;
-  /** How often the map was fetched, for statistics. */
+  /** Number of times the partition map was fetched, for statistics. */
   refreshes = 0;
 
   constructor(
@@ -31,7 +31,10 @@ export class PartitionRoutes {
     private readonly clock: Clock,
   ) {}
 
-  /** The partition that owns a point; null while it is not known or may not be asked directly. */
+  /**
+   * Returns the partition that owns a hash point. Returns null if the map is not loaded yet or the
+   * broker forbids calling leaders directly.
+   */
   partitionOf(point: Point): PartitionId | null {
     if (this.map === null) {
       void this.refresh();
@@ -45,7 +48,7 @@ export class PartitionRoutes {
     return this.map?.generation ?? null;
   }
 
-  /** Fetches the map; at most one request at a time, and not again soon after a failure. */
+  /** Fetches the partition map. At most one fetch runs at a time, with a pause after a failure. */
   refresh(): Promise<void> {
     if (this.clock.monotonic() < this.notBefore) return Promise.resolve();
     this.fetching ??= this.fetch().finally(() => {
@@ -54,12 +57,12 @@ export class PartitionRoutes {
     return this.fetching;
   }
 
-  /** The broker does not let this user speak to leaders: any node it is, and try again later. */
+  /** Disables direct calls to leaders for a minute, after the broker has denied one. */
   leadersDenied(): void {
     this.leadersDeniedUntil = this.clock.monotonic() + deniedWaitMs;
   }
 
-  /** After a reconnect, perhaps to another broker: what was denied may be allowed. */
+  /** Clears the pauses after a reconnect, because another broker may allow what was denied. */
   reconsider(): void {
     this.notBefore = 0;
     this.leadersDeniedUntil = 0;
@@ -77,14 +80,14 @@ export class PartitionRoutes {
     if (reply instanceof Error || typeof reply['map'] !== 'object') return false;
     try {
       const map = PartitionMap.from(reply['map'] as PartitionMapData);
-      // A node that lags may answer with an older map; after a restore generations begin anew.
+      // A lagging node may return an older map. After a restore, generation numbers start again.
       const older = this.map !== null && map.generation < this.map.generation;
       if (!older || reply['incarnation'] !== this.incarnation) this.map = map;
       this.incarnation = reply['incarnation'];
       this.refreshes += 1;
       return true;
     } catch {
-      return false; // A map of a later format: any node understands it and forwards.
+      return false; // The map has a newer format. Requests go to any node, which forwards them.
     }
   }
 }

@@ -5,13 +5,13 @@ type Fields = Readonly<Record<string, unknown>>;
 type Kinds = ReadonlyMap<string, KindDeclaration>;
 
 /**
- * Which point of the partition map a request is about, by the declaration of its kind. A name that
- * is not declared here, or a field that is missing, has no point: any node takes the request, and
- * says what is wrong with it or where it belongs.
+ * Computes the hash point in the partition map that a request addresses, from the declaration of
+ * its kind. A request with an unknown name or a missing key field has no point. It is sent to any
+ * node, which validates and forwards it.
  */
 export class RecordPoints {
   private readonly byCommand: Kinds;
-  /** Look-ups by key: what a single partition can answer from its state. */
+  /** The kind of each lookup by key. Only these queries can be answered by a single partition. */
   private readonly byQuery: Kinds;
 
   constructor(kinds: readonly KindDeclaration[]) {
@@ -21,7 +21,10 @@ export class RecordPoints {
     this.byQuery = byName((kind) => [queryNames(kind).get, ...(kind.lookUps ?? [])]);
   }
 
-  /** A batch goes where its first command belongs; the leader refuses it if the others do not. */
+  /**
+   * Returns the hash point of a command. A batch is routed by its first command; the leader rejects
+   * the batch if the others belong to another partition.
+   */
   ofCommand(namespace: string, command: string, data: Fields): Point | null {
     if (command !== 'Batch') return pointOf(this.byCommand, command, namespace, data);
     const commands: unknown = data['commands'];

@@ -5,7 +5,7 @@ interface Timer {
   readonly callback: () => void;
 }
 
-/** Time that moves only when a test says so. */
+/** A clock for tests that advances only when `advance` is called. */
 export class ManualClock implements Clock {
   private time = 1_000_000;
   private timers: Timer[] = [];
@@ -26,7 +26,7 @@ export class ManualClock implements Clock {
     };
   }
 
-  /** Moves time on step by step, letting what was woken run before the next step. */
+  /** Advances the time timer by timer, letting pending promises run after each timer fires. */
   async advance(ms: number): Promise<void> {
     const end = this.time + ms;
     for (;;) {
@@ -45,5 +45,5 @@ export class ManualClock implements Clock {
   }
 }
 
-/** Lets everything that is already resolved run. */
+/** Waits until the callbacks of already resolved promises have run. */
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

@@ -15,10 +15,13 @@ interface Subscriber {
 
 const GONE = { code: 503, get: () => '' };
 
-/** A broker in memory, enough to test the client: wildcards, 503, cut links, refused publishes. */
+/**
+ * An in-memory NATS broker for testing the client. It supports wildcards, "no responders" (503)
+ * replies, disconnects and denied publishes.
+ */
 export class MemoryBroker {
   private readonly subscribers = new Set<Subscriber>();
-  /** Everything published, newest last. */
+  /** All published messages, oldest first. */
   readonly published: { readonly subject: string; readonly text: string }[] = [];
 
   constructor(private readonly isRecording = true) {}
@@ -35,7 +38,10 @@ export class MemoryBroker {
     this.subscribers.delete(subscriber);
   }
 
-  /** Answers requests on `pattern` from a connection of its own; null leaves one unanswered. */
+  /**
+   * Answers requests on `pattern` from a new connection. If `respond` returns null, no reply is
+   * sent.
+   */
   answer(
     pattern: string,
     respond: (body: Body, subject: string) => object | null,
@@ -78,7 +84,7 @@ export type Body = Readonly<Record<string, unknown>>;
 
 export class MemoryConnection implements WireConnection {
   isUp = true;
-  /** Publishes to these subjects are refused, as by the broker's permissions. */
+  /** Subjects on which publishing is denied, to simulate broker permissions. */
   readonly forbidden = new Set<string>();
   private closed = false;
   private readonly statuses: WireStatus[] = [];

@@ -12,19 +12,21 @@ import { WatchDoor } from './double/watch-door.js';
 import { MemoryBroker, type MemoryConnection } from './memory-broker.js';
 
 export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration> {
-  /** Kinds beside the built-in ones, as the client takes them. */
+  /** Kinds in addition to the built-in ones, in the same form as the client's `kinds` option. */
   readonly kinds?: readonly K[];
-  /** Default 8, as of a cluster: a batch across them is refused. */
+  /**
+   * Number of partitions. Default 8, as in a real cluster. A batch across partitions is rejected.
+   */
   readonly partitions?: number;
-  /** When it begins; default now. From then on time stands still but for `advance`. */
+  /** The initial time. Default: the current time. Afterwards only `advance` moves the clock. */
   readonly now?: Date;
 }
 
 type Answer = (names: readonly string[], data: Uint8Array) => object;
 
 /**
- * The service in memory, for the tests of applications: its own rules decide, its own checks
- * refuse, and the real client speaks to it. There is no cluster behind it, no disk and no network.
+ * An in-memory metad for application tests. It runs the server's real validation and rules and is
+ * used through the real client, but needs no cluster, disk or network.
  */
 export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly broker = new MemoryBroker(false);
@@ -49,13 +51,16 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     this.serve(subjects.watches, (names, data) => watches.take(names, data));
   }
 
-  /** What makes a client speak to it: `MetadataClientModule.forRoot({ namespace, ...wire })`. */
+  /**
+   * Client options that connect to this instance: `MetadataClientModule.forRoot({ namespace,
+   * ...wire })`.
+   */
   get wire(): { connection: WireConnection; clock: Clock; kinds: readonly K[] } {
     const clock = { ...systemClock, now: () => this.state.time };
     return { connection: this.broker.connect(), clock, kinds: this.kinds };
   }
 
-  /** A client of its own, closed by `close`. */
+  /** Creates a client that is connected to this instance and closed by `close`. */
   async client(options: string | ClientOptions<K>): Promise<MetadClient<K>> {
     const { connection, ...wire } = this.wire;
     const given = typeof options === 'string' ? { namespace: options } : options;
@@ -64,19 +69,21 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     return client;
   }
 
-  /** Moves time: leases and times to live that are over end, and watches are told. */
+  /** Advances the clock, expires the leases and TTLs that are due, and notifies watches. */
   async advance(ms: number): Promise<void> {
     this.state.advance(ms);
     await new Promise((resolve) => setImmediate(resolve));
   }
 
-  /** Its clients, and whoever still speaks to it, find nobody any more. */
+  /** Closes the clients created by `client()` and stops answering requests. */
   async close(): Promise<void> {
     await Promise.all(this.clients.map((client) => client.close()));
     this.service.close();
   }
 
-  /** `names`: what the subject says where `pattern` has wildcards. */
+  /**
+   * Answers requests on `pattern`. `answer` receives the subject tokens that match its wildcards.
+   */
   private serve(pattern: string, answer: Answer): void {
     const named = pattern.split('.').flatMap((token, at) => (token === '*' ? [at] : []));
     const answered = (message: WireMessage): object => {

@@ -7,7 +7,9 @@ interface CheckpointRow {
   readonly position: string;
 }
 
-/** The application's table of checkpoints: one of its entities, made by its migrations. */
+/**
+ * The TypeORM entity of the checkpoint table. The application's own migrations create the table.
+ */
 export const EventCheckpoint = new EntitySchema<CheckpointRow>({
   name: 'metad_checkpoint',
   columns: { name: { type: 'text', primary: true }, position: { type: 'text' } },
@@ -16,8 +18,8 @@ export const EventCheckpoint = new EntitySchema<CheckpointRow>({
 const current = new AsyncLocalStorage<EntityManager>();
 
 /**
- * The same repository within the transaction that also saves the position: what a handler writes
- * through it happens once for each event. Elsewhere it is the repository as given.
+ * Binds a repository to the transaction that saves the checkpoint, so that a handler's writes
+ * happen exactly once per event. Outside that transaction, returns the repository unchanged.
  */
 export function withCheckpoint<Entity extends object>(
   repository: Repository<Entity>,
@@ -29,14 +31,14 @@ export function withCheckpoint<Entity extends object>(
 
 const isOfSame = (a: EntityManager, b: EntityManager): boolean =>
   dataSourceOf(a) === dataSourceOf(b);
-/** `connection` until version 1 of TypeORM. */
+/** Returns the manager's data source. Before TypeORM 1.0 the property was named `connection`. */
 const dataSourceOf = (manager: EntityManager): unknown =>
   (manager as Partial<EntityManager>).dataSource ??
   (manager as unknown as { readonly connection: unknown }).connection;
 
 /**
- * Keeps checkpoints in a table of the application. Instances may share a name: each event is
- * handled by one of them, and another goes on when that one is gone.
+ * Stores checkpoints in a table of the application's database. Several instances may share a
+ * subscription name: each event is handled by one of them, and another takes over if it stops.
  */
 export class TypeOrmCheckpointStore implements CheckpointStore {
   constructor(private readonly dataSource: DataSource) {}
@@ -45,7 +47,7 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
     const manager = current.getStore();
     const row = await (manager ?? this.dataSource.manager).findOne(EventCheckpoint, {
       where: { name },
-      // Other instances wait here for the end of the transaction.
+      // The row lock makes other instances wait until this transaction ends.
       ...(manager && { lock: { mode: 'pessimistic_write' } }),
     });
     return row?.position ?? null;

@@ -12,7 +12,7 @@ import {
   type ViewColumn,
 } from '@metad/kinds';
 
-/** What a column holds of a field: null where the record lacks it. */
+/** The column types for a kind's fields. An optional field is null if the record lacks it. */
 type Cells<K extends KindDeclaration, Data = RecordDataOf<K>> = {
   readonly [N in keyof Data]-?:
     | (K['fields'][N & string] extends { readonly type: 'time' }
@@ -21,7 +21,7 @@ type Cells<K extends KindDeclaration, Data = RecordDataOf<K>> = {
     | (object extends Pick<Data, N> ? null : never);
 };
 
-/** A row of the view that shows a kind's records. */
+/** A row of the SQL view of a kind's records. */
 export type RecordRow<K extends KindDeclaration> = Cells<K> & {
   readonly namespace: string;
   readonly version: number;
@@ -40,7 +40,7 @@ interface OwnerCells {
   readonly ownedUntil: Date | null;
 }
 
-/** The driver gives `bigint` as text; what is kept here is below 2⁵³. */
+/** Converts `bigint` columns, which the driver returns as strings. All values are below 2⁵³. */
 const NUMBER = {
   from: (value: string | null): number | null => (value === null ? null : Number(value)),
   to: (value: unknown): unknown => value,
@@ -60,10 +60,10 @@ const SQL_TYPE = {
 const property = (column: string): string =>
   column.replace(/_([a-z])/g, (_all, letter: string) => letter.toUpperCase());
 
-/** The schema that a cluster keeps its tables in, unless its settings say another. */
+/** The default PostgreSQL schema of a cluster's tables. */
 const schemaDefault = 'metad';
 
-/** `keys`: how many of the columns, from the first on, tell rows apart. */
+/** Creates the TypeORM schema of a view. The first `keys` columns form the primary key. */
 function viewOf<Row extends object>(
   name: string,
   columns: readonly ViewColumn[],
@@ -80,7 +80,7 @@ function viewOf<Row extends object>(
     },
   ]);
   return new EntitySchema<Row>({
-    // Not the application's to make or change: neither `synchronize` nor migrations touch it.
+    // The cluster owns the view, so the application's `synchronize` and migrations skip it.
     name: `${schema}.${name}`,
     tableName: name,
     schema,
@@ -90,8 +90,8 @@ function viewOf<Row extends object>(
 }
 
 /**
- * The view of a kind for TypeORM, to be read through a repository. PostgreSQL refuses whatever
- * would write: changes are commands.
+ * Returns a read-only TypeORM entity for a kind's SQL view. PostgreSQL rejects writes to the view;
+ * send commands to change records.
  */
 export const recordView = <const K extends KindDeclaration>(
   kind: K,
@@ -129,7 +129,7 @@ export interface BuiltInViews {
   readonly RouteView: EntitySchema<RouteRow>;
 }
 
-/** The views of the built-in kinds, where a cluster keeps its tables in another schema. */
+/** Returns the views of the built-in kinds for a cluster that uses a non-default schema. */
 export const viewsIn = (schema: string): BuiltInViews => ({
   TenantView: recordView(tenant, schema),
   ResourceView: recordView(resource, schema),

@@ -4,28 +4,31 @@ import { passesFilter } from './record-filter.js';
 import type { ChangeMessage, WatchFilter } from './watch-types.js';
 
 export interface CacheOptions<R extends RecordBody> {
-  /** Only these records, by the rules of watch filters. */
+  /** Caches only the records that match this watch filter. */
   readonly filter?: WatchFilter;
-  /** Name of an index → what a record is found by there: one value, several, or none. */
+  /** Secondary indexes by name. Each function returns zero, one or several keys for a record. */
   readonly indexes?: Readonly<
     Record<string, (record: R) => string | readonly string[] | undefined>
   >;
-  /** Called after every change of the copy. Must not throw. */
+  /** Called after a change event is applied to the cache. Must not throw. */
   readonly onChange?: (record: R | null, before: R | null) => void;
 }
 
-/** How far the copy can be trusted. */
+/** Describes whether a cache is loaded and how current it is. */
 export interface CacheStanding {
-  /** A complete copy was received at least once. */
+  /** True once the cache has received a complete snapshot. */
   readonly ready: boolean;
-  /** Changes come in; else the copy stands still and `staleMs` grows. */
+  /** True while the cache's watch is open. Otherwise the cache is frozen and `staleMs` grows. */
   readonly live: boolean;
-  /** The copy holds everything that the answering node had applied so long ago; null before. */
+  /**
+   * Milliseconds since the cache last received a message from its node. Null until the cache is
+   * ready.
+   */
   readonly staleMs: number | null;
   readonly position: string;
 }
 
-/** One complete copy: records by key, and by the values of every index. */
+/** One complete copy of the cached records, by key and by every secondary index. */
 class Copy<R extends RecordBody> {
   readonly byKey = new Map<string, R>();
   private readonly byIndex = new Map<string, Map<string, Map<string, R>>>();
@@ -63,7 +66,7 @@ class Copy<R extends RecordBody> {
 
   find(index: string, value: string): R[] {
     const table = this.byIndex.get(index);
-    if (table === undefined) throw new Error(`there is no index ${index} on this cache`);
+    if (table === undefined) throw new Error(`this cache has no index named ${index}`);
     return [...(table.get(value)?.values() ?? [])];
   }
 
@@ -75,13 +78,13 @@ class Copy<R extends RecordBody> {
 }
 
 /**
- * A copy of the records of one kind, kept up to date by a watch. It answers at once and without
- * the cluster; it can be behind, and says how much. After a `restart` of its watch the old copy
- * goes on answering until the new one is complete.
+ * A local copy of the records of one kind, kept up to date by a watch. Reads are synchronous and do
+ * not contact the cluster, so they can be stale; `standing()` reports by how much. After the watch
+ * restarts, the old copy serves reads until the new snapshot is complete.
  */
 export class RecordCache<R extends RecordBody> {
   private copy: Copy<R>;
-  /** The next copy while its snapshot comes in. */
+  /** The replacement copy that is being filled from a snapshot, or null. */
   private coming: Copy<R> | null;
   private isReady = false;
   private failure: Error | null = null;
@@ -99,19 +102,24 @@ export class RecordCache<R extends RecordBody> {
     this.running = this.run();
   }
 
-  /** Resolves when the copy is complete; rejects when the watch is refused. */
+  /** Resolves when the first snapshot is loaded. Rejects if the server rejects the watch. */
   ready(): Promise<void> {
     if (this.failure !== null) return Promise.reject(this.failure);
     if (this.isReady) return Promise.resolve();
     return new Promise((resolve, reject) => this.waiting.push({ resolve, reject }));
   }
 
-  /** By `<id>`, of a resource `<tenant>/<resource>`; `namespace` when the watch spans several. */
+  /**
+   * Returns a record by id (`<tenant>/<resource>` for a resource), or null. Pass `namespace` if the
+   * cache spans several namespaces.
+   */
   get(id: string, namespace = this.namespace): R | null {
     return this.copy.byKey.get(`${namespace}/${id}`) ?? null;
   }
 
-  /** Records with this value in an index; throws for an index that was not asked for. */
+  /**
+   * Returns the records with this value in a secondary index. Throws if the index is not defined.
+   */
   by(index: string, value: string): readonly R[] {
     return this.copy.find(index, value);
   }
@@ -129,7 +137,7 @@ export class RecordCache<R extends RecordBody> {
     return { ready: this.isReady, live, staleMs: this.isReady ? heardMs : null, position };
   }
 
-  /** Ends the watch; the copy stays as it is. */
+  /** Closes the watch. The cached records remain readable but are no longer updated. */
   async close(): Promise<void> {
     this.watch.close();
     await this.running;

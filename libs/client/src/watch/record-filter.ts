@@ -2,8 +2,8 @@ import type { RecordBody } from '@metad/contract';
 import type { WatchFilter } from './watch-types.js';
 
 /**
- * Whether a record passes a watch's filter, by the server's rules. A change also comes to a watch
- * when only the record before it passed: this tells a record that stays from one that leaves.
+ * Returns true if a record matches a watch filter, by the server's rules. A watch also receives a
+ * change if only the old record matched, so the cache uses this to detect records that leave.
  */
 export function passesFilter(filter: WatchFilter, record: RecordBody): boolean {
   return Object.entries(filter).every(([name, wanted]) => {

@@ -1,19 +1,20 @@
 import { formatPositions, parsePosition } from '@metad/contract';
 
-/** An entry of which not all events have come yet. */
+/** A log entry whose events have been only partly received. */
 interface OpenEntry {
   readonly index: number;
-  /** Events handed out. */
+  /** Number of the entry's events delivered to the consumer. */
   delivered: number;
-  /** Events received since the watch was last opened. */
+  /** Number of the entry's events received since the watch was last opened. */
   received: number;
 }
 
 export type Verdict = 'new' | 'repeated' | 'gap';
 
 /**
- * What a watch has received, by partition. `previous` of a change is the event before it that
- * passed the filter: as long as it is not beyond what is known here, nothing is missing.
+ * Tracks the position that a watch has reached in each partition, and detects duplicates and gaps.
+ * Each change carries `previous`, the position of the last event that matched the filter. An event
+ * is missing if `previous` is beyond the tracked position.
  */
 export class WatchCursor {
   private incarnation = '';
@@ -24,12 +25,15 @@ export class WatchCursor {
     return this.complete.size === 0;
   }
 
-  /** Where to go on; empty when nothing is known. */
+  /** Returns the position from which to resume the watch, or an empty string if there is none. */
   position(): string {
     return formatPositions(this.incarnation, this.complete);
   }
 
-  /** Everything up to `position` is known: from an open reply, a snapshot's end, or progress. */
+  /**
+   * Marks everything up to `position` as received. Called for the reply that opens a watch, the end
+   * of a snapshot, and progress messages.
+   */
   reach(position: string): void {
     const { incarnation, indexes } = parsePosition(position);
     this.incarnation = incarnation;
@@ -40,25 +44,27 @@ export class WatchCursor {
     }
   }
 
-  /** Takes one change in its turn. */
+  /** Records the next change, and returns whether it is new, a duplicate, or follows a gap. */
   accept(position: string, previous: string, more: boolean): Verdict {
-    // By hand, since this is done for every event; the regular parser checks what users give.
+    // The position is parsed inline for speed, because this runs for every event. Positions from
+    // users go through the validating parser.
     const indexAt = position.lastIndexOf('.');
     const partitionAt = position.lastIndexOf('.', indexAt - 1);
     const partition = Number(position.slice(partitionAt + 1, indexAt));
     const index = Number(position.slice(indexAt + 1));
     const before = Number(previous.slice(previous.lastIndexOf('.') + 1));
-    if (!(index > 0) || !(before >= 0)) return 'gap'; // No server of ours says that.
+    if (!(index > 0) || !(before >= 0)) return 'gap'; // The position is malformed.
     if (this.incarnation === '') this.incarnation = position.slice(3, partitionAt);
     const known = this.complete.get(partition);
     if (known !== undefined && index <= known) return 'repeated';
     if (before === index) {
-      if (this.open.get(partition)?.index !== index) return 'gap'; // Its first event is missing.
+      // The entry's first event is missing.
+      if (this.open.get(partition)?.index !== index) return 'gap';
     } else if (known !== undefined && before > known) return 'gap';
     return this.take(partition, index, more);
   }
 
-  /** The watch is opened again: an incomplete entry comes again from its first event. */
+  /** Prepares for a reopened watch, which resends a partly received entry from its first event. */
   reopened(): void {
     for (const entry of this.open.values()) entry.received = 0;
   }

@@ -3,10 +3,10 @@ import type { Clock } from '@metad/foundation';
 
 type Plain = Readonly<Record<string, unknown>>;
 
-/** Fields of a record that must be equal; `label` is `name=value` or a bare name. */
+/** Field values that a record must have to be watched. `label` is `name=value` or just a name. */
 export type WatchFilter = Readonly<Record<string, string | number | boolean>>;
 
-/** A record as it is, from a snapshot. */
+/** A watch message with the current state of one record, sent as part of a snapshot. */
 export interface SnapshotMessage {
   readonly event: 'snapshot';
   readonly record: RecordBody;
@@ -18,7 +18,7 @@ export interface SnapshotEndMessage {
   readonly position: string;
 }
 
-/** One committed event. */
+/** A watch message with one committed event. */
 export interface ChangeMessage {
   readonly event: 'change';
   readonly type: string;
@@ -27,30 +27,34 @@ export interface ChangeMessage {
   readonly namespace: string;
   readonly id: string;
   readonly before?: RecordBody;
-  /** Null when the record is no more. */
+  /** The record after the change, or null if it was deleted. */
   readonly record: RecordBody | null;
   readonly position: string;
   readonly previous: string;
-  /** Log time, ISO 8601. */
+  /** The timestamp of the log entry, in ISO 8601 format. */
   readonly time: string;
   readonly commandId: string | null;
-  /** What the sender of the command calls itself. */
+  /** The name that the command's sender gave for itself. It is not verified. */
   readonly actor: string | null;
-  /** Who the sender was proved to be: `token:billing`, `nats:ann`. */
+  /** The authenticated identity of the command's sender, such as `token:billing` or `nats:ann`. */
   readonly provedBy?: string;
-  /** Further events of the same entry follow; its position is complete with the last of them. */
+  /**
+   * Set if more events of the same log entry follow. Resume from `position` only after the last.
+   */
   readonly more?: true;
 }
 
-/** Nothing up to here has been missed. Only with the option `progress`. */
+/**
+ * Confirms that all events up to `position` were delivered. Sent only with the `progress` option.
+ */
 export interface ProgressMessage {
   readonly event: 'progress';
   readonly position: string;
 }
 
 /**
- * Where this watch stood can no longer be continued: events may have been missed, and what was
- * built from it is to be dropped. A snapshot follows.
+ * Signals that the watch cannot resume from its position, so events may have been missed. The
+ * consumer must discard state built from the watch. A snapshot follows.
  */
 export interface RestartMessage {
   readonly event: 'restart';
@@ -61,35 +65,35 @@ export type WatchMessage =
   SnapshotMessage | SnapshotEndMessage | ChangeMessage | ProgressMessage | RestartMessage;
 
 export interface WatchOptions {
-  /** `now`, `snapshot`, or a position; default `now`. */
+  /** Where the watch starts: `now` (the default), `snapshot`, or a position. */
   readonly from?: string;
-  /** Also hand out `progress` messages, the first when the watch begins. Default false. */
+  /** If true, the watch also yields `progress` messages, starting when it opens. Default false. */
   readonly progress?: boolean;
   readonly signal?: AbortSignal;
 }
 
-/** How a watch is doing. */
+/** The connection state and position of a watch. */
 export interface WatchStanding {
-  /** Messages come in. */
+  /** True while the watch is open on a node. */
   readonly live: boolean;
-  /** Milliseconds since the last message, progress included; null before the first. */
+  /** Milliseconds since the last message, including progress messages. Null before the first. */
   readonly heardMs: number | null;
-  /** Everything up to here was received; empty before the first. */
+  /** The position up to which all events were received. Empty until a position is known. */
   readonly position: string;
 }
 
-/** What a watch needs of the client. */
+/** The client functions that a `Watch` depends on. */
 export interface WatchPorts {
   readonly clock: Clock;
-  /** Subscribes to a fresh inbox. */
+  /** Subscribes to a new NATS inbox. */
   subscribe(onMessage: (data: Uint8Array, reply: string) => void): WatchInbox;
   answer(reply: string): void;
-  /** Sends the open request; resolves with its reply, throws MetadError. */
+  /** Sends the request that opens a watch. Resolves with the reply or throws a MetadError. */
   open(request: object): Promise<Plain>;
-  /** Sends the close request; nothing is awaited, since a watch that nobody answers ends anyway. */
+  /** Sends the close request without waiting. The node ends an unacknowledged watch anyway. */
   close(watchId: string): void;
   newId(): string;
-  /** Waits before attempt number `attempt`. */
+  /** Waits for the backoff delay before attempt number `attempt`. */
   backoff(attempt: number): Promise<void>;
   onRestored(listener: () => void): () => void;
   onClose(listener: () => void): () => void;

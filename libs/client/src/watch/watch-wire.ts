@@ -10,7 +10,10 @@ import type { WatchPorts } from './watch-types.js';
 const openTimeoutMs = 5_000;
 const backoff = { baseMs: 50, capMs: 2_000 };
 
-/** A watch's way to the wire. Each open request is sent once: another try is another watch. */
+/**
+ * Connects a `Watch` to NATS. An open request is never resent, because each attempt opens a
+ * separate watch on the server.
+ */
 export function watchPorts(core: ClientCore, namespace: string): WatchPorts {
   const subject = core.subjects.watch(namespace);
   return {
@@ -50,13 +53,15 @@ async function open(core: ClientCore, namespace: string, request: object) {
   return reply;
 }
 
-/** What cannot be sent because the link is gone need not be: the other side ends by itself. */
+/**
+ * Publishes on a best-effort basis. If the connection is gone, the node ends the watch by itself.
+ */
 function publish(core: ClientCore, subject: string, payload: string): void {
   if (core.connection.isClosed()) return;
   try {
     core.connection.publish(subject, payload);
   } catch {
-    return; // It is draining.
+    return; // The connection is draining.
   }
 }
 

@@ -10,36 +10,41 @@ import type {
   WatchStanding,
 } from './watch-types.js';
 
-/** A server that overruns its own window by so much is not to be trusted with our memory. */
+/** Maximum number of buffered messages. The watch fails if a node ignores flow control this far. */
 const bufferMax = 8_192;
-/** Progress comes every 5 s at least: after so long the node is gone. */
+/** Silence after which the watch is reopened. A live node sends progress at least every 5 s. */
 const silenceMs = 15_000;
 const checkMs = 1_000;
 
 type Wire = { readonly event: string } & Readonly<Record<string, unknown>>;
 interface Buffered {
   readonly message: WatchMessage;
-  /** Answered once the consumer has taken the message: that is the flow control. */
+  /** Reply subject for flow control. It is acknowledged once the consumer has taken the message. */
   readonly reply: string;
-  /** Progress that the consumer did not ask for: it only carries an answer in its turn. */
+  /**
+   * True for a progress message that the consumer does not see. It is buffered only so that it is
+   * acknowledged in order.
+   */
   readonly hidden: boolean;
 }
 
 /**
- * A node that was away for long begins with a snapshot and lacks what came before it. Others have
- * it: so many resets in a row are taken for that, since any node may answer.
+ * Number of consecutive POSITION_COMPACTED errors after which the watch restarts from a snapshot.
+ * One error is not enough: a node that caught up from a snapshot lacks older events that other
+ * nodes still have, and each attempt may reach a different node.
  */
 const lackingMax = 5;
 
 /**
- * One watch as an endless sequence: `for await (const message of watch)`. Lost connections, nodes
- * that stop, resets and lost messages are hidden: the watch is opened again, on another node if
- * need be, from what was received last. Only when that can no longer be continued does the
- * consumer see a `restart`, followed by a snapshot.
+ * A watch as an endless async iterable: `for await (const message of watch)`. After a lost
+ * connection, a stopped node, a reset or a lost message, the watch reopens from the last received
+ * position, on another node if necessary. Only if it cannot resume does the consumer see a
+ * `restart` message, followed by a snapshot.
  *
- *     opening ──reply──▶ receiving ──gap, reset, silence, new link──▶ opening
+ *     opening ──reply──▶ receiving ──gap, reset, silence, reconnect──▶ opening
  *
- * Leaving the loop, `close()`, the signal, or closing the client ends it.
+ * The watch ends when the consumer leaves the loop, calls `close()`, aborts the signal, or closes
+ * the client.
  */
 export class Watch implements AsyncIterable<WatchMessage> {
   private readonly cursor = new WatchCursor();
@@ -52,13 +57,13 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private opening = false;
   private inSnapshot = false;
   private received = 0;
-  /** Nodes in a row that lacked what comes next. */
+  /** Number of consecutive POSITION_COMPACTED errors. */
   private lacking = 0;
   private heardAt: number | null = null;
   private from: string;
   private cancelCheck: (() => void) | null = null;
   private readonly leave: (() => void)[] = [];
-  /** How often the watch was opened again. */
+  /** Number of times the watch was reopened. */
   reopened = 0;
 
   constructor(
@@ -106,7 +111,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.resume();
   }
 
-  /** The next message; null at the end. Taking a message answers for the one before. */
+  /** Returns the next message, or null at the end. Acknowledges the previous message. */
   private async next(): Promise<WatchMessage | null> {
     this.answerTaken();
     for (;;) {
@@ -119,7 +124,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
       }
       if (this.failure !== null) throw this.failure;
       if (this.ended) return null;
-      if (this.session === null && !this.opening) this.start(); // A reset waited for room.
+      // After a reset, the watch reopens only once the buffer is empty.
+      if (this.session === null && !this.opening) this.start();
       await new Promise<void>((resolve) => (this.wake = resolve));
     }
   }
@@ -136,7 +142,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     void this.openUntilDone().catch((error: unknown) => this.fail(error));
   }
 
-  /** Drops the present session and begins another from what has been received. */
+  /** Closes the current server-side watch and opens a new one from the last received position. */
   private reopen(): void {
     if (this.ended || this.opening) return;
     this.endSession();
@@ -171,7 +177,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.session = { id, inbox };
     const { from, filter } = this;
     const reply = await this.ports.open({ watchId: id, filter, from, inbox: inbox.subject });
-    if (this.session?.id !== id) return; // Closed meanwhile.
+    if (this.session?.id !== id) return; // The watch was closed while opening.
     this.opening = false;
     this.heardAt = this.ports.clock.monotonic();
     this.inSnapshot = from === 'snapshot';
@@ -208,7 +214,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
         this.onReset(String(wire['reason']));
         break;
       default:
-        if (reply !== '') this.ports.answer(reply); // Of a later version of the contract.
+        // An unknown message type from a newer server is acknowledged and ignored.
+        if (reply !== '') this.ports.answer(reply);
     }
   }
 
@@ -224,7 +231,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private onProgress(wire: Wire, reply: string): void {
     const { messages, position } = wire;
     if (typeof messages === 'number' && messages !== this.received - 1) {
-      this.reopen(); // Something was lost on the way, and nothing came after it to show that.
+      // The message count differs, so a message was lost without a later change revealing the gap.
+      this.reopen();
       return;
     }
     this.cursor.reach(String(position));
@@ -239,12 +247,12 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.endSession();
     this.reopened += 1;
     if (this.isLost(reason)) this.restart(reason);
-    // A consumer that is slow gets what is buffered first; its next call opens the watch again.
+    // A slow consumer drains the buffer first. Its next read then reopens the watch.
     if (this.buffer.length === 0) this.start();
     else this.opening = false;
   }
 
-  /** Whether what was received last can no longer be continued, whichever node is asked. */
+  /** Returns true if no node can resume the watch from the last received position. */
   private isLost(reason: string): boolean {
     if (reason !== 'POSITION_COMPACTED') return reason === 'INCARNATION_CHANGED';
     this.lacking += 1;
@@ -261,7 +269,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
 
   private push(message: WatchMessage, reply: string, hidden = false): void {
     if (this.buffer.length >= bufferMax) {
-      this.fail(new Error(`the node sent ${bufferMax} messages beyond what was answered`));
+      this.fail(new Error(`the watch buffer overflowed: the node sent ${bufferMax} unacknowledged messages`));
       return;
     }
     this.buffer.push({ message, reply, hidden });

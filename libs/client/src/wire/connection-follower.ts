@@ -2,15 +2,15 @@ import type { Clock } from '@metad/foundation';
 import type { WireConnection, WireStatus } from './wire-connection.js';
 
 export interface ConnectionEvents {
-  /** The link is down; what was on its way is lost. */
+  /** Called when the connection drops. Messages in flight are lost. */
   lost(): void;
-  /** The link is up again, perhaps to another server. */
+  /** Called when the connection is restored, possibly to another server. */
   restored(): void;
-  /** The broker refused a publish to this subject. */
+  /** Called when the broker denies a publish to this subject. */
   refused(subject: string): void;
 }
 
-/** Follows a connection's state, so that calls wait for the link and send nothing into a void. */
+/** Tracks the status of a NATS connection, so that calls can wait while it is down. */
 export class ConnectionFollower {
   private up: boolean;
   private stopped = false;
@@ -28,35 +28,35 @@ export class ConnectionFollower {
     return this.up && !this.closed;
   }
 
-  /** Why the link has never been there; undefined when it has. */
+  /** The error that has prevented the first connection so far. Undefined once connected. */
   get failure(): unknown {
     return this.connection.failure;
   }
 
-  /** The link will not come back: there is nothing to wait for. */
+  /** True if the connection is closed for good, so that waiting for it is pointless. */
   get closed(): boolean {
     return this.stopped || this.connection.isClosed();
   }
 
-  /** Runs until the connection is closed. */
+  /** Processes the connection's status events until the connection is closed. */
   async follow(): Promise<void> {
     for await (const status of this.connection.status()) this.onStatus(status);
     this.up = false;
     this.wake();
   }
 
-  /** Calls that wait for the link. */
+  /** Number of calls that are waiting for the connection. */
   get waiting(): number {
     return this.waiters.size;
   }
 
-  /** Nobody waits for the link any more. */
+  /** Marks the connection as closed and wakes all waiting calls. */
   stop(): void {
     this.stopped = true;
     this.wake();
   }
 
-  /** Resolves when the link is up or closed, after `timeoutMs`, or when `signal` is aborted. */
+  /** Resolves when the connection is up or closed, after `timeoutMs`, or when `signal` aborts. */
   untilConnected(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     if (this.connected || this.closed) return Promise.resolve();
     return new Promise((resolve) => {

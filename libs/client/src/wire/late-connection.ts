@@ -16,8 +16,8 @@ interface Held {
 const retryMs = 250;
 
 /**
- * A connection to a broker that is not there yet: tries until it is. Subscriptions are made then;
- * nothing can be published before.
+ * A NATS connection whose first attempt failed and which keeps retrying in the background. Until it
+ * connects, subscriptions are deferred and published messages are dropped.
  */
 export class LateConnection implements WireConnection {
   private joined: NatsConnection | null = null;
@@ -28,7 +28,7 @@ export class LateConnection implements WireConnection {
   private endWait: () => void = () => {};
   failure: unknown;
 
-  /** `failure`: why the first attempt came to nothing. */
+  /** `failure` is the error of the first connection attempt. */
   constructor(
     private readonly open: () => Promise<NatsConnection>,
     failure: unknown,

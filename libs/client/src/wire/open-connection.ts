@@ -3,14 +3,14 @@ import { requiresTls } from '@metad/foundation';
 import { LateConnection } from './late-connection.js';
 import type { WireConnection } from './wire-connection.js';
 
-/** What the NATS client (`@nats-io/transport-node`) takes: these and all its other options. */
+/** Options for the NATS client (`@nats-io/transport-node`). Unlisted options are passed on too. */
 export interface NatsOptions {
-  /** What the broker calls this connection. */
+  /** The connection name shown by the broker. */
   readonly name?: string;
   readonly user?: string;
   readonly pass?: string;
   readonly token?: string;
-  /** Of `credsAuthenticator`, `nkeyAuthenticator` or the like. */
+  /** The result of `credsAuthenticator`, `nkeyAuthenticator` or a similar NATS function. */
   readonly authenticator?: unknown;
   readonly tls?: {
     readonly caFile?: string;
@@ -30,19 +30,19 @@ export interface OpenOptions {
   /** Passed on to the NATS client: credentials, TLS, name. */
   readonly nats?: NatsOptions;
   /**
-   * Whether a broker that cannot be reached at first is an error. If not, calls wait for it within
-   * their time, then fail with NO_LEADER, and work as soon as it is there. Default: true for
-   * `MetadClient.connect`, false for the Nest module.
+   * If true, connecting fails when the broker is unreachable. If false, the client keeps connecting
+   * in the background; calls wait until their timeout and then fail with NO_LEADER. Default: true
+   * for `MetadClient.connect`, false for the Nest module.
    */
   readonly waitForConnection?: boolean;
 }
 
-/** A connection with its end. */
+/** A NATS connection that the client opened and must close. */
 export interface OpenedConnection extends WireConnection {
   close(): Promise<void>;
 }
 
-/** Connects and stays connected: after the first success it reconnects for ever. */
+/** Connects to NATS. After the first success, the connection reconnects indefinitely. */
 export async function openConnection(options: OpenOptions): Promise<OpenedConnection> {
   const natsOptions = natsOptionsOf(options);
   const open = () => connect({ ...natsOptions });
@@ -50,7 +50,8 @@ export async function openConnection(options: OpenOptions): Promise<OpenedConnec
   try {
     return await open();
   } catch (error) {
-    if (error instanceof errors.InvalidArgumentError) throw error; // It would never succeed.
+    // Invalid options would fail on every retry.
+    if (error instanceof errors.InvalidArgumentError) throw error;
     return new LateConnection(open, error);
   }
 }
@@ -63,7 +64,7 @@ function natsOptionsOf({ servers, nats = {} }: OpenOptions): NodeConnectionOptio
     throw new errors.InvalidArgumentError('a tls:// URL requires TLS, but nats.tls is null');
   }
   return {
-    timeout: 5_000, // For the greeting: a server may go away in it.
+    timeout: 5_000, // Handshake timeout, in case a server stops during the handshake.
     reconnectTimeWait: 250,
     reconnectJitter: 250,
     ...given,

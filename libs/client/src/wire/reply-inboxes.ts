@@ -3,32 +3,35 @@ import type { WireConnection, WireMessage, WireSubscription } from './wire-conne
 
 export interface InboxOptions {
   /**
-   * Where the broker lets this user be answered. If it ends with `.{namespace}`, answers about each
-   * namespace come below a prefix of its own, and nodes may insist on that (METAD_INBOX_PREFIX).
-   * Default `_INBOX.{namespace}`.
+   * Prefix of the reply subjects, which the broker must let this user subscribe to. If it ends with
+   * `.{namespace}`, each namespace gets its own prefix; nodes can require that with
+   * METAD_INBOX_PREFIX. Default `_INBOX.{namespace}`.
    */
   readonly inboxPrefix?: string;
-  /** What requests are about that do not say. Default: all. */
+  /** The namespace of requests that do not name one. Default `_all`. */
   readonly namespace?: string;
 }
 
 interface Inbox {
-  /** What the token of a request is put behind. */
+  /** The prefix to which a request's token is appended to form its reply subject. */
   readonly root: string;
   readonly subscription: WireSubscription;
 }
 
-/** Beyond it, the inbox that was used longest ago is closed; its next request opens it again. */
+/** Maximum number of open inboxes. The least recently used one is closed and reopened on demand. */
 const openedMax = 1_024;
 
-/** Where answers come: one wildcard subscription for all, or one for each namespace. */
+/** Manages the subscriptions that receive replies: one wildcard inbox, or one per namespace. */
 export class ReplyInboxes {
-  /** Those used last come last. */
+  /** Open inboxes by namespace, least recently used first. */
   private readonly opened = new Map<string, Inbox>();
   private readonly prefix: string;
   private readonly namespace: string;
 
-  /** `name` is one subject token and unique on the broker. `onReply` gets the last token, too. */
+  /**
+   * `name` must be a single subject token that is unique on the broker. `onReply` receives each
+   * reply with the last token of its subject.
+   */
   constructor(
     private readonly connection: WireConnection,
     private readonly name: string,
@@ -39,7 +42,7 @@ export class ReplyInboxes {
     this.namespace = namespace;
   }
 
-  /** The reply subject of a request. */
+  /** Returns the reply subject for a request, opening the inbox if necessary. */
   subjectOf(token: string, about: string = this.namespace): string {
     const { opened } = this;
     const namespace = isByNamespace(this.prefix) ? about : this.namespace;
@@ -66,7 +69,8 @@ export class ReplyInboxes {
     const subscription = this.connection.subscribe(`${root}*`, {
       callback: (error, message) => {
         if (error)
-          this.opened.delete(namespace); // Refused by the broker: the next request retries.
+          // The broker denied the subscription. The next request subscribes again.
+          this.opened.delete(namespace);
         else this.onReply(message.subject.slice(root.length), message);
       },
     });

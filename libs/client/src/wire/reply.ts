@@ -3,7 +3,7 @@ import { isObject } from '@metad/foundation';
 
 export type ReplyValue = Readonly<Record<string, unknown>>;
 
-/** A reply's bytes → its object, or the error that it carries. Throws nothing. */
+/** Parses a reply. Returns its value, or the MetadError that it carries. Never throws. */
 export function readReply(data: Uint8Array): ReplyValue | MetadError {
   const text = Buffer.from(data.buffer, data.byteOffset, data.length).toString('utf8');
   let value: unknown;
@@ -38,7 +38,7 @@ function asError(error: WireError): MetadError {
   return new MetadError(nearestCode(error), message, { ...details, code: error.code });
 }
 
-/** A code of a later version of the contract: what counts is what the caller may conclude. */
+/** Maps an unknown error code from a newer server to a known code with the same guarantees. */
 function nearestCode({ definite, retryable }: WireError): ErrorCode {
   if (definite !== true) return 'OUTCOME_UNKNOWN';
   return retryable === true ? 'OVERLOADED' : 'RULE_VIOLATED';

@@ -1,14 +1,16 @@
 import { LIMITS } from '@metad/contract';
 
-/** Of the payloads in one message: far below what brokers take, whatever a character's bytes. */
+/**
+ * Maximum total payload characters per message. Far below broker limits even for multibyte text.
+ */
 const charsMax = 64 * 1024;
-/** Answers as large as the last ones fill half of the message that they may have. */
+/** Target size of a batched reply: half the limit, in case replies are larger than recent ones. */
 const answersBytes = LIMITS.listReplyBytesMax / 2;
 
 /**
- * Requests to one subject that takes lists. A lone request leaves at once. While an answer is
- * awaited, those of one turn of the event loop leave together at its end: the more answers a turn
- * brings, the more requests follow them, so that messages grow with the load and nobody waits.
+ * Batches requests to one subject that accepts lists. If nothing is in flight, a request is sent at
+ * once. Otherwise the requests of one event loop iteration are sent together at its end. Batches
+ * therefore grow with the load, without a timer that would add latency.
  */
 export class RequestQueue<Request extends { readonly payload: string }> {
   private waiting: Request[] = [];
@@ -17,7 +19,7 @@ export class RequestQueue<Request extends { readonly payload: string }> {
   private underWay = 0;
   private leaving: NodeJS.Immediate | null = null;
 
-  /** `send` sends them in one message, and calls `ended` when none of them waits any more. */
+  /** `send` must publish the requests as one message, and call `ended` once all have an outcome. */
   constructor(private readonly send: (requests: readonly Request[]) => void) {}
 
   add(request: Request): void {
@@ -29,14 +31,17 @@ export class RequestQueue<Request extends { readonly payload: string }> {
     else this.leaving ??= setImmediate(() => this.leave());
   }
 
-  /** `answerBytes`: what the answer to one of its requests took; null when there was none. */
+  /**
+   * Records that a batch has finished. `answerBytes` is the average reply size per request, or null
+   * if there was no reply.
+   */
   ended(answerBytes: number | null): void {
     this.underWay -= 1;
     if (answerBytes === null) return;
     this.lengthMax = Math.min(LIMITS.listRequestsMax, Math.floor(answersBytes / answerBytes));
   }
 
-  /** Gives up what has not left. */
+  /** Removes and returns the requests that have not been sent yet. */
   clear(): readonly Request[] {
     if (this.leaving !== null) clearImmediate(this.leaving);
     this.leaving = null;

@@ -7,17 +7,20 @@ import type { WireConnection, WireHeaders, WireMessage } from './wire-connection
 
 export type RequestOutcome =
   | { readonly kind: 'reply'; readonly message: WireMessage }
-  /** Surely nobody received the request: NATS' own 503, or it was never sent. */
+  /** The request was certainly not received: NATS reported no responders, or it was never sent. */
   | { readonly kind: 'noResponders'; readonly reason: UnsentReason }
-  /** Somebody may have received it. */
+  /** No reply arrived in time. The request may have been received. */
   | { readonly kind: 'timeout' };
 
-/** `full`: too many requests under way here; `forbidden`: the broker refused the publish. */
+/**
+ * Why a request was not delivered. `full` means that this client has too many requests in flight,
+ * and `forbidden` that the broker denied the publish.
+ */
 export type UnsentReason = 'nobody' | 'full' | 'closed' | 'disconnected' | 'forbidden';
 
 interface Pending {
   dueAt: number;
-  /** Null once it has its outcome. */
+  /** Resolves the request's promise. Null once the request has an outcome. */
   resolve: ((outcome: RequestOutcome) => void) | null;
 }
 
@@ -25,42 +28,43 @@ interface Gathered extends Pending {
   readonly payload: string;
 }
 
-/** A message under way. */
+/** A published message that is waiting for its reply. */
 interface Sent {
   readonly subject: string;
   readonly at: number;
-  /** More than one: they are a list, and so is the answer. */
+  /** The requests in the message. Several are sent as a JSON array, and so is their reply. */
   readonly requests: readonly Pending[];
-  /** Where they gathered. */
+  /** The queue that batched the requests, or null if they were not queued. */
   readonly queue: RequestQueue<Gathered> | null;
-  /** Whether the subject is a leader's own, who can be asked since when it listens. */
+  /** True if the message went to a partition leader's subject, which can be probed for liveness. */
   readonly isToLeader: boolean;
 }
 
 export interface RequesterOptions extends InboxOptions {
-  /** Requests under way; the next one is not sent. */
+  /** Maximum number of requests in flight. Further requests are not sent. */
   readonly pendingMax?: number;
-  /** Sent with every request. */
+  /** NATS headers to send with every request. */
   readonly headers?: WireHeaders;
 }
 
 const sweepMs = 50;
-/** What a listener that has gone still has to say comes within this time. */
+/** Time to wait for late replies after a subject has lost its last subscriber. */
 const lastAnswersMs = 250;
-/** A leader that owes an answer for so long is asked since when it listens. */
+/** A leader is probed when one of its replies has been outstanding for this long. */
 const doubtMs = 300;
-/** A request may have been on its way to the leader for so much longer than the question. */
+/** Allowance for a request taking longer to reach the leader than the probe did. */
 const onTheWayMs = 100;
 const QUESTION = '[]';
 const pendingMaxDefault = 16_384;
 
-/** One object for the outcome that carries nothing: requests time out in crowds. */
+/** The timeout outcome is a shared object, because many requests tend to time out together. */
 const TIMEOUT: RequestOutcome = { kind: 'timeout' };
 const unsent = (reason: UnsentReason): RequestOutcome => ({ kind: 'noResponders', reason });
 
 /**
- * Request-reply over wildcard inboxes, with one sweep for all time-outs: a promise, a timer and
- * a captured stack per request cost ten times as much (docs/adr/0003-nats-client.md).
+ * Implements NATS request-reply over wildcard inboxes, with one periodic sweep for all timeouts.
+ * The NATS client's own `request` creates a promise, a timer and a stack trace per request, which
+ * costs ten times as much.
  */
 export class NatsRequester {
   private readonly inboxes: ReplyInboxes;
@@ -68,7 +72,7 @@ export class NatsRequester {
   private readonly queues = new Map<string, RequestQueue<Gathered>>();
   private pending = 0;
   private gone = { subject: '', at: 0 };
-  /** By subject of a leader: when it was last asked whether it is there. */
+  /** The time of the last liveness probe, by leader subject. */
   private readonly questioned = new Map<string, number>();
   readonly pendingMax: number;
   private readonly headers: { readonly headers?: WireHeaders };
@@ -76,7 +80,7 @@ export class NatsRequester {
   private cancelSweep: (() => void) | null = null;
   private closed = false;
 
-  /** `inboxName` is one subject token and unique on the broker. */
+  /** `inboxName` must be a single subject token that is unique on the broker. */
   constructor(
     private readonly connection: WireConnection,
     private readonly clock: Clock,
@@ -89,12 +93,15 @@ export class NatsRequester {
     this.inboxes = new ReplyInboxes(connection, inboxName, options, onReply);
   }
 
-  /** Requests that have no outcome yet. */
+  /** Number of requests that have no outcome yet. */
   get size(): number {
     return this.pending;
   }
 
-  /** Never rejects. The time-out is kept to within 50 ms. `namespace`: which it is about. */
+  /**
+   * Sends a request and resolves with its outcome; never rejects. The timeout is accurate to 50 ms.
+   * `namespace` selects the reply inbox.
+   */
   request(
     subject: string,
     payload: Uint8Array | string,
@@ -104,7 +111,7 @@ export class NatsRequester {
     return this.ask(subject, payload, timeoutMs, false, namespace);
   }
 
-  /** On the own subject of a leader: times out early when that leader has gone with the request. */
+  /** Sends a request to a leader's subject. Times out early if the receiving leader is gone. */
   askLeader(subject: string, payload: Uint8Array, timeoutMs: number): Promise<RequestOutcome> {
     return this.ask(subject, payload, timeoutMs, true);
   }
@@ -126,7 +133,7 @@ export class NatsRequester {
     });
   }
 
-  /** The same as `askLeader`, but that requests share messages under load. */
+  /** Sends a request like `askLeader`, but batches requests into shared messages under load. */
   gather(subject: string, payload: string, timeoutMs: number): Promise<RequestOutcome> {
     const refusal = this.refusal();
     if (refusal !== null) return Promise.resolve(refusal);
@@ -137,7 +144,9 @@ export class NatsRequester {
     });
   }
 
-  /** The broker refused what was published to `subject`: nobody received it. */
+  /**
+   * Fails all requests to `subject` as undelivered, after the broker has denied a publish to it.
+   */
   refuse(subject: string): void {
     this.clearQueue(subject, 'forbidden');
     for (const [token, sent] of this.sent) {
@@ -145,7 +154,7 @@ export class NatsRequester {
     }
   }
 
-  /** The connection broke: no answer will come to what is under way. */
+  /** Ends all pending requests after a disconnect, because their replies will not arrive. */
   interrupt(): void {
     for (const subject of this.queues.keys()) this.clearQueue(subject, 'disconnected');
     for (const [token, sent] of this.sent) this.endAll(token, sent, TIMEOUT);
@@ -195,7 +204,8 @@ export class NatsRequester {
       this.connection.publish(subject, payload, { reply, ...this.headers });
       this.cancelSweep ??= this.clock.after(sweepMs, this.sweep);
     } catch {
-      this.endAll(token, sent, unsent('closed')); // It is draining: nothing was written.
+      // The connection is draining, so nothing was sent.
+      this.endAll(token, sent, unsent('closed'));
     }
   }
 
@@ -209,7 +219,7 @@ export class NatsRequester {
     else if (requests.length === 0) this.heard(sent, message);
     const answers = requests.length > 1 && !isGone ? listElements(data, requests.length) : null;
     if (answers?.length !== requests.length) {
-      // One answer, or one refusal of the whole list.
+      // This is the reply to a single request, or one error for the whole batch.
       const isAnswer = requests.length === 1 && !isGone;
       const outcome: RequestOutcome = isGone ? unsent('nobody') : { kind: 'reply', message };
       this.endAll(token, sent, outcome, isAnswer ? data.length : null);
@@ -223,8 +233,8 @@ export class NatsRequester {
   }
 
   /**
-   * Nobody listens there any more: a leader was killed, say, with requests that it never answers.
-   * They are not waited for as long as those of one that is only slow.
+   * Shortens the timeouts of requests to a subject that has no subscriber left. The leader may have
+   * been killed, in which case it will never answer them.
    */
   private hurry(subject: string): void {
     const now = this.clock.monotonic();
@@ -239,10 +249,13 @@ export class NatsRequester {
   }
 
   /**
-   * A leader has answered a question. What was sent before it listened went to another one, which
-   * was killed with it. What is older than all that this leader has went to a former one that
-   * stands still: for a while the broker gives that one a part of the requests. An answer that took
-   * long tells no age: this leader may have stood still itself, and have only now begun.
+   * Handles a leader's reply to a probe, and times out the requests that this leader cannot have:
+   * - Requests sent before it subscribed went to a previous leader, which is gone.
+   * - Requests older than its oldest pending one went to a stalled former leader, to which the
+   *   broker still delivers some requests for a while.
+   *
+   * The second rule applies only if the probe was answered quickly. Otherwise this leader may
+   * itself have been stalled and only just have started on its requests.
    */
   private heard({ subject, at: askedAt }: Sent, message: WireMessage): void {
     const reply = readReply(message.data);
@@ -258,7 +271,10 @@ export class NatsRequester {
     }
   }
 
-  /** A broker says at once when nobody listens there any more, and a leader since when it does. */
+  /**
+   * Probes a leader's subject. The broker replies at once if there is no subscriber, and a leader
+   * replies with how long it has been subscribed.
+   */
   private question(subject: string, now: number): void {
     if (now - (this.questioned.get(subject) ?? -doubtMs) < doubtMs) return;
     this.questioned.set(subject, now);
@@ -304,7 +320,8 @@ export class NatsRequester {
     const doubtful = new Set<string>();
     for (const [token, sent] of this.sent) {
       const isOld = now - sent.at >= doubtMs;
-      let open = sent.requests.length === 0 && !isOld ? 1 : 0; // A question waits, too.
+      // A recent probe stays pending although it carries no requests.
+      let open = sent.requests.length === 0 && !isOld ? 1 : 0;
       for (const request of sent.requests) {
         if (request.dueAt <= now) this.end(request, TIMEOUT);
         if (request.resolve !== null) open += 1;

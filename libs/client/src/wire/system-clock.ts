@@ -1,6 +1,6 @@
 import type { Clock } from '@metad/foundation';
 
-/** The clock of this process. */
+/** The real clock, based on `Date.now`, `performance.now` and `setTimeout`. */
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),

@@ -1,22 +1,23 @@
 /**
- * What this library needs of a NATS connection. Both `@nats-io/transport-node` and `nats` 2.x make
- * connections of this shape; either can be handed in, and the library never closes what it was
- * given.
+ * The part of a NATS connection that this library uses. Connections from both
+ * `@nats-io/transport-node` and `nats` 2.x fit. The library never closes a connection passed to it.
  */
 export interface WireConnection {
   publish(subject: string, payload?: Uint8Array | string, options?: WirePublishOptions): void;
   subscribe(subject: string, options?: WireSubscribeOptions): WireSubscription;
   isClosed(): boolean;
   status(): AsyncIterable<WireStatus>;
-  /** False: it is not there yet, and a status `reconnect` will tell when it is. Default true. */
+  /**
+   * False until the first connection succeeds, which a `reconnect` status reports. Default true.
+   */
   readonly isUp?: boolean;
-  /** Why it is not. */
+  /** The last connection error while `isUp` is false. */
   readonly failure?: unknown;
 }
 
 export interface WirePublishOptions {
   readonly reply?: string;
-  /** Headers of the library that the connection is of. */
+  /** Message headers, created by the same NATS library as the connection. */
   readonly headers?: WireHeaders;
 }
 
@@ -36,13 +37,16 @@ export interface WireMessage {
 }
 
 export interface WireHeaders {
-  /** 503 in a message without data: nobody listens where the request went. */
+  /** The NATS status code. 503 in an empty message means that the request had no responders. */
   readonly code: number;
-  /** Empty when absent. */
+  /** Returns the value of a header, or an empty string if it is absent. */
   get(name: string): string;
 }
 
-/** `@nats-io` puts what was refused into `error`, `nats` 2.x into `permissionContext`. */
+/**
+ * A connection status event. `@nats-io` reports a denied operation in `error`, and `nats` 2.x in
+ * `permissionContext`.
+ */
 export interface WireStatus {
   readonly type: string;
   readonly error?: unknown;

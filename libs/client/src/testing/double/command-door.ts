@@ -21,7 +21,7 @@ import type { MemoryPartitions } from './memory-partitions.js';
 
 const RENEWALS = 'RenewInstances';
 
-/** Decides a command as a leader would. Throws the MetadError that it would refuse it with. */
+/** Executes a command as a leader would. Throws the MetadError that a leader would return. */
 export function decideCommand(
   state: MemoryPartitions,
   [sentTo = '', named = '']: readonly string[],

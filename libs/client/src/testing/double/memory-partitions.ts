@@ -17,8 +17,8 @@ const onlyTerm = term(1);
 const expiriesPerEntryMax = 256;
 
 /**
- * What the nodes of a cluster agree about, in memory: a state machine for each partition, every
- * entry that it applied, and the time. Nothing is ever forgotten.
+ * The replicated state of a cluster, in memory: one state machine per partition, all applied
+ * entries, and the current time. Entries are never compacted.
  */
 export class MemoryPartitions {
   readonly incarnation = randomBytes(4).toString('hex');
@@ -29,7 +29,7 @@ export class MemoryPartitions {
   private readonly entries = new Map<PartitionId, AppliedEntry[]>();
   private readonly listeners = new Set<(entry: AppliedEntry) => void>();
 
-  /** `time`: milliseconds since 1970; stands still but for `advance`. */
+  /** `time` is the current time in milliseconds since 1970. Only `advance` changes it. */
   constructor(
     kinds: readonly KindDeclaration[],
     partitions: number,
@@ -45,7 +45,7 @@ export class MemoryPartitions {
     return [...this.machines.keys()];
   }
 
-  /** `isWhole`: the whole key is hashed. */
+  /** Returns the partition that owns a key. If `isWhole` is true, the whole key is hashed. */
   partitionOf(key: string, isWhole = true): PartitionId {
     return this.map.ownerOf(isWhole ? getPrefixPartitionKey(key) : getPartitionKey(key));
   }
@@ -54,12 +54,12 @@ export class MemoryPartitions {
     return this.machines.get(partition) as PartitionMachine;
   }
 
-  /** Everything that happened in a partition after an index. */
+  /** Returns the entries that a partition applied after the given log index. */
   after(partition: PartitionId, index = 0): readonly AppliedEntry[] {
     return (this.entries.get(partition) as AppliedEntry[]).slice(index);
   }
 
-  /** `listener` hears of every entry from now on; returns how to stop that. */
+  /** Calls `listener` for every entry applied from now on. Returns a function that removes it. */
   onApplied(listener: (entry: AppliedEntry) => void): () => void {
     this.listeners.add(listener);
     return () => void this.listeners.delete(listener);
@@ -76,7 +76,7 @@ export class MemoryPartitions {
     return machine.apply(entry, undefined);
   }
 
-  /** Moves time, and ends what is over by then. */
+  /** Advances the time and expires the leases and records that are due by then. */
   advance(ms: number): void {
     this.time += ms;
     for (const [partition, machine] of this.machines) {

@@ -27,7 +27,7 @@ import {
 import type { MemoryPartitions } from './memory-partitions.js';
 import { listsOf, type Row } from './rows.js';
 
-/** Answers queries from the records in memory, as fresh as they can be. */
+/** Answers queries from the in-memory records, which are always up to date. */
 export class QueryDoor {
   private readonly lists: ReturnType<typeof listsOf>;
 
@@ -35,7 +35,7 @@ export class QueryDoor {
     this.lists = listsOf(state);
   }
 
-  /** Throws the MetadError that a node would refuse it with. */
+  /** Answers a query. Throws the MetadError that a real node would return. */
   answer([sentTo = '', named = '']: readonly string[], data: Uint8Array): QueryReply {
     const { state } = this;
     const { value } = readRequestBody(data, LIMITS.requestBytesMax);
@@ -124,7 +124,7 @@ export class QueryDoor {
   }
 }
 
-/** As many as there is room for in one answer, but one at least. */
+/** Returns as many items as fit into one reply, but at least one. */
 function pageOf(rows: readonly Row[], limit: number): Row['item'][] {
   const items: Row['item'][] = [];
   let bytes = 0;

@@ -13,20 +13,20 @@ import type { MemoryPartitions } from './memory-partitions.js';
 type Params = Readonly<Record<string, unknown>>;
 type Key = string | number;
 
-/** An item of a list, and where it stands in the list's order. */
+/** An item of a list query, with its sort key. */
 export interface Row {
   readonly key: readonly Key[];
   readonly item: Params;
 }
 
-/** What a list looks at: the records of a kind, as they are. */
+/** Returns the current records of a kind. */
 type Records = (kind: string) => readonly StoredRecord[];
 type List = (records: Records, params: Params) => readonly Row[];
 
 const isWanted = (value: unknown, wanted: unknown): boolean =>
   wanted === undefined || value === wanted;
 
-/** One item for each value, with how often it is there. */
+/** Groups rows by namespace and value, and counts each group. */
 function counted(rows: readonly Row[], valueOf: (row: Row) => unknown) {
   const counts = new Map<string, { namespace: Key; value: unknown; count: number }>();
   for (const row of rows) {
@@ -84,7 +84,7 @@ const recordRows =
       }));
   };
 
-/** Kinds of which a list shows parts. */
+/** Kinds whose list queries return parts of records (shards, routes) instead of whole records. */
 const PARTS: Readonly<Record<string, List>> = { 'shard-map': shards, 'routing-table': routes };
 
 const countBy =
@@ -103,7 +103,7 @@ const countBy =
     }));
   };
 
-/** One item for each change of a record. */
+/** Implements `GetHistory`: returns one item per change of a record. */
 const history =
   (state: MemoryPartitions): List =>
   (_records, { kind, id }) =>
@@ -143,7 +143,7 @@ const history =
       });
     });
 
-/** What answers each list; those that are not here are not answered. */
+/** Returns the implementation of each list query that `MemoryMetad` supports, by query name. */
 export function listsOf(state: MemoryPartitions): ReadonlyMap<string, List> {
   const { declarations } = state.now;
   const ofKinds = declarations.map(

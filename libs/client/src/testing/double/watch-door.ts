@@ -21,7 +21,9 @@ import type { MemoryPartitions } from './memory-partitions.js';
 
 type Send = (inbox: string, message: object) => void;
 
-/** Sends what passes a filter to an inbox; each message names the one before it. */
+/**
+ * Sends the changes that match a filter to an inbox. Each carries the previous change's position.
+ */
 class MemoryWatch {
   readonly previous = new Map<PartitionId, number>();
 
@@ -35,7 +37,7 @@ class MemoryWatch {
     }
   }
 
-  /** Where it stands in every partition that its filter leaves possible. */
+  /** Returns the watch's position in every partition that its filter can match. */
   position(): string {
     return formatPositions(this.state.incarnation, this.previous);
   }
@@ -54,7 +56,10 @@ class MemoryWatch {
     this.send({ event: 'snapshot-end', position: this.position() });
   }
 
-  /** Begins after a position: what it does not name begins now, or with all that there is. */
+  /**
+   * Sends the changes after the given log indexes. A partition without an index starts at its first
+   * entry if several indexes are given, and at its current entry otherwise.
+   */
   replay(indexes: ReadonlyMap<PartitionId, number>): void {
     for (const [partition, now] of this.previous) {
       const from = indexes.get(partition) ?? (indexes.size > 1 ? 0 : now);
@@ -91,7 +96,7 @@ class MemoryWatch {
   }
 }
 
-/** Opens and ends watches. */
+/** Opens and closes the watches of `MemoryMetad`. */
 export class WatchDoor {
   private readonly open = new Map<string, () => void>();
 
@@ -100,7 +105,7 @@ export class WatchDoor {
     private readonly send: Send,
   ) {}
 
-  /** Throws the MetadError that a node would refuse it with. */
+  /** Handles a request to open or close a watch. Throws the MetadError that a real node would. */
   take([sentTo = '']: readonly string[], data: Uint8Array): object {
     const { state } = this;
     const { value } = readRequestBody(data, LIMITS.requestBytesMax);
