@@ -10,7 +10,7 @@ import { NodeLoad } from './node-load.js';
 import { PlacementController } from './placement.controller.js';
 import { PlacementService } from './placement.service.js';
 
-/** A service that routes requests by the placement that metad keeps. */
+/** An example service that routes requests according to the placements stored in metad. */
 @Module({
   imports: [
     CqrsModule.forRoot(),
@@ -34,7 +34,7 @@ import { PlacementService } from './placement.service.js';
         type: 'postgres' as const,
         url: process.env['DATABASE_URL'] ?? 'postgres://127.0.0.1:5432/metad',
         entities: [ResourceView, Arrivals, EventCheckpoint],
-        synchronize: true, // Makes this service's own tables; in production, migrations do.
+        synchronize: true, // Creates this service's own tables. Use migrations in production.
       }),
     }),
     TypeOrmModule.forFeature([ResourceView, Arrivals]),

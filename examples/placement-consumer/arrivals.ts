@@ -4,7 +4,7 @@ import { HistoryLost, ResourceAssigned } from '@metad/client/cqrs';
 import { withCheckpoint } from '@metad/client/typeorm';
 import { Column, Entity, PrimaryColumn, type Repository } from 'typeorm';
 
-/** A table of this service: how often resources came to a node. */
+/** This service's own table: the number of times a resource was assigned to each node. */
 @Entity()
 export class Arrivals {
   @PrimaryColumn('text')
@@ -14,20 +14,20 @@ export class Arrivals {
   count!: number;
 }
 
-/** Counts each arrival once: the count and the checkpoint are saved in one transaction. */
+/** Counts each assignment exactly once, by saving the count and checkpoint in one transaction. */
 @EventsHandler(ResourceAssigned)
 export class CountArrivals implements IEventHandler<ResourceAssigned> {
   constructor(@InjectRepository(Arrivals) private readonly arrivals: Repository<Arrivals>) {}
 
   async handle({ data: { node }, change }: ResourceAssigned): Promise<void> {
-    if (change.before?.data['node'] === node) return; // Something else has changed.
+    if (change.before?.data['node'] === node) return; // The resource stayed on its node.
     const arrivals = withCheckpoint(this.arrivals);
     const { count = 0 } = (await arrivals.findOneBy({ node })) ?? {};
     await arrivals.save({ node, count: count + 1 });
   }
 }
 
-/** After a gap in the history the counts would be wrong: they begin anew. */
+/** Resets the counts when events were missed, because they would be wrong from then on. */
 @EventsHandler(HistoryLost)
 export class ForgetArrivals implements IEventHandler<HistoryLost> {
   constructor(@InjectRepository(Arrivals) private readonly arrivals: Repository<Arrivals>) {}

@@ -15,7 +15,7 @@ export class PlacementController {
     @Param('resource') resource: string,
   ): Promise<Whereabouts> {
     const found = await this.placement.where(tenant, resource);
-    if (found === null) throw new NotFoundException(`${tenant}/${resource} has no place`);
+    if (found === null) throw new NotFoundException(`${tenant}/${resource} is not assigned to a node`);
     return found;
   }
 

@@ -4,10 +4,10 @@ import { MetadError, type MetadClient, type RecordCache, type ResourceRecord } f
 import { AssignResource, GetResource } from '@metad/client/cqrs';
 import { InjectMetadataClient } from '@metad/client/nest';
 
-/** Where a tenant's resource runs, and how sure we are. */
+/** The node on which a resource runs, and how fresh that information is. */
 export interface Whereabouts {
   readonly node: string;
-  /** `cache`: our own copy, `staleMs` old at most. `cluster`: asked just now. */
+  /** `cache`: read from the local cache, at most `staleMs` old. `cluster`: just queried. */
   readonly from: 'cache' | 'cluster';
   readonly staleMs: number;
 }
@@ -15,8 +15,8 @@ export interface Whereabouts {
 const staleMsMax = 30_000;
 
 /**
- * What a gateway needs: the node of a resource for every request, at once, also while the cluster
- * is away; and the safe way to move a resource.
+ * Placement logic for a gateway. It looks up a resource's node from a local cache, which also works
+ * while the cluster is unreachable, and moves resources with compare-and-set commands.
  */
 @Injectable()
 export class PlacementService implements OnModuleInit, OnModuleDestroy {
@@ -38,7 +38,10 @@ export class PlacementService implements OnModuleInit, OnModuleDestroy {
     await this.resources.close();
   }
 
-  /** Null when nobody has placed it. Asks the cluster when our copy does not know, or is old. */
+  /**
+   * Returns the resource's node, or null if it is unassigned. Queries the cluster if the cache
+   * lacks the resource or is stale.
+   */
   async where(tenantId: string, resourceId: string): Promise<Whereabouts | null> {
     const known = this.resources.get(`${tenantId}/${resourceId}`);
     const staleMs = this.resources.standing().staleMs ?? Number.POSITIVE_INFINITY;
@@ -50,14 +53,14 @@ export class PlacementService implements OnModuleInit, OnModuleDestroy {
     return found && { node: found.item.data.node, from: 'cluster', staleMs: 0 };
   }
 
-  /** What would have to move if a node went away. */
+  /** Returns the ids of the resources on a node. */
   on(node: string): readonly string[] {
     return this.resources.by('node', node).map((one) => one.id);
   }
 
   /**
-   * Moves a resource if it still is where the caller believes. False: somebody else was quicker,
-   * look again. Any other failure is thrown; a repeated call is safe.
+   * Moves a resource if it is still on the node `from`. Returns false if another caller moved it
+   * first. Other failures are thrown, and the call is safe to retry.
    */
   async move(tenantId: string, resourceId: string, from: string, to: string): Promise<boolean> {
     const data = { tenantId, resourceId, node: to };
@@ -70,7 +73,7 @@ export class PlacementService implements OnModuleInit, OnModuleDestroy {
     }
   }
 
-  /** Places a resource that has no place yet; returns where it is, also if another was quicker. */
+  /** Assigns a resource to a node unless it is already assigned. Returns its actual node. */
   async place(tenantId: string, resourceId: string, node: string): Promise<string> {
     const data = { tenantId, resourceId, node };
     try {

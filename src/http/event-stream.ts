@@ -7,20 +7,20 @@ type Message = { readonly event: string; readonly more?: boolean; readonly posit
 const retryMs = 1_000;
 
 /**
- * A watch's messages as server-sent events. The id of an event joins the positions of all
- * partitions as of that event, since it is all that a browser brings back after a break. The
- * response's own buffer is the flow control: a mark is answered when it has drained.
+ * Writes a watch's messages as server-sent events. Each event id contains the positions of all
+ * partitions, because the id is all that a browser sends when it reconnects. For flow control, a
+ * mark is acknowledged once the response's buffer has drained.
  */
 export class EventStream implements WatchSink {
   private watcher: Watcher | null = null;
   private incarnation = '';
-  /** How far the client has come; empty while there is no position to come back to. */
+  /** The last log index sent per partition. Empty until there is a position to resume from. */
   private readonly indexes = new Map<number, number>();
   private early: (readonly [Uint8Array, number | null])[] = [];
 
   constructor(private readonly response: Response) {}
 
-  /** Opens the response; what the watch has sent already follows. */
+  /** Sends the response headers, followed by any messages that the watch has already produced. */
   begin(watcher: Watcher, position: string | null): void {
     this.watcher = watcher;
     this.response.status(200);

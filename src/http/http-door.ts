@@ -5,19 +5,19 @@ import type { NextFunction, Request, Response } from 'express';
 import { within } from '../common/within.js';
 import { answerError } from './http-answer.js';
 
-/** For what was written last to reach its readers, ms. */
+/** Time allowed at shutdown for the last responses to reach their clients, in milliseconds. */
 const farewellMsMax = 300;
-/** For a reader to take what is ready for him, at least; twice that at most. */
+/** A client that does not read its response is disconnected after one to two of these intervals. */
 const unreadMsMax = 30_000;
 
 /**
- * The way out of HTTP: clients keep connections and streams open for as long as they like, and none
- * of them may hold a node that leaves, or get an answer from one that has failed. Who does not
- * take his answer is cut off.
+ * Drains HTTP connections at shutdown, so that clients with open connections or streams cannot
+ * delay it, and a failed node serves no more requests. Also disconnects clients that do not read
+ * their responses.
  */
 export class HttpDoor {
   private readonly open = new Set<Response>();
-  /** What waited for its reader already when `review` looked last. */
+  /** Responses that were already waiting for the client to read them at the last `review`. */
   private unread = new Set<Response>();
   private readonly reviewing: NodeJS.Timeout;
   private isLeaving = false;
@@ -32,11 +32,11 @@ export class HttpDoor {
     this.reviewing = setInterval(() => this.review(), reviewMs).unref();
   }
 
-  /** Must come before whatever else handles requests. */
+  /** Middleware that tracks open responses. It must run before all other request handlers. */
   readonly handle = (_request: Request, response: Response, next: NextFunction): void => {
     if (this.isLeaving) response.setHeader('Connection', 'close');
     if (this.isShut) {
-      const message = 'this node has stopped; ask another';
+      const message = 'this node has stopped; send the request to another node';
       answerError(response, new MetadError('NO_LEADER', message, { retryAfterMs: 0 }));
       return;
     }
@@ -52,8 +52,9 @@ export class HttpDoor {
   };
 
   /**
-   * Takes no new connections; the others end with the answers that they wait for. Resolves when
-   * those are given. Streams go on: their own stages end them.
+   * Stops accepting connections, and closes the existing ones after their pending responses.
+   * Resolves when those responses are sent, or after `timeoutMs`. Streams stay open until their own
+   * lifecycle hooks end them.
    */
   async leave(timeoutMs: number): Promise<void> {
     this.refuseConnections();
@@ -66,13 +67,13 @@ export class HttpDoor {
     await within(timeoutMs, answered);
   }
 
-  /** From this turn on nothing is served any more. */
+  /** Rejects all further requests, effective immediately. */
   shut(): void {
     this.isShut = true;
     this.refuseConnections();
   }
 
-  /** Ends every connection, after a moment for what was written last. */
+  /** Closes all connections, after a short wait for the last responses to be delivered. */
   async end(): Promise<void> {
     this.shut();
     const ended = new Promise<void>((resolve) => {
@@ -105,7 +106,7 @@ export class HttpDoor {
     this.server.close();
   }
 
-  /** Whether somebody waits for an answer that has not begun: a stream has. */
+  /** Returns true if any response other than an event stream is still open. */
   private isAwaited(): boolean {
     return [...this.open].some((response) => !isStream(response));
   }

@@ -10,14 +10,14 @@ import type { HttpSettings } from '../config/configuration.js';
 import { PROBES } from './access/route-access.js';
 
 export const HTTP_LIMITS = {
-  /** For a connection to say something, and for the head of a request to arrive, ms. */
+  /** Time allowed for the TLS handshake and for the request headers to arrive, in milliseconds. */
   headersTimeoutMs: 10_000,
-  /** For all of a request to arrive, ms; answers may take as long as they like. */
+  /** Time allowed for a whole request to arrive, in milliseconds. Responses have no time limit. */
   requestTimeoutMs: 30_000,
-  /** How often those two are looked at. */
+  /** Interval at which the header and request timeouts are checked, in milliseconds. */
   checkEveryMs: 1_000,
   keepAliveMs: 65_000,
-  /** What comes beyond is closed at once. One address gets a quarter of them. */
+  /** Maximum number of connections; more are closed at once. One address may use 25% of them. */
   connectionsMax: 1_024,
   probeConnectionsMax: 64,
   headerBytesMax: 16 * 1024,
@@ -27,7 +27,9 @@ export const HTTP_LIMITS = {
 type Tls = NonNullable<HttpSettings['tls']>;
 type Listener = NonNullable<Parameters<typeof createPlain>[1]>;
 
-/** Express on a server with limits: a caller that sends slowly, or opens much, is cut off. */
+/**
+ * An Express adapter that disconnects clients that send too slowly or open too many connections.
+ */
 export class LimitedAdapter extends ExpressAdapter {
   private probes: Server | null = null;
 
@@ -48,8 +50,9 @@ export class LimitedAdapter extends ExpressAdapter {
   }
 
   /**
-   * Serves probes and metrics, and nothing else, on a port that clients cannot exhaust. Probes need
-   * no certificate there, also where clients do; metrics go on needing one. Resolves with the port.
+   * Serves only health probes and metrics on a separate port that clients cannot exhaust. If client
+   * certificates are required, they are required there for metrics but not for probes. Resolves
+   * with the port number.
    */
   async listenForProbes(port: number, host: string): Promise<number> {
     const serve = this.getInstance<Listener>();
@@ -66,7 +69,9 @@ export class LimitedAdapter extends ExpressAdapter {
     return (this.probes.address() as AddressInfo).port;
   }
 
-  /** Certificates are renewed while the node runs: new connections get what the files hold now. */
+  /**
+   * Reloads the TLS certificate files without a restart. New connections use the new certificate.
+   */
   reloadTls(): void {
     if (this.tls === null) return;
     for (const server of [this.getHttpServer(), this.probes]) {

@@ -16,8 +16,8 @@ import { WatchStreamController } from './watch-stream.controller.js';
 function createOpenIdProvider({ http }: Configuration, logger: Logger): OpenIdProvider | null {
   if (http.openId === null) return null;
   const provider = new OpenIdProvider(http.openId, (reason) => {
-    if (reason === null) logger.info('the OpenID provider answers');
-    else logger.warn({ reason }, 'the OpenID provider does not answer: known keys stay good');
+    if (reason === null) logger.info('the OpenID provider is reachable again');
+    else logger.warn({ reason }, 'failed to query the OpenID provider; its cached keys remain valid');
   });
   void provider.ask();
   return provider;

@@ -1,12 +1,12 @@
 import type { HttpSettings } from '../config/configuration.js';
 
-/** What the system says, for whoever configured the node. */
+/** For each system error code of `listen`, the setting to fix and an explanation. */
 const MEANINGS: Readonly<Record<string, readonly [variable: string, what: string]>> = {
-  EADDRINUSE: ['METAD_HTTP_PORT', 'another program listens there'],
-  EACCES: ['METAD_HTTP_PORT', 'this user may not listen there'],
+  EADDRINUSE: ['METAD_HTTP_PORT', 'the port is already in use'],
+  EACCES: ['METAD_HTTP_PORT', 'permission denied'],
   EADDRNOTAVAIL: ['METAD_HTTP_HOST', 'this machine has no such address'],
-  ENOTFOUND: ['METAD_HTTP_HOST', 'the name is not known'],
-  EAI_AGAIN: ['METAD_HTTP_HOST', 'the name cannot be looked up'],
+  ENOTFOUND: ['METAD_HTTP_HOST', 'the host name is unknown'],
+  EAI_AGAIN: ['METAD_HTTP_HOST', 'the host name could not be resolved'],
 };
 
 interface ListenFault {
@@ -14,7 +14,7 @@ interface ListenFault {
   readonly about: { readonly variable: string; readonly code: string };
 }
 
-/** Which setting keeps HTTP from listening; throws what is no fault of a setting. */
+/** Explains a failure to listen and names the setting at fault. Rethrows unrelated errors. */
 export function listenFault(fault: unknown, { host, port: main }: HttpSettings): ListenFault {
   const { code = '', port = main } = fault as NodeJS.ErrnoException & { port?: number };
   const meaning = MEANINGS[code];

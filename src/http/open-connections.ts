@@ -2,14 +2,14 @@ import type { Server } from 'node:http';
 import type { DropArgument, Socket } from 'node:net';
 import { FailedAttempts } from '../limits/failed-attempts.js';
 
-/** Too many of one address, too many in all, or an answer that was not taken. */
+/** Why a connection was closed: the per-address limit, the total limit, or an unread response. */
 type Reason = 'address' | 'all' | 'unread';
 
 interface Log {
   warn(fields: object, message: string): void;
 }
 
-/** Connections turned away or cut off: all are counted, one a minute is told for each reason. */
+/** Counts rejected and dropped connections, and logs at most one per minute for each reason. */
 export class CutOffs {
   readonly counts = new Map<Reason, number>();
   private readonly told = new FailedAttempts(Date.now, 1);
@@ -20,11 +20,11 @@ export class CutOffs {
     const count = (this.counts.get(reason) ?? 0) + 1;
     this.counts.set(reason, count);
     if (this.told.fail(reason) !== null) return;
-    this.logger.warn({ reason, address, count }, 'connections of HTTP are cut off');
+    this.logger.warn({ reason, address, count }, 'closed an HTTP connection that exceeded a connection limit or did not read its response');
   }
 }
 
-/** No address can have all the connections that `server` takes. */
+/** Limits the number of connections per client address, so that one client cannot use them all. */
 export function limitByAddress(server: Server, addressMax: number, cutOffs: CutOffs): void {
   const open = new Map<string, number>();
   server.on('connection', (socket: Socket) => {
@@ -45,7 +45,7 @@ export function limitByAddress(server: Server, addressMax: number, cutOffs: CutO
   server.on('drop', (dropped?: DropArgument) => cutOffs.add('all', dropped?.remoteAddress));
 }
 
-/** The oldest connection gives way: however many are held open, the next one is served. */
+/** Closes the oldest connection when the limit is reached, so that a new one is always accepted. */
 export function alwaysTakeNext(server: Server, connectionsMax: number): void {
   const open = new Set<Socket>();
   server.on('connection', (socket: Socket) => {

@@ -16,7 +16,7 @@ interface OpenFrontDoor {
   close(): void;
 }
 
-/** Puts the door in front of everything that `app` serves; call it before `listen`. */
+/** Installs the `HttpAuthenticator` in front of all routes of `app`. Call it before `listen`. */
 export function openFrontDoor(
   app: NestExpressApplication,
   settings: HttpSettings,
@@ -42,7 +42,7 @@ export function openFrontDoor(
   if (tokens !== null && tls === null && !isLoopback(host)) {
     logger.warn(
       { host },
-      'tokens cross the network unencrypted: give METAD_HTTP_TLS_CERT and _KEY',
+      'tokens cross the network unencrypted: set METAD_HTTP_TLS_CERT and METAD_HTTP_TLS_KEY',
     );
   }
   const reload = (): void => {
@@ -62,8 +62,8 @@ export function openFrontDoor(
 
 function openTokens(file: string, logger: Logger): TokenBook {
   const tokens = new TokenBook(file, {
-    onReload: (count, groups) => logger.info({ file, count, groups }, 'tokens read again'),
-    onTrouble: (reason) => logger.error({ reason }, 'tokens stay as they were'),
+    onReload: (count, groups) => logger.info({ file, count, groups }, 'reloaded the tokens file'),
+    onTrouble: (reason) => logger.error({ reason }, 'failed to reload the tokens file; the previous tokens are still in use'),
   });
   tokens.watch();
   return tokens;
@@ -73,20 +73,20 @@ function reloadTls(adapter: LimitedAdapter, logger: Logger): void {
   try {
     adapter.reloadTls();
   } catch (error) {
-    logger.error({ err: error }, 'the certificate of HTTP stays as it was');
+    logger.error({ err: error }, 'failed to reload the TLS certificate; the previous one is still in use');
   }
 }
 
-/** For metrics. */
+/** Defines the metric that counts rejected and dropped HTTP connections. */
 export const cutOffReadings = ({ counts }: Pick<CutOffs, 'counts'>): Readings => ({
   'metad_http_cut_off_total{reason}': [
-    'HTTP connections turned away (too many of one `address`, too many in `all`) or cut off ' +
-      'because their answer stayed `unread`.',
+    'HTTP connections closed by the node, by reason: too many from one `address`, too many in ' +
+      '`all`, or a response that the client left `unread`.',
     () => counts,
   ],
 });
 
-/** For metrics. */
+/** Defines the metric that counts HTTP requests rejected by access control. */
 export const refusalReadings = (refused: ReadonlyMap<string, number>): Readings => ({
   'metad_http_refused_total{code}': [
     'HTTP requests refused before they reached a controller, by error code.',

@@ -1,6 +1,6 @@
 import type { Response } from 'express';
 
-/** What a page may do: load what this node serves, and talk to it. Nothing inline. */
+/** The Content Security Policy: pages may use only this node, and no inline scripts or styles. */
 const POLICY = [
   "default-src 'self'",
   "img-src 'self' data:",
@@ -12,7 +12,10 @@ const POLICY = [
 
 const yearSeconds = 31_536_000;
 
-/** Headers of every answer; whoever serves what may be kept says so itself. */
+/**
+ * Sets the security headers on every response. Routes with cacheable content override
+ * `Cache-Control`.
+ */
 export function setSecurityHeaders(response: Response, isTls: boolean): void {
   response.setHeader('Content-Security-Policy', POLICY);
   response.setHeader('X-Content-Type-Options', 'nosniff');

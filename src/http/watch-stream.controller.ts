@@ -5,10 +5,11 @@ import { WatchService } from '../watch/index.js';
 import { EventStream } from './event-stream.js';
 
 /**
- * A watch as server-sent events: `GET /api/v1/watch/<namespace>?kind=resource&node=n1&from=now`.
- * `from` is as over NATS; every other parameter is a field of the filter, compared as text, or
- * `filter` gives it all as JSON. An `EventSource` that loses its connection comes back with
- * `Last-Event-ID` and goes on without a hole.
+ * Serves a watch as server-sent events: `GET
+ * /api/v1/watch/<namespace>?kind=resource&node=n1&from=now`. `from` has the same meaning as over
+ * NATS. Every other parameter is a filter field, compared as a string; alternatively, `filter`
+ * holds the whole filter as JSON. An `EventSource` that reconnects sends `Last-Event-ID` and
+ * resumes without a gap.
  */
 @Controller('api/v1/watch')
 export class WatchStreamController {
@@ -28,7 +29,7 @@ export class WatchStreamController {
     const wanted = parseFilter(filter, fields);
     const watcher = await this.watches.open(namespace, wanted, from, stream);
     response.on('close', () => this.watches.close(watcher));
-    // The reader may have left while this node learned of new kinds.
+    // The client may have disconnected while this node was refreshing its kinds.
     if (response.destroyed) this.watches.close(watcher);
     else stream.begin(watcher, this.watches.positionOf(watcher));
   }

@@ -1,8 +1,9 @@
 const nameCharsMax = 128;
 
 /**
- * What people call somebody, for the audit and for the page. An address that the provider has not
- * verified may be anybody's, and so may a name that is made of it: then the subject stands for it.
+ * Returns a user's display name for the audit log and the dashboard. If the provider has not
+ * verified the email address, anyone could have claimed it or a username derived from it, so the
+ * `sub` claim is used instead.
  */
 export function personName(claims: Readonly<Record<string, unknown>>): string {
   const { email, email_verified: verified, preferred_username: username, sub } = claims;
@@ -11,7 +12,7 @@ export function personName(claims: Readonly<Record<string, unknown>>): string {
   return name.replace(/[^\p{L}\p{N}.@+_-]/gu, '_').slice(0, nameCharsMax);
 }
 
-/** Of a token that a page holds, unproved; null when it is none that a provider has made. */
+/** Returns the user name in a JWT without verifying it, or null if the token is not a JWT. */
 export function nameInToken(token: string): string | null {
   const [, payload, signature] = token.split('.');
   if (payload === undefined || signature === undefined) return null;

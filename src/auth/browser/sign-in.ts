@@ -1,27 +1,27 @@
-/** What a node tells its page about the provider. Nothing of it is secret. */
+/** The OpenID provider settings that the dashboard needs for sign-in. None of them is secret. */
 export interface SignInFacts {
   readonly clientId: string;
-  /** Where the browser goes, and where the page then gets its token. */
+  /** The URL of the provider's authorization endpoint. `token` is that of its token endpoint. */
   readonly authorize: string;
   readonly token: string;
   readonly scope: string;
 }
 
-/** What a node offers its page. */
+/** The sign-in options that a node sends to the dashboard. */
 export interface SignInOffer {
-  /** Null where people have no provider, or none that has ever answered. */
+  /** Null if no OpenID provider is configured or the provider has never responded. */
   readonly signIn: SignInFacts | null;
   readonly isAway: boolean;
 }
 
-/** `location`, or what a test puts in its place. */
+/** The parts of `window.location` that sign-in uses, so that tests can replace them. */
 interface PagePlace {
   readonly origin: string;
   readonly search: string;
   readonly hash: string;
 }
 
-/** `sessionStorage`: it outlives the way to the provider and back, and ends with the tab. */
+/** The parts of `sessionStorage` that sign-in uses. It survives the redirect to the provider. */
 interface TabStore {
   getItem(key: string): string | null;
   setItem(key: string, value: string): void;
@@ -45,17 +45,17 @@ const encoded = (bytes: Uint8Array): string =>
 
 const chance = (): string => encoded(crypto.getRandomValues(new Uint8Array(32)));
 
-/** With the page's own address alone: a provider compares it to the letter. */
+/** Returns the redirect URI. It is just the origin, because providers require an exact match. */
 const returnTo = ({ origin }: PagePlace): string => `${origin}/`;
 
 /**
- * The authorization code flow with PKCE (RFC 7636), as a client without a secret. Resolves with the
- * address that the browser must go to; it comes back with an answer for `arrive`.
+ * Starts the authorization code flow with PKCE (RFC 7636) as a public client. Resolves with the URL
+ * to send the browser to. When the browser returns, call `completeSignIn`.
  */
 export async function leave(facts: SignInFacts, page: PagePlace, tab: TabStore): Promise<string> {
-  // Browsers keep it from pages that came over the network in clear.
+  // Browsers provide `crypto.subtle` only to pages loaded over HTTPS or from localhost.
   if ((crypto as { subtle?: unknown }).subtle === undefined)
-    throw new Error('signing in needs HTTPS');
+    throw new Error('signing in requires HTTPS');
   const departure: Departure = { state: chance(), verifier: chance(), hash: page.hash };
   tab.setItem(KEY, JSON.stringify(departure));
   const digest = await crypto.subtle.digest(
@@ -77,8 +77,8 @@ export async function leave(facts: SignInFacts, page: PagePlace, tab: TabStore):
 }
 
 /**
- * Takes the provider's answer from the page's address. Resolves with the token and with where the
- * page was. Rejects an answer that this tab did not ask for.
+ * Exchanges the authorization code in the page's URL for an ID token. Resolves with the token and
+ * the URL fragment from before sign-in. Rejects if this tab did not start the sign-in.
  */
 export async function arrive(
   facts: SignInFacts,
@@ -89,10 +89,10 @@ export async function arrive(
   const { state, verifier, hash } = JSON.parse(tab.getItem(KEY) ?? '{}') as Partial<Departure>;
   tab.removeItem(KEY);
   if (verifier === undefined || state !== answer.get('state')) {
-    throw new Error('this tab has not asked to sign in');
+    throw new Error('this sign-in was not started in this tab; sign in again');
   }
   const code = answer.get('code');
-  if (code === null) throw new Error(`the provider refuses: ${answer.get('error') ?? 'no reason'}`);
+  if (code === null) throw new Error(`the OpenID provider rejected the sign-in: ${answer.get('error') ?? 'no reason'}`);
   const body = new URLSearchParams({
     grant_type: 'authorization_code',
     client_id: facts.clientId,
@@ -103,6 +103,6 @@ export async function arrive(
   const signal = AbortSignal.timeout(timeoutMs);
   const response = await fetch(facts.token, { method: 'POST', body, signal });
   const { id_token: token } = (await response.json()) as { id_token?: unknown };
-  if (typeof token !== 'string') throw new Error(`the provider gives no token: ${response.status}`);
+  if (typeof token !== 'string') throw new Error(`the OpenID provider returned no ID token (HTTP ${response.status})`);
   return { token, hash: hash ?? '' };
 }

@@ -1,17 +1,17 @@
 const timeoutMs = 5_000;
 const bytesMax = 256 * 1024;
 
-/** What stands at `url`. Rejects when it is late, long, elsewhere or no JSON. */
+/** Fetches JSON from `url`. Rejects on a timeout, a redirect, or an oversized or invalid body. */
 export async function boundedJson(url: string): Promise<unknown> {
   const headers = { accept: 'application/json' };
   const signal = AbortSignal.timeout(timeoutMs);
   const response = await fetch(url, { headers, signal, redirect: 'error' });
-  if (!response.ok || response.body === null) throw new Error(`it answers ${response.status}`);
+  if (!response.ok || response.body === null) throw new Error(`the server returned HTTP ${response.status}`);
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of response.body as AsyncIterable<Uint8Array>) {
     bytes += chunk.length;
-    if (bytes > bytesMax) throw new Error(`it says more than ${bytesMax} bytes`);
+    if (bytes > bytesMax) throw new Error(`the response is larger than ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   return JSON.parse(Buffer.concat(chunks).toString());

@@ -4,9 +4,9 @@ import { z } from 'zod';
 import { isSafeUrl } from '../../config/loopback.js';
 import { boundedJson } from './bounded-json.js';
 
-/** However many strange tokens come: the provider is asked no more often. */
+/** Minimum interval between requests to the provider, however many unknown keys are presented. */
 const askEveryMs = 10_000;
-/** Keys that the provider has withdrawn are good for no longer, while it answers. */
+/** Age at which cached signing keys are refreshed, so that withdrawn keys stop being accepted. */
 const keysAgeMsMax = 600_000;
 const SCOPES = ['openid', 'profile', 'email', 'groups'];
 
@@ -21,9 +21,9 @@ const descriptionSchema = z.object({
 const keysSchema = z.object({ keys: z.array(z.looseObject({ kty: z.string() })).max(100) });
 
 interface OpenIdSettings {
-  /** As it stands in tokens, to the letter. */
+  /** The issuer URL, exactly as it appears in the `iss` claim of tokens. */
   readonly issuer: string;
-  /** Whom tokens must be meant for. */
+  /** The OAuth client id, which must be in the audience of every token. */
   readonly clientId: string;
   readonly groupsClaim: string;
 }
@@ -35,8 +35,9 @@ interface Known {
 }
 
 /**
- * What an OpenID provider says of itself, and its keys. Nobody waits for it but those whose key is
- * not known yet; when it does not answer, what was known stays in force.
+ * Caches the discovery document and signing keys of an OpenID provider. A request waits for the
+ * provider only if its token uses an unknown key. While the provider is unreachable, the cached
+ * keys remain valid.
  */
 export class OpenIdProvider {
   private known: Known | null = null;
@@ -46,22 +47,22 @@ export class OpenIdProvider {
 
   constructor(
     readonly settings: OpenIdSettings,
-    /** Called when it stops answering, with the reason, and with null when it answers again. */
+    /** Called with the reason when the provider becomes unreachable, and with null on recovery. */
     private readonly onTrouble: (reason: string | null) => void,
     private readonly now: () => number = Date.now,
   ) {}
 
-  /** Where people sign in; null until the provider has answered once. */
+  /** The provider's sign-in settings, or null until discovery has succeeded once. */
   get signIn(): SignInFacts | null {
     return this.known?.signIn ?? null;
   }
 
-  /** The key that a token names. An unknown one may be new: then the provider is asked again. */
+  /** Returns the signing key for a token. An unknown key may be new, so it triggers a refresh. */
   readonly keyOf: JWTVerifyGetKey = async (header, token) => {
     if (this.known === null) await this.ask();
     else if (this.now() - this.known.at > keysAgeMsMax) void this.ask();
     const { known } = this;
-    if (known === null) throw new Error('the keys of the provider are not known');
+    if (known === null) throw new Error('the signing keys of the OpenID provider have not been fetched yet');
     try {
       return await known.keyOf(header, token);
     } catch (error) {
@@ -71,7 +72,7 @@ export class OpenIdProvider {
     }
   };
 
-  /** Resolves when it has answered, or has not; at once when it was asked a moment ago. */
+  /** Refreshes the discovery document and keys, at most once per 10 s. Resolves even on failure. */
   ask(): Promise<void> {
     if (this.asking !== null) return this.asking;
     if (this.now() - this.askedAt < askEveryMs) return Promise.resolve();
@@ -89,7 +90,7 @@ export class OpenIdProvider {
     const { issuer, clientId } = this.settings;
     const place = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
     const found = descriptionSchema.parse(await boundedJson(place));
-    if (found.issuer !== issuer) throw new Error(`it calls itself ${found.issuer.slice(0, 200)}`);
+    if (found.issuer !== issuer) throw new Error(`the provider reports a different issuer: ${found.issuer.slice(0, 200)}`);
     const keys = keysSchema.parse(await boundedJson(found.jwks_uri));
     const signIn = {
       clientId,

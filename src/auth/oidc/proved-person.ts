@@ -2,7 +2,9 @@ import { personName } from '../browser/person-name.js';
 import { jwtVerify } from 'jose';
 import type { OpenIdProvider } from './open-id-provider.js';
 
-/** Keys that are public cannot sign with these: `none` and the HMACs are not among them. */
+/**
+ * Only asymmetric algorithms are accepted. With `none` or an HMAC, a public key could forge tokens.
+ */
 const ALGORITHMS = [
   'RS256',
   'RS384',
@@ -20,21 +22,24 @@ const clockToleranceSeconds = 30;
 const tokenCharsMax = 12 * 1024;
 const groupsMax = 1_000;
 
-/** Somebody for whom the provider has vouched. */
+/** A user whose ID token has been verified. */
 interface ProvedPerson {
   readonly name: string;
   readonly groups: readonly string[];
-  /** Milliseconds since the epoch. */
+  /** When the token expires, in milliseconds since the epoch. */
   readonly expiresAt: number;
 }
 
-/** Rejects with the reason, which is for the log: it would help who forges. */
+/**
+ * Verifies an ID token and returns its user. The reason for a rejection must only be logged,
+ * because it would help an attacker to forge tokens.
+ */
 export async function provePerson(
   token: string,
   provider: OpenIdProvider,
   now: number,
 ): Promise<ProvedPerson> {
-  if (token.length > tokenCharsMax) throw new Error(`it is longer than ${tokenCharsMax}`);
+  if (token.length > tokenCharsMax) throw new Error(`the token is longer than ${tokenCharsMax} characters`);
   const { issuer, clientId, groupsClaim } = provider.settings;
   const { payload } = await jwtVerify(token, provider.keyOf, {
     issuer,

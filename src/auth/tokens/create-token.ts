@@ -5,10 +5,10 @@ import { hashOf, newToken, parseTokensFile } from './tokens-file.js';
 export const TOKEN_USAGE = `metad token create --name <name> --role reader|writer|operator
                    [--namespace <namespace>]… [--expires <duration, 90d>]
 
-Prints a new token once, and the entry for the file that METAD_HTTP_TOKENS_FILE names.
+Prints a new token, which is not stored, and its entry for METAD_HTTP_TOKENS_FILE.
 `;
 
-/** A wrong flag; `message` names it. */
+/** An invalid flag of `metad token create`. The message names the flag. */
 export class TokenUsageError extends Error {
   override readonly name = 'TokenUsageError';
 }
@@ -16,13 +16,13 @@ export class TokenUsageError extends Error {
 const days = /^(\d{1,5})d$/;
 const dayMs = 86_400_000;
 
-/** The token, which is kept nowhere, and the entry that knows it by its hash. */
+/** Creates a token and its entry for the tokens file. The entry contains only the token's hash. */
 export function createToken(
   args: readonly string[],
   now: number,
 ): { readonly token: string; readonly entry: string } {
   const { name, role, namespace, expires } = flagsOf(args);
-  if (role === undefined) throw new TokenUsageError('--role is needed');
+  if (role === undefined) throw new TokenUsageError('--role is required');
   const token = newToken();
   const raw = {
     name: name ?? `${role}-${new Date(now).toISOString().slice(0, 10)}`,
@@ -56,6 +56,6 @@ function flagsOf(args: readonly string[]) {
 
 function expiry(text: string, now: number): string {
   const [, count] = days.exec(text) ?? [];
-  if (count === undefined) throw new TokenUsageError('--expires is a number of days: 90d');
+  if (count === undefined) throw new TokenUsageError('--expires must be a number of days, such as 90d');
   return new Date(now + Number(count) * dayMs).toISOString();
 }

@@ -3,17 +3,17 @@ import { provePerson } from '../oidc/proved-person.js';
 import type { TokenBook } from './token-book.js';
 import type { Right } from './tokens-file.js';
 
-/** Who sends a bearer token. */
+/** The authenticated sender of a bearer token: a named API token or a signed-in user. */
 export interface Holder {
   readonly kind: 'token' | 'person';
   readonly name: string;
-  /** As of now: none once the token is no longer good. */
+  /** Returns the current rights, which are empty once the token has expired or been revoked. */
   readonly rights: () => readonly Right[];
 }
 
 const signed = /^ey[\w-]+\.[\w-]+\.[\w-]*$/;
 
-/** Tokens of the file, and people whom a provider vouches for. */
+/** Authenticates bearer tokens, against the tokens file or as OpenID ID tokens. */
 export class Holders {
   constructor(
     private readonly book: TokenBook,
@@ -21,7 +21,7 @@ export class Holders {
     private readonly now: () => number,
   ) {}
 
-  /** Rejects with the reason, which is for the log alone. */
+  /** Returns the holder of a token. The reason for a rejection must be logged, never sent. */
   async find(given: string): Promise<Holder> {
     const { book, provider, now } = this;
     const entry = book.find(given);

@@ -12,16 +12,16 @@ import {
 const tokenCharsMax = 256;
 
 interface TokenBookEvents {
-  /** The file was read again. */
+  /** Called after the tokens file has been reloaded. */
   readonly onReload: (tokens: number, groups: number) => void;
-  /** It could not be: what was known before stays in force. */
+  /** Called when a reload fails. The previously loaded tokens remain valid. */
   readonly onTrouble: (reason: string) => void;
 }
 
-/** The tokens and groups of a file, as it stands now. */
+/** The tokens and groups from the tokens file, reloaded when the file changes. */
 export class TokenBook {
   private known: TokensFile;
-  /** Ends `watch`. */
+  /** Stops watching the tokens file. */
   close = (): void => undefined;
 
   constructor(
@@ -39,8 +39,8 @@ export class TokenBook {
   }
 
   /**
-   * Whose token it is; null: nobody's, or one that has expired. Every entry is compared, in the
-   * same time whether it matches or not.
+   * Returns the entry for a token, or null if it is unknown or expired. Every entry is compared in
+   * constant time, to prevent timing attacks.
    */
   find(given: string): TokenEntry | null {
     if (given.length > tokenCharsMax) return null;
@@ -53,13 +53,13 @@ export class TokenBook {
     return expiresAt !== null && expiresAt <= this.now() ? null : found;
   }
 
-  /** What somebody in these groups may do: all that any of them may. */
+  /** Returns the combined rights of the given groups. */
   rightsOf(groups: readonly string[]): readonly Right[] {
     const among = new Set(groups);
     return this.known.groups.filter(({ group }) => among.has(group));
   }
 
-  /** Reads the file again. A file that is missing or faulty changes nothing. */
+  /** Reloads the tokens file. If it is missing or invalid, the current tokens are kept. */
   reload(): void {
     let text: string;
     try {

@@ -7,25 +7,25 @@ export type Role = 'reader' | 'writer' | 'operator';
 
 export interface Right {
   readonly role: Role;
-  /** Where a reader or writer may work; null: everywhere, `_all` included. */
+  /** The namespaces that the role applies to. Null means all namespaces, including `_all`. */
   readonly namespaces: readonly string[] | null;
 }
 
-/** Who a token stands for, and what it may do. */
+/** An API token's name, hash, expiry and rights. */
 export interface TokenEntry extends Right {
   readonly name: string;
   /** SHA-256 of the token. */
   readonly hash: Buffer;
-  /** Milliseconds since the epoch; null: never. */
+  /** When the token expires, in milliseconds since the epoch. Null if it never expires. */
   readonly expiresAt: number | null;
 }
 
-/** What everybody may do whom the provider counts among a group. */
+/** The rights of all users in one group of the OpenID provider. */
 interface GroupEntry extends Right {
   readonly group: string;
 }
 
-/** A whole file, or with `faults` nothing of it. */
+/** A parsed tokens file. If `faults` lists any errors, `entries` and `groups` are empty. */
 export interface TokensFile {
   readonly entries: readonly TokenEntry[];
   readonly groups: readonly GroupEntry[];
@@ -51,11 +51,11 @@ const bounded = <Entry extends z.ZodType<RawRight>>(entry: Entry) =>
   entry
     .refine(({ role, namespaces }) => role !== 'writer' || namespaces !== undefined, {
       path: ['namespaces'],
-      error: 'must be named for a writer',
+      error: 'is required for the writer role',
     })
     .refine(({ role, namespaces }) => role !== 'operator' || namespaces === undefined, {
       path: ['namespaces'],
-      error: 'cannot bound an operator',
+      error: 'is not allowed for the operator role',
     });
 
 const tokenSchema = z.strictObject({
@@ -74,8 +74,8 @@ const fileSchema = z
   .refine(({ tokens, groups }) => tokens ?? groups, 'has neither tokens nor groups');
 
 /**
- * Reads `tokens: [{name, role, namespaces?, sha256, expires?}]` and `groups: [{group, role,
- * namespaces?}]` in YAML or JSON. All faults at once; the text of the file is in none.
+ * Parses a YAML or JSON file with `tokens: [{name, role, namespaces?, sha256, expires?}]` and
+ * `groups: [{group, role, namespaces?}]`. Reports all errors at once, without quoting the file.
  */
 export function parseTokensFile(text: string): TokensFile {
   if (text.length > fileCharsMax) return faulty(['is too large']);
@@ -92,7 +92,7 @@ export function parseTokensFile(text: string): TokensFile {
   const { tokens = [], groups = [] } = parsed.data;
   const seen = new Set<string>();
   const twice = tokens.filter(({ name }) => seen.size === seen.add(name).size);
-  if (twice.length > 0) return faulty(twice.map(({ name }) => `tokens: ${name} is there twice`));
+  if (twice.length > 0) return faulty(twice.map(({ name }) => `tokens: duplicate name ${name}`));
   return {
     entries: tokens.map(({ name, sha256, expires, ...raw }) => ({
       name,
@@ -113,8 +113,8 @@ const toRight = ({ role, namespaces }: RawRight): Right => ({
 });
 
 /**
- * 256 random bits: a plain hash at rest is enough, for there is nothing to guess. The prefix lets
- * scanners of repositories find one that was committed by mistake.
+ * Returns a new token with 256 random bits. It cannot be guessed, so storing an unsalted hash is
+ * safe. The prefix lets secret scanners find a token that was committed by mistake.
  */
 export const newToken = (): string => `${PREFIX}${randomBytes(32).toString('base64url')}`;
 

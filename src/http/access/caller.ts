@@ -1,9 +1,9 @@
 import type { Request } from 'express';
 
-/** What somebody may do here. */
+/** A summary of what the sender of an HTTP request is allowed to do. */
 export interface Permitted {
   readonly mayOperate: boolean;
-  /** Null: in all namespaces. */
+  /** The namespaces in which the caller may write. Null means all namespaces. */
   readonly writesIn: readonly string[] | null;
 }
 
@@ -15,14 +15,17 @@ interface Caller {
 const ALL: Permitted = { mayOperate: true, writesIn: null };
 const callers = new WeakMap<Request, Caller>();
 
-/** `name`: of the token or certificate; null where none is asked for. */
+/** Records the caller of a request. `name` is null if the node requires no authentication. */
 export const rememberCaller = (request: Request, name: string | null, permitted = ALL): void => {
   callers.set(request, { name, permitted });
 };
 
-/** For the audit: `token:billing`, `person:ann@example.com`, `certificate:ops`, or null. */
+/**
+ * Returns the caller's identity for the audit log, such as `token:billing`,
+ * `person:ann@example.com` or `certificate:ops`. Null if the caller is anonymous.
+ */
 export const callerName = (request: Request): string | null => callers.get(request)?.name ?? null;
 
-/** For the page, which offers nothing that would be refused. */
+/** Returns the caller's permissions, so that the dashboard can hide forbidden actions. */
 export const permittedTo = (request: Request): Permitted =>
   callers.get(request)?.permitted ?? { mayOperate: false, writesIn: [] };

@@ -13,7 +13,7 @@ import { needOf, permits, permittedBy, type Need, type OnlyReads } from './route
 import { foreignness, misaddressed } from './same-origin.js';
 
 export interface RefusedAccess {
-  /** Of the token, person or certificate, null when it was not known. */
+  /** The name of the token, user or certificate, or null if the caller was not identified. */
   readonly name: string | null;
   readonly address: string;
   readonly method: string;
@@ -23,11 +23,14 @@ export interface RefusedAccess {
 }
 
 export interface FrontDoorOptions {
-  /** Null: whoever reaches this port may do all (the loopback, or client certificates). */
+  /**
+   * The valid tokens. If null, anyone who can connect has full access, which suits a loopback
+   * address or required client certificates.
+   */
   readonly tokens: TokenBook | null;
-  /** Vouches for people, whose groups stand beside the tokens. */
+  /** The OpenID provider that authenticates users. The tokens file gives their groups' rights. */
   readonly provider?: OpenIdProvider | null;
-  /** Set while only this machine reaches the port: further names it may be addressed by. */
+  /** Additional allowed `Host` names if the port is bound to loopback. Null disables the check. */
   readonly loopbackNames: readonly string[] | null;
   readonly isTls: boolean;
   readonly onlyReads: OnlyReads;
@@ -35,7 +38,7 @@ export interface FrontDoorOptions {
   readonly now?: () => number;
 }
 
-/** What was allowed to whom, while the answer goes on. */
+/** The access granted to a request, kept while its response is open so that it can be rechecked. */
 interface Allowance {
   readonly request: Request;
   readonly holder: Holder;
@@ -47,16 +50,20 @@ const pathCharsMax = 200;
 const notKnown = 'the token is not known, or has expired';
 
 /**
- * What every HTTP request passes first, before any controller or page: headers, where it comes
- * from, who sends it, and whether that one may. What is not known to be harmless is refused.
+ * The first middleware for every HTTP request. It sets security headers, checks the request's host
+ * and origin, authenticates the caller and checks the caller's rights.
+ *
+ * Invariants:
+ * - Access is denied by default: a route that is not known to be harmless needs the operator role.
+ * - An open stream is closed within a second after its token loses the required rights.
  */
 export class FrontDoor {
   private readonly attempts: FailedAttempts;
   private readonly reports: FailedAttempts;
   private readonly holders: Holders | null;
-  /** Refusals by code, since the node began. */
+  /** Number of rejected requests by error code since the node started. */
   readonly refused = new Map<string, number>();
-  /** Answers that have not ended: a stream outlives the moment in which its token was checked. */
+  /** Open responses. They are tracked because a stream can outlive its token. */
   private readonly allowed = new Map<Response, Allowance>();
 
   constructor(private readonly options: FrontDoorOptions) {
@@ -81,7 +88,7 @@ export class FrontDoor {
       this.refuse(request, response, error);
       return;
     }
-    if (response.destroyed) return; // The caller has left while a signature was proved.
+    if (response.destroyed) return; // The client disconnected while its token was being verified.
     if (allowance !== null) {
       this.allowed.set(response, allowance);
       response.once('close', () => this.allowed.delete(response));
@@ -89,14 +96,15 @@ export class FrontDoor {
     next();
   };
 
-  /** Called every second: cuts off streams whose token was revoked, narrowed, or has expired. */
+  /** Closes streams whose token has expired, been revoked or lost rights. Runs every second. */
   review(): void {
     for (const [response, { request, holder, need }] of this.allowed) {
-      if (!response.headersSent) continue; // It is answered soon, as it was allowed.
+      // Only streams are closed. An ordinary request may finish.
+      if (!response.headersSent) continue;
       if (permits(holder.rights(), need)) continue;
       this.allowed.delete(response);
       const name = callerName(request);
-      this.report(request, name, 'UNAUTHENTICATED', 'the token of this stream is no longer good');
+      this.report(request, name, 'UNAUTHENTICATED', 'the token of this stream has expired or lost its rights');
       response.destroy();
     }
   }
@@ -111,7 +119,7 @@ export class FrontDoor {
     throw new MetadError('FORBIDDEN', `this request is refused: ${fault}`);
   }
 
-  /** Null where nothing can be taken back. */
+  /** Throws unless the request is authorized. Returns null if no revocable token was involved. */
   private async mustBeAllowed(request: Request): Promise<Allowance | null> {
     const { holders } = this;
     if (holders === null) {
@@ -136,12 +144,14 @@ export class FrontDoor {
     throw new MetadError('FORBIDDEN', reason, { [kind]: name });
   }
 
-  /** `why` is for the log. */
+  /**
+   * Records a failed authentication and returns its error. `reason` is sent; `why` is only logged.
+   */
   private unknown(request: Request, reason: string, why = reason): MetadError {
     const retryAfterMs = this.attempts.fail(request.socket.remoteAddress ?? '');
     if (retryAfterMs !== null) {
       this.count('RATE_LIMITED');
-      return new MetadError('RATE_LIMITED', 'too many refused tokens', { retryAfterMs });
+      return new MetadError('RATE_LIMITED', 'too many failed authentication attempts', { retryAfterMs });
     }
     this.report(request, certificateName(request), 'UNAUTHENTICATED', why);
     return new MetadError('UNAUTHENTICATED', reason);
@@ -166,14 +176,14 @@ export class FrontDoor {
     if (retryAfterMs !== undefined) {
       response.setHeader('Retry-After', String(Math.ceil(retryAfterMs / 1_000)));
     }
-    // What came along is not read: the connection cannot be used for another request.
+    // The request body has not been read, so the connection cannot be reused.
     const { 'content-length': length, 'transfer-encoding': coding } = request.headers;
     if (coding !== undefined || Number(length ?? 0) > 0) response.setHeader('Connection', 'close');
     answerError(response, error);
   }
 }
 
-/** One that was not checked against the authority, as with probes, says nothing. */
+/** Returns the client certificate's name, or null if the certificate was not verified by the CA. */
 function certificateName({ socket }: Request): string | null {
   if (!('getPeerCertificate' in socket) || !(socket as TLSSocket).authorized) return null;
   const { subject } = (socket as TLSSocket).getPeerCertificate();
@@ -183,7 +193,7 @@ function certificateName({ socket }: Request): string | null {
 
 function describeRoles(rights: readonly Right[]): string {
   const roles = new Set(rights.map(({ role }) => `a ${role}`));
-  return roles.size === 0 ? 'somebody of no known group' : [...roles].join(' and ');
+  return roles.size === 0 ? 'a user who is in no configured group' : [...roles].join(' and ');
 }
 
 function describeNeed(need: Need): string {

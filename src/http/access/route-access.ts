@@ -3,23 +3,26 @@ import type { Right } from '../../auth/tokens/tokens-file.js';
 import type { Permitted } from './caller.js';
 import { decoded } from '../../config/masked-url.js';
 
-/** What a request must be allowed to do. `namespace` null: all of them. */
+/** The permission that a request requires. A null `namespace` means all namespaces. */
 export type Need =
   | { readonly kind: 'nothing' }
   | { readonly kind: 'token' }
   | { readonly kind: 'read' | 'write'; readonly namespace: string | null }
   | { readonly kind: 'operate' };
 
-/** Which administrative acts only look: everything else is an operator's. */
+/** Returns true if an admin operation is read-only. All others require the operator role. */
 export type OnlyReads = (noun: string, verb: string) => boolean;
 
 export const PROBES = new Set(['/livez', '/readyz', '/startupz']);
-/** Pages that hold no data: a browser cannot send a token with them. Their requests for data do. */
+/**
+ * Static pages need no token, because browsers cannot send one when navigating. They contain no
+ * data; their API requests do need a token.
+ */
 const PAGES = new Set(['/', '/docs', '/openapi.json', '/favicon.ico', '/favicon.svg']);
 const PAGE_FOLDERS = ['/dashboard/', '/auth/browser/', '/libs/', '/assets/'];
 const OPERATE: Need = { kind: 'operate' };
 
-/** By method and raw path. What is not known here is an operator's alone. */
+/** Returns the permission that a method and raw path require. Unknown paths need an operator. */
 export function needOf(method: string, path: string, onlyReads: OnlyReads): Need {
   const looks = method === 'GET' || method === 'HEAD';
   if (looks && PROBES.has(path)) return { kind: 'nothing' };
@@ -27,7 +30,7 @@ export function needOf(method: string, path: string, onlyReads: OnlyReads): Need
   if (looks && (path === '/metrics' || path === '/api/v1/access')) return { kind: 'token' };
   const [, api, version, area, ...rest] = path.split('/');
   if (api !== 'api' || version !== 'v1') return OPERATE;
-  // As the router decodes it; what cannot be decoded names no namespace that anybody has.
+  // Decode segments as the router does. An undecodable segment matches no namespace.
   const [first = '', second = '', third = ''] = rest.map((segment) => decoded(segment, ''));
   if (area === 'queries') return { kind: 'read', namespace: allOr(first) };
   if (area === 'commands') return { kind: 'write', namespace: first };
@@ -38,11 +41,11 @@ export function needOf(method: string, path: string, onlyReads: OnlyReads): Need
   return looks ? { kind: 'read', namespace: null } : OPERATE;
 }
 
-/** Whether any of these is enough. */
+/** Returns true if any of the rights grants the required permission. */
 export const permits = (rights: readonly Right[], need: Need): boolean =>
   need.kind === 'nothing' || rights.some((right) => isEnough(right, need));
 
-/** The same in a few words, for who wants to know before asking. */
+/** Summarizes a caller's rights, so that a client can check them before sending a request. */
 export function permittedBy(rights: readonly Right[]): Permitted {
   const mayOperate = permits(rights, OPERATE);
   const writers = rights.filter(({ role }) => role === 'writer');
@@ -53,7 +56,7 @@ export function permittedBy(rights: readonly Right[]): Permitted {
 
 type Guarded = Exclude<Need, { readonly kind: 'nothing' }>;
 
-/** A writer also reads where it writes. */
+/** Returns true if one right grants the permission. A writer may also read its namespaces. */
 function isEnough({ role, namespaces }: Right, need: Guarded): boolean {
   if (need.kind === 'token' || role === 'operator') return true;
   if (need.kind === 'operate') return false;

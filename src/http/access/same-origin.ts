@@ -4,8 +4,9 @@ const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '[::1]'];
 const hostHeader = /^(\[[0-9a-f:.]+\]|[a-z0-9_.-]{1,253})(:\d{1,5})?$/i;
 
 /**
- * Why a request looks like one that a foreign page made a browser send, or null. A page cannot
- * forge these headers; programs that are no browsers send none of them but `Host`.
+ * Protects against cross-site request forgery. Returns the reason if a page from another site
+ * appears to have sent the request, and null otherwise. Pages cannot forge these headers, and
+ * non-browser clients send only `Host`.
  */
 export function foreignness(method: string, headers: IncomingHttpHeaders): string | null {
   const site = headers['sec-fetch-site'];
@@ -16,12 +17,13 @@ export function foreignness(method: string, headers: IncomingHttpHeaders): strin
   }
   const { origin, host } = headers;
   if (origin === undefined || !changes) return null;
-  return hostOf(origin) === host?.toLowerCase() ? null : 'its Origin is another than this node';
+  return hostOf(origin) === host?.toLowerCase() ? null : 'its Origin header does not match this node';
 }
 
 /**
- * Why a request is addressed to a name that this node does not have, or null: a page whose name an
- * attacker points at 127.0.0.1 is of the same origin as what it then reaches.
+ * Protects against DNS rebinding. Returns the reason if the `Host` header is not a name of this
+ * node, and null otherwise. Without this check, a page whose domain an attacker points at 127.0.0.1
+ * would count as same-origin.
  */
 export function misaddressed(
   headers: IncomingHttpHeaders,
@@ -37,6 +39,6 @@ function hostOf(origin: string): string | null {
   try {
     return new URL(origin).host;
   } catch {
-    return null; // `null`, which sandboxed pages and files send.
+    return null; // For example `Origin: null`, which sandboxed pages and local files send.
   }
 }

@@ -1,4 +1,4 @@
-/** Schemas of what no schema of the service describes: replies above all. */
+/** Hand-written JSON schemas for messages, mostly replies, that have no validation schema. */
 const TEXT = { type: 'string' };
 const WHOLE = { type: 'integer', format: 'int64' };
 const ANYTHING = { type: 'object' };
@@ -11,18 +11,18 @@ export const commandReply = (record: object) => ({
   properties: {
     outcome: { type: 'string', enum: ['applied', 'noop', 'duplicate'] },
     version: WHOLE,
-    fence: { ...WHOLE, description: 'Hand it to whatever the owner writes to' },
-    position: { ...TEXT, description: 'Opaque; give it to session queries' },
+    fence: { ...WHOLE, description: 'Fencing token; the owner passes it to the systems that it writes to' },
+    position: { ...TEXT, description: 'Opaque log position; pass it to a session query to read this write' },
     brief: {
       type: 'boolean',
-      description: 'The first outcome is kept in brief: its events and record are not known',
+      description: 'True if only a summary of the original outcome is available, without its events and record',
     },
     events: { type: 'array', items: reference('CommandEvent') },
     record: { ...record, nullable: true },
   },
 });
 
-/** `own` is what it brings: `item` or `items`. */
+/** Returns the schema of a query reply. `own` holds its result property: `item` or `items`. */
 export const queryReply = (own: Readonly<Record<string, object>>) => ({
   type: 'object',
   required: [...Object.keys(own), 'position', 'lagMs'],
@@ -30,11 +30,11 @@ export const queryReply = (own: Readonly<Record<string, object>>) => ({
     ...own,
     position: TEXT,
     lagMs: { type: 'number' },
-    cursor: { ...TEXT, description: 'There is another page' },
+    cursor: { ...TEXT, description: 'Present if there is another page; pass it as `cursor` to fetch that page' },
   },
 });
 
-/** What is the same for all commands and queries, by name. */
+/** The schemas shared by all commands and queries, by name. */
 export const SHARED_SCHEMAS = {
   CommandEvent: {
     type: 'object',
@@ -66,7 +66,7 @@ export const SHARED_SCHEMAS = {
       code: TEXT,
       status: { type: 'integer' },
       message: TEXT,
-      definite: { type: 'boolean', description: 'The command surely did not take effect' },
+      definite: { type: 'boolean', description: 'True if the command certainly did not take effect' },
       retryable: { type: 'boolean' },
       details: ANYTHING,
     },

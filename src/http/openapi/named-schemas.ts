@@ -8,8 +8,8 @@ type Schemas = Readonly<Record<string, JsonSchema>>;
 export const refTo = (schema: string): JsonSchema => ({ $ref: `#/components/schemas/${schema}` });
 
 /**
- * Schemas in the words of OpenAPI 3.0. Generated code takes its names from theirs, so what has a
- * title stands by itself.
+ * Collects schemas in the OpenAPI 3.0 dialect. Code generators name types after schemas, so every
+ * schema with a title becomes a named component.
  */
 export class NamedSchemas {
   readonly all: Record<string, JsonSchema>;
@@ -18,13 +18,13 @@ export class NamedSchemas {
     this.all = { ...first };
   }
 
-  /** Returns the reference to it. */
+  /** Registers a schema under a name and returns a `$ref` to it. */
   add(name: string, schema: JsonSchema): JsonSchema {
     this.all[name] = schema;
     return refTo(name);
   }
 
-  /** Of what checks a request. `join` says what is left of several schemas for one value. */
+  /** Converts a Zod request schema. `join` merges the alternatives of a union into one schema. */
   of(schema: z.ZodType, join: Join = either): JsonSchema {
     const options = { io: 'input', unrepresentable: 'any', target: 'openapi-3.0' } as const;
     const { definitions: _definitions, ...converted } = z.toJSONSchema(schema, options);
@@ -32,12 +32,12 @@ export class NamedSchemas {
   }
 
   /**
-   * Leaves out what generated code trips over: choices between schemas, defaults, which make a
-   * field required, and patterns of Unicode classes or beside a format.
+   * Removes constructs that code generators handle badly: unions, defaults (which make a field
+   * required), and patterns that use Unicode classes or accompany a format.
    */
   portable({ allOf, anyOf, oneOf, ...schema }: JsonSchema, join: Join = either): JsonSchema {
-    if (schema['$ref'] !== undefined) return {}; // What refers to itself is left open.
-    // Of several patterns the last one stays.
+    if (schema['$ref'] !== undefined) return {}; // A recursive schema becomes "any value".
+    // If `allOf` contains several patterns, only the last one is kept.
     if (allOf !== undefined) {
       return this.portable(Object.assign({}, schema, ...(allOf as object[])) as JsonSchema, join);
     }
@@ -69,7 +69,7 @@ export class NamedSchemas {
   }
 }
 
-/** What allows all that one of two allows. */
+/** Merges two schemas into one that accepts every value that either of them accepts. */
 function either(one: JsonSchema, other: JsonSchema): JsonSchema {
   const types = [one['type'], other['type']];
   if (types[0] !== types[1]) return { description: types.join(' or ') };
@@ -97,7 +97,8 @@ function either(one: JsonSchema, other: JsonSchema): JsonSchema {
 
 function isOdd(word: string, value: unknown, { format }: JsonSchema): boolean {
   if (word === 'pattern') return format !== undefined || String(value).includes('\\p{');
-  if (word === 'additionalProperties') return isDeepStrictEqual(value, {}); // As without it.
+  // An empty schema is the default.
+  if (word === 'additionalProperties') return isDeepStrictEqual(value, {});
   if (word !== 'minimum' && word !== 'maximum') return word === 'default';
   return Math.abs(value as number) === Number.MAX_SAFE_INTEGER;
 }

@@ -8,14 +8,11 @@ import { commandEnvelope, queryEnvelope } from '@metad/contract';
 
 type Schemas = Readonly<Record<string, JsonSchema>>;
 
-/** Of what is about more than one kind. */
+/** The OpenAPI tag of operations that apply to more than one kind. */
 const ALL_KINDS = 'all kinds';
 const ANYTHING = { type: 'object' };
 
-/**
- * The service's HTTP interface in OpenAPI 3.0, which generators of clients read, made from what the
- * service checks requests with.
- */
+/** Builds the OpenAPI 3.0 document of the HTTP API from the schemas that validate requests. */
 export function openApiDocument(kinds: AppliedKinds, release: string): JsonSchema {
   const { paths, schemas } = new DescribedKinds(kinds);
   return {
@@ -37,7 +34,7 @@ export function openApiDocument(kinds: AppliedKinds, release: string): JsonSchem
   };
 }
 
-/** Commands and queries, whose every part has a name. */
+/** Builds the OpenAPI paths and named schemas for all commands and queries. */
 class DescribedKinds {
   readonly paths: Record<string, JsonSchema> = {};
   readonly schemas = new NamedSchemas(SHARED_SCHEMAS);
@@ -82,7 +79,7 @@ class DescribedKinds {
   private recordOf({ declaration, form }: KindDefinition): JsonSchema {
     const schema = this.schemas.portable(recordSchema(declaration));
     const properties = schema['properties'] as Schemas;
-    // Of some kinds code says what a record holds, and the declaration nothing.
+    // Some kinds define their record fields in code instead of in their declaration.
     const isDeclared = Object.keys(declaration.fields).length > 0;
     const said = isDeclared ? (properties['data'] as JsonSchema) : this.schemas.of(form.schema());
     const data = this.schemas.add(`${pascal(declaration.kind)}RecordData`, said);
@@ -104,7 +101,7 @@ class DescribedKinds {
     const isList = mode === 'list' || mode === 'events';
     const found = isList ? { items: { type: 'array', items: item } } : { item };
     const reply = this.schemas.add(`${name}Reply`, queryReply(found));
-    // Parameters can also be said as texts; the first way has the type.
+    // Parameters are also accepted as strings. The first alternative of a union has the real type.
     const schema = this.schemas.of(params, (first) => first);
     const own = { params: this.schemas.add(`${name}Params`, schema) };
     const required = schema['required'] === undefined ? {} : { required: ['params'] };
@@ -116,7 +113,7 @@ class DescribedKinds {
 
 const queryPath = (name: string): string => `/api/v1/queries/{namespace}/${name}`;
 
-/** What a command or query has of its own, and then the envelope around it. */
+/** Adds the properties of a command or query to the envelope schema, listing them first. */
 function withProperties(envelope: JsonSchema, own: Schemas): JsonSchema {
   return { ...envelope, properties: { ...own, ...(envelope['properties'] as object), ...own } };
 }

@@ -6,7 +6,7 @@ import { KnownKinds } from '../../consensus/known-kinds.js';
 import { NodeFacts } from '../../common/node-facts.js';
 import { openApiDocument } from './openapi-document.js';
 
-/** `/openapi.json`: made once for all kinds of a generation. */
+/** Serves `/openapi.json`. The document is cached until the set of kinds changes. */
 @Controller()
 export class OpenApiController {
   constructor(

@@ -16,7 +16,7 @@ const json = (description: string, schema: JsonSchema): JsonSchema => ({
   content: { 'application/json': { schema } },
 });
 
-/** One response for each status, naming the codes that come with it. */
+/** The OpenAPI error responses: one per HTTP status, listing the error codes with that status. */
 export const ERROR_RESPONSES = errorResponses();
 const ERRORS = Object.fromEntries(
   Object.keys(ERROR_RESPONSES).map((name) => [
@@ -36,14 +36,14 @@ function errorResponses(): Readonly<Record<string, JsonSchema>> {
   return Object.fromEntries(responses);
 }
 
-/** A command or query in a namespace. */
+/** Returns the OpenAPI path item for a command or query. */
 export const operation = (name: string, tag: string, body: JsonSchema, reply: JsonSchema) => ({
   post: {
     operationId: name,
     tags: [tag],
     parameters: [NAMESPACE],
     requestBody: { required: true, content: { 'application/json': { schema: body } } },
-    responses: { 200: json('The answer', reply), ...ERRORS },
+    responses: { 200: json('The successful reply', reply), ...ERRORS },
   },
 });
 
@@ -61,9 +61,9 @@ export const OTHER_PATHS = {
       tags: ['watch'],
       parameters: [
         NAMESPACE,
-        inQuery('from', '`now`, `snapshot` or a position'),
-        inQuery('kind', 'kind of record; any other field of the record can be named likewise'),
-        inQuery('filter', 'the whole filter as JSON'),
+        inQuery('from', 'Where the watch starts: `now`, `snapshot` or a position'),
+        inQuery('kind', 'The kind of record to watch. Any other record field can also be given as a filter parameter.'),
+        inQuery('filter', 'The whole filter as a JSON object, instead of separate parameters'),
       ],
       responses: {
         200: {
@@ -80,7 +80,7 @@ export const OTHER_PATHS = {
       tags: ['administration'],
       parameters: [inPath('node'), inPath('noun'), inPath('verb')],
       requestBody: { content: { 'application/json': { schema: { type: 'object' } } } },
-      responses: { 200: json('What the act answers', { type: 'object' }), ...ERRORS },
+      responses: { 200: json('The result of the administrative operation', { type: 'object' }), ...ERRORS },
     },
   },
 };

@@ -28,16 +28,16 @@ export function unansweredError(
 ): MetadError {
   if (outcome.kind === 'timeout') {
     return kind === 'command'
-      ? new MetadError('OUTCOME_UNKNOWN', 'no answer came in time; retry with the same commandId')
-      : new MetadError('DEADLINE_EXCEEDED', 'no answer came in time');
+      ? new MetadError('OUTCOME_UNKNOWN', 'timed out waiting for a reply; retry with the same commandId')
+      : new MetadError('DEADLINE_EXCEEDED', 'timed out waiting for a reply');
   }
   const { reason } = outcome;
   const details = { reason };
   switch (reason) {
     case 'nobody':
-      return new MetadError('NO_LEADER', `no node answers on ${subject}`, details);
+      return new MetadError('NO_LEADER', `no metad node is subscribed to ${subject}`, details);
     case 'full':
-      return new MetadError('OVERLOADED', 'too many calls are under way in this client', details);
+      return new MetadError('OVERLOADED', 'this client has too many calls in flight', details);
     case 'closed':
       return new MetadError('NO_LEADER', 'the connection is closed; nothing was sent', details);
     case 'disconnected': {
@@ -45,7 +45,7 @@ export function unansweredError(
       return new MetadError('NO_LEADER', `there is no connection to the broker${why}`, details);
     }
     case 'forbidden':
-      return new MetadError('FORBIDDEN', `the broker refused ${subject}`, details);
+      return new MetadError('FORBIDDEN', `the broker denied publishing to ${subject}`, details);
   }
 }
 

@@ -148,7 +148,7 @@ export class EventSubscription {
     }
     const message =
       `events may have been missed (${occurrence.reason}), and nothing handles HistoryLost. Add ` +
-      `one, or remove the checkpoint ${this.options.name} and start again to go on without them`;
+      `a handler, or delete the checkpoint ${this.options.name} and restart to skip them`;
     return [() => Promise.reject(new Error(message))];
   }
 

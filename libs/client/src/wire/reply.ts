@@ -19,7 +19,7 @@ export function readReply(data: Uint8Array): ReplyValue | MetadError {
 }
 
 const unreadable = (): MetadError =>
-  new MetadError('OUTCOME_UNKNOWN', 'the answer is not what the contract says; retry');
+  new MetadError('OUTCOME_UNKNOWN', 'received a malformed reply; retry the request');
 
 interface WireError {
   readonly code?: unknown;
