@@ -8,7 +8,10 @@ import { NodeReporter } from './node/node-reporter.js';
 import { PageController } from './serving/page.controller.js';
 import { Viewers } from './serving/viewers.js';
 
-/** The dashboard of this node: its page, its stream, and what it asks the other nodes. */
+/**
+ * The web dashboard. It serves the page, polls all nodes for their status while a viewer is
+ * connected, and streams the result to the browser as server-sent events.
+ */
 @Module({
   imports: [CommandModule, HttpModule, ProjectionModule],
   controllers: [Viewers, PageController],

@@ -14,18 +14,20 @@ import { partitionViews } from './partition-views.js';
 import { projectionViews } from './projection-views.js';
 import type { ClusterSnapshot, Comer, NodeView } from './snapshot.js';
 
-/** In one snapshot. */
+/** Maximum number of commands in one snapshot. Rejected commands have their own limit. */
 const commandsMax = 150;
 const refusalsMax = 100;
-/** A node that has not told in this time is shown as silent. */
+/** A node that does not return its report within this time is shown as not responding. */
 const reportTimeoutMs = 800;
-/** Less than the time between two looks. */
+/** Maximum age of a cached node report. It is shorter than the polling interval. */
 const ageMsMax = 400;
 
-/** Puts the cluster together from what its nodes tell, and remembers since when who is away. */
+/**
+ * Builds cluster snapshots from the nodes' reports, and tracks how long each node has been down.
+ */
 @Injectable()
 export class ClusterWatch {
-  /** Which state each node is in, and since when. */
+  /** The last observed state of each node, and the time at which it entered that state. */
   private readonly known = new Map<string, Pick<NodeView, 'state' | 'since'>>();
   private readonly measured = new Map<string, { readonly value: number; readonly at: number }>();
 
@@ -39,7 +41,7 @@ export class ClusterWatch {
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
-  /** Asks every node once and waits for those that answer in time. */
+  /** Requests a report from every node, and builds a snapshot from those that arrive in time. */
   async look(): Promise<ClusterSnapshot> {
     const members = this.machines.system.state()?.members;
     const here = members?.flatMap(({ node, disk }) => (disk === null ? [] : [node]));
@@ -48,7 +50,7 @@ export class ClusterWatch {
     const reports = heard.flatMap(({ report }) => report ?? []);
     const partitions = partitionViews(reports);
     const committed = partitions.reduce((sum, { commit }) => sum + commit, 0);
-    // Nodes that share their tables know the same jobs.
+    // Nodes that share their tables report the same jobs, so deduplicate by job id.
     const jobs = new Map(reports.flatMap((report) => report.jobs.map((job) => [job.jobId, job])));
     return {
       at: this.clock.now(),
@@ -80,7 +82,7 @@ export class ClusterWatch {
     ];
   }
 
-  /** Nobody looks any more: rates begin anew, nobody is believed to have been away meanwhile. */
+  /** Clears rates and node states when the last viewer leaves, because they would become stale. */
   forget(): void {
     this.known.clear();
     this.measured.clear();
@@ -116,7 +118,10 @@ export class ClusterWatch {
     return nodeReportSchema.parse(reply);
   }
 
-  /** Per second since the look before; null at first and after a restart began the count anew. */
+  /**
+   * Returns a counter's rate per second since the previous poll. Returns null on the first poll and
+   * after a restart has reset the counter.
+   */
   private rate(name: string, value: number): number | null {
     const at = this.clock.monotonic();
     const before = this.measured.get(name);

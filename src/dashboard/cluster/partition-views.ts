@@ -1,10 +1,10 @@
 import type { Membership, NodeReport } from '../node/node-report.js';
 import { PROBLEMS, type PartitionView, type Problem, type ReplicaView } from './snapshot.js';
 
-/** Reports are taken at slightly different moments: less than this is no lag worth naming. */
+/** Lag up to this many entries is not flagged, because nodes report at slightly different times. */
 const lagEntriesMax = 1_000;
 
-/** A replica as its own node tells of it. */
+/** The status of a replica as reported by its own node. */
 interface Told extends Omit<ReplicaView, 'lag'> {
   readonly term: number;
   readonly commit: number;
@@ -14,7 +14,7 @@ interface Told extends Omit<ReplicaView, 'lag'> {
 
 const NOBODY: Membership = { voters: [], learners: [] };
 
-/** Joins what the nodes that answered say of each partition, in the order of partitions. */
+/** Combines the nodes' reports into one view per partition, sorted by partition number. */
 export function partitionViews(reports: readonly NodeReport[]): PartitionView[] {
   const byPartition = new Map<number, Told[]>();
   for (const { node, replicas, memberships } of reports) {
@@ -56,7 +56,7 @@ function viewOf(
   const quorum = Math.floor(voters.length / 2) + 1;
   if (voters.length > 2 && working <= quorum && working < voters.length) {
     problems.add('no-quorum-margin');
-    problems.delete('replica-away'); // Says the same, and less.
+    problems.delete('replica-away'); // `no-quorum-margin` already implies it.
   }
   const worstFirst = PROBLEMS.filter((problem) => problems.has(problem));
   return { partition, leader, term, commit, voters, learners, replicas, problems: worstFirst };
@@ -70,7 +70,7 @@ function problemsOf({ state, lag }: ReplicaView): Problem[] {
   return isFilling ? ['replica-installing', ...isFar] : [...isFar];
 }
 
-/** Two replicas that applied the same index must hold the same state. */
+/** Returns true if two replicas have different state digests at the same applied index. */
 function hasDiverged(told: readonly Told[]): boolean {
   const known = told.filter(({ digest }) => digest !== null);
   const states = new Set(known.map(({ applied, digest }) => `${applied} ${digest}`));

@@ -3,10 +3,10 @@ import type { ProjectionView } from './snapshot.js';
 
 type Tables = ProjectionView['tables'][number];
 
-/** Rates are measured between this and the report before, by whoever kept it. */
+/** Returns a projection's rate on a node, measured against that node's previous report. */
 type RateOf = (node: string, projection: string, absorbed: number) => number | null;
 
-/** Joins what the nodes say of their projections, by name: of tables that they share, once. */
+/** Combines the nodes' reports into one view per projection. Shared tables are listed once. */
 export function projectionViews(reports: readonly NodeReport[], rateOf: RateOf): ProjectionView[] {
   const byName = new Map<string, Tables[]>();
   for (const { node, writers, projections, jobs } of reports) {
@@ -28,15 +28,18 @@ export function projectionViews(reports: readonly NodeReport[], rateOf: RateOf):
   return [...byName].map(([name, tables]) => ({ name, differs: differ(tables), tables }));
 }
 
-/** Whoever has trouble with its tables; else whoever has seen more of them. */
+/**
+ * Returns true if `one` is the better report on shared tables: it shows a problem, or has applied
+ * more entries.
+ */
 function saysMore(one: Tables, other: Tables): boolean {
   if (one.state !== other.state) return other.state === 'live';
   return one.absorbed > other.absorbed;
 }
 
 /**
- * What nodes have found last, each with its own state machine, about the tables in use: one that
- * differs is not outweighed by others that do not. Jobs come newest first.
+ * Returns the verification result for the active table version, from each node's latest job. A
+ * mismatch on any node takes precedence. `jobs` must be sorted newest first.
  */
 function verifiedBy(
   jobs: readonly JobFigures[],

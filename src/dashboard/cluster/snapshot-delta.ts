@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from './snapshot.js';
 
-/** What somebody was told: each partition by its number and each command by its key, as text. */
+/** The JSON last sent to a viewer for each partition (by number) and command (by key). */
 export type Told = ReadonlyMap<number | string, string>;
 
 export const toldBy = ({ partitions, commands }: ClusterSnapshot): Told =>
@@ -9,7 +9,9 @@ export const toldBy = ({ partitions, commands }: ClusterSnapshot): Told =>
     ...commands.map((fact) => [fact.key, JSON.stringify(fact)] as const),
   ]);
 
-/** What is new in a snapshot, which tells `now`, for somebody who was told `before`. */
+/**
+ * Returns the snapshot without the partitions and commands that are equal in `now` and `before`.
+ */
 export function deltaOf(snapshot: ClusterSnapshot, now: Told, before: Told): ClusterSnapshot {
   const isNew = (key: number | string): boolean => now.get(key) !== before.get(key);
   return {

@@ -9,48 +9,54 @@ import type {
 
 export type { CommandFact, JobFigures, NodeFigures };
 
-/** The cluster as one node sees it at one moment: what the page shows. */
+/** The state of the cluster as one node sees it at one moment. The dashboard displays it. */
 export interface ClusterSnapshot {
-  /** Milliseconds since 1970, by the clock of the node that made it. */
+  /** When the snapshot was taken, in milliseconds since 1970 on the reporting node's clock. */
   readonly at: number;
-  /** Which node sees it so. */
+  /** The name of the node that took the snapshot. */
   readonly by: string;
   readonly cluster: string;
   readonly nodes: readonly NodeView[];
-  /** Nodes that are no members yet. */
+  /** Nodes that are joining the cluster and are not members yet. */
   readonly comers: readonly Comer[];
   readonly projections: readonly ProjectionView[];
   readonly jobs: readonly JobFigures[];
   /** Entries committed per second in all partitions; null before it can be measured. */
   readonly committedRate: number | null;
   readonly partitions: readonly PartitionView[];
-  /** Newest first. */
+  /** Recent commands, newest first. */
   readonly commands: readonly CommandFact[];
-  /** There in a delta, which leaves out partitions and commands that did not change. */
+  /**
+   * Partitions that no longer exist. Set only in a delta, which omits unchanged partitions and
+   * commands.
+   */
   readonly removedPartitions?: readonly number[];
 }
 
 export interface Comer {
   readonly node: string;
-  /** It has an empty disk and wants to be let in; else it was accepted and has not come yet. */
+  /**
+   * True if the node has an empty disk and is asking to join. False if it has been accepted but has
+   * not joined yet.
+   */
   readonly asks: boolean;
 }
 
 export interface NodeView {
   readonly node: string;
-  /** It is being taken out of the cluster, for good or to return with another disk. */
+  /** True if the node is being removed from the cluster, permanently or to replace its disk. */
   readonly leaving: boolean;
-  /** `absent`: nobody listens under its name; `silent`: somebody may, but no answer in time. */
+  /** `absent`: nothing is subscribed to the node's subject. `silent`: the request timed out. */
   readonly state: 'up' | 'silent' | 'absent';
-  /** Since when it is in this state, as seen from here; milliseconds since 1970. */
+  /** When the node was first seen in this state, in milliseconds since 1970. */
   readonly since: number;
-  /** Null while it is not up. */
+  /** The node's metrics, or null while the node is not up. */
   readonly figures: NodeFigures | null;
   /** Entries applied per second; null before it can be measured. */
   readonly appliedRate: number | null;
 }
 
-/** What is wrong with a partition, the worst first in this list. */
+/** The problems that a partition can have, most severe first. */
 export const PROBLEMS = [
   'diverged',
   'no-leader',
@@ -67,35 +73,38 @@ export interface PartitionView extends Membership {
   readonly leader: string | null;
   readonly term: number;
   readonly commit: number;
-  /** In the order of `voters`, then `learners`. */
+  /** The partition's replicas: voters first, then learners. */
   readonly replicas: readonly ReplicaView[];
   readonly problems: readonly Problem[];
 }
 
 export interface ReplicaView {
   readonly node: string;
-  /** Null when its node does not answer. */
+  /** The replica's Raft role, or null if its node did not respond. */
   readonly role: ReplicaRow[1] | null;
   readonly state: ReplicaRow[5] | null;
   readonly applied: number;
-  /** Entries committed somewhere and not applied here. */
+  /** Number of committed entries that this replica has not applied yet. */
   readonly lag: number;
   readonly reason: string | null;
 }
 
 export interface ProjectionView {
   readonly name: string;
-  /** Tables that nodes write apart have different digests at the same point of the log. */
+  /** True if separate copies of the tables have different digests at the same log position. */
   readonly differs: boolean;
-  /** One for each schema. */
+  /** One entry per database schema that holds this projection's tables. */
   readonly tables: readonly (ProjectionFigures & {
-    /** Who says so. */
+    /** The node that reported these figures. */
     readonly node: string;
-    /** All that write them. */
+    /** All nodes that write to these tables. */
     readonly nodes: readonly string[];
-    /** Entries absorbed per second. */
+    /** Log entries applied to the tables per second. */
     readonly rate: number | null;
-    /** The newest proof against the state machine on that node. */
+    /**
+     * The latest result of verifying the tables against the state machine, or null if there is
+     * none.
+     */
     readonly verified: { readonly equal: boolean; readonly at: string } | null;
   })[];
 }

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 
-/** Types of what has come over the broker, or is about to: nobody changes it. */
+/** Makes a type deeply read-only. */
 type Frozen<T> = { readonly [K in keyof T]: Frozen<T[K]> };
 
-/** Cut where it is too long, not refused: the report tells of what others named. */
+/** A string that is truncated instead of rejected if too long, because reports quote user input. */
 const text = (charsMax: number) => z.string().transform((given) => given.slice(0, charsMax));
 const name = text(64);
 const why = text(240).nullable();
@@ -13,7 +13,7 @@ const count = z.number().min(0);
 
 export const replicasMax = 8_192;
 
-/** The figures of one node, named as where they are read; durations in milliseconds. */
+/** The metrics of one node. Field names match their sources, and durations are in milliseconds. */
 const figures = z.object({
   version: name,
   http: id,
@@ -23,7 +23,7 @@ const figures = z.object({
   leaders: count,
   partitions: count,
   quietPartitions: count,
-  /** Entries applied since the start. */
+  /** Number of log entries applied since the node started. */
   applied: count,
   loopDelayMs: z.number(),
   loopDelayMsMax: z.number(),
@@ -35,25 +35,25 @@ const figures = z.object({
   cleaningFault: why,
   memoryBytes: count,
   disk: z.object({ freeBytes: count, totalBytes: count }).nullable(),
-  /** When the newest backup ends; 0: there is none; null: nobody can know. */
+  /** The time up to which the newest backup reaches. 0 if there is no backup, null if unknown. */
   backedUpUntil: count.nullable().default(null),
 });
 
-/** A tuple, since there may be thousands of them in one report. */
+/** The status of one replica. It is a tuple to save space, because a report may hold thousands. */
 const replica = z.tuple([
-  /** The partition. */
+  /** The partition number. */
   count,
   z.enum(['leader', 'follower', 'candidate', 'preCandidate']),
-  /** The term, the commit index, the applied index. */
+  /** The Raft term, the commit index and the applied index. */
   count,
   count,
   count,
   z.enum(['running', 'quiet', 'joining', 'corrupt', 'stopped', 'installing']),
   /** Digest of the state at the applied index; null for partition 0. */
   name.nullable(),
-  /** Place of its membership in the report. */
+  /** Index of the replica's membership in the report's `memberships` array. */
   count,
-  /** Why it does not run. */
+  /** The reason why the replica is not running, or null. */
   why,
 ]);
 
@@ -73,11 +73,11 @@ const projection = z.object({
     'foreign',
     'paused',
   ]),
-  /** Sum of the checkpoints' indexes: how far it is, and from two of them how fast. */
+  /** Sum of the checkpoint indexes of all partitions. Two samples give the projection's rate. */
   absorbed: count,
-  /** Hash over where each partition's checkpoint stands; equal on two nodes at the same point. */
+  /** Hash of all partitions' checkpoint indexes. It is equal on nodes at the same log position. */
   pointHash: name,
-  /** Hash over the digests at that point: must be equal where `pointHash` is. */
+  /** Hash of the checkpoints' digests. It must be equal on nodes whose `pointHash` is equal. */
   digestHash: name,
   reason: why.default(null),
 });
@@ -89,7 +89,7 @@ const job = z.object({
   projection: name,
   version: count.nullable(),
   state: z.enum(['running', 'paused', 'ready', 'done', 'failed', 'cancelled']),
-  /** The rate is in entries per second. */
+  /** The job's progress in log entries. `rate` is in entries per second. */
   done: count,
   total: count,
   rate: z.number(),
@@ -97,23 +97,25 @@ const job = z.object({
   reason: why,
   createdAt: name,
   finishedAt: name.nullable(),
-  /** What its verification found; null when there was none. */
+  /** True if verification found the tables equal to the state machine. Null if none was run. */
   equal: z.boolean().nullable(),
 });
 
-/** One command as it was applied or refused. */
+/** One recently applied or rejected command. */
 const command = z.object({
-  /** Equal on all nodes for one applied entry. */
+  /** Identifies the command. For a log entry, the key is the same on all nodes. */
   key: id,
-  /** Milliseconds since 1970: log time when applied, this node's clock when refused. */
+  /**
+   * Milliseconds since 1970: log time for an applied command, the node's clock for a rejected one.
+   */
   at: count,
   command: name,
   namespace: name,
-  /** Null when the command was refused before it had an entry. */
+  /** The command's partition, or null if it was rejected before reaching the log. */
   partition: count.nullable(),
   index: count.nullable(),
   outcome: z.enum(['applied', 'unchanged', 'refused']),
-  /** The first of the records that it changed. */
+  /** The first record that the command changed. */
   record: z.object({ kind: name, id }).nullable(),
   changes: count,
   actor: why,
@@ -122,21 +124,20 @@ const command = z.object({
 });
 
 /**
- * What a node tells of itself once a second while somebody looks: the answer to `node.report`. It
- * is checked where it arrives, since it came over the broker. Where it is made, the same schema
- * picks from what the node knows.
+ * The reply to `node.report`: a node's status, requested once per second while a dashboard is open.
+ * The receiver validates it with this schema, and the sender uses it to select the fields.
  */
 export const nodeReportSchema = z.object({
   node: name,
   facts: figures,
-  /** Distinct ones; replicas refer to them by their place. */
+  /** The distinct Raft memberships. Replicas refer to them by array index. */
   memberships: z.array(z.object({ voters: names, learners: names })).max(replicasMax),
   replicas: z.array(replica).max(replicasMax),
   projections: z.array(projection).max(256),
-  /** The nodes that write the tables of this one's projections; empty while it writes none. */
+  /** The nodes that write to this node's projection tables. Empty if this node writes to none. */
   writers: names.default([]),
   jobs: z.array(job).max(64),
-  /** Newest first. */
+  /** Recent commands, newest first. */
   commands: z.array(command).max(256),
 });
 

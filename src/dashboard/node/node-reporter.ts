@@ -25,17 +25,19 @@ import {
 import { jobFigures, projectionFigures } from './projection-figures.js';
 import { commandsMax, isOfInterest, recentCommands } from './recent-commands.js';
 
-/** Jobs in one report, newest first. */
+/** Maximum number of projection jobs in one report. The newest are included. */
 const jobsMax = 20;
 const slowlyAgeMsMax = 2_000;
 
-/** Tells how this node stands. Nothing is gathered while nobody asks. */
+/** Builds this node's status report on demand. Nothing is collected between requests. */
 @Injectable()
 export class NodeReporter {
   private last: { readonly report: NodeReport; readonly at: number } | null = null;
   private disk: NodeFigures['disk'] = null;
   private jobs: readonly Job[] = [];
-  /** Disk and jobs are read beside the report, which never waits for a disk or a database. */
+  /**
+   * True while disk usage and jobs are being read in the background. A report never waits for them.
+   */
   private reading = false;
   private readAt = -Infinity;
 
@@ -109,7 +111,8 @@ export class NodeReporter {
     void Promise.allSettled([statfs(this.configuration.dataDir), jobs]).then(([disk, found]) => {
       this.reading = false;
       this.disk = disk.status === 'fulfilled' ? sizesOf(disk.value) : null;
-      // While the database is away, which the projections' own state says, the last are kept.
+      // If the database is unreachable, keep the last job list. The projection state shows the
+      // outage.
       if (found.status === 'fulfilled') this.jobs = found.value;
     });
   }

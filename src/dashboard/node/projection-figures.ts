@@ -3,7 +3,7 @@ import type { VerificationReport } from '@metad/projection';
 import type { Job } from '../../projection/jobs/job-store.js';
 import type { ProjectionStatus } from '../../projection/projection-status.js';
 
-/** A projection with two hashes in place of the checkpoints of its thousands of partitions. */
+/** Summarizes a projection's status, replacing its per-partition checkpoints with two hashes. */
 export function projectionFigures(status: ProjectionStatus) {
   const points = createHash('sha256');
   const digests = createHash('sha256');

@@ -4,17 +4,20 @@ import type { RefusedCommand } from '../../command/refused-commands.js';
 import type { KindRegistry } from '@metad/kinds/rules';
 import type { CommandFact } from './node-report.js';
 
-/** Applied commands in one report, and refusals, which a busy minute must not push out. */
+/**
+ * Maximum number of applied commands in a report. Rejections have a separate limit, so that heavy
+ * traffic cannot push them out.
+ */
 export const commandsMax = 100;
 const refusalsMax = 50;
 
-/** No-ops and changes of membership say nothing to whoever looks for commands. */
+/** Returns false for entries that the command list omits, such as no-ops and membership changes. */
 export const isOfInterest = (entry: AppliedEntry): boolean =>
   entry.command !== null || entry.changes.length > 0;
 
 /**
- * What was applied and what was refused, newest first. A refusal at apply comes twice, as its entry
- * and as its error: they share their key, and the error, which says more, stands in its place.
+ * Merges applied and rejected commands, newest first. A command rejected by the state machine
+ * appears in both lists with the same key; the rejection is kept because it has the error message.
  */
 export function recentCommands(
   applied: readonly AppliedEntry[],
@@ -55,7 +58,7 @@ function factOf(entry: AppliedEntry): CommandFact {
 function factOfRefusal(refusal: RefusedCommand, kinds: KindRegistry): CommandFact {
   const { at: time, namespace, command, error } = refusal;
   const { position } = error.details;
-  /** Refusals at apply name the position of their entry. */
+  /** A rejection by the state machine includes the position of its log entry. */
   const [at] = typeof position === 'string' ? parsePosition(position).indexes : [];
   const [partition, index] = at ?? [null, null];
   return {
@@ -74,7 +77,10 @@ function factOfRefusal(refusal: RefusedCommand, kinds: KindRegistry): CommandFac
   };
 }
 
-/** The kind is the command's: a record's own field may have that name. */
+/**
+ * Returns the record that an error refers to. The kind is taken from the command, because a record
+ * may have its own field named `kind`.
+ */
 function recordOf(
   details: Readonly<Record<string, unknown>>,
   kind: string | undefined,

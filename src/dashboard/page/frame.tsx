@@ -22,15 +22,15 @@ export const VIEWS = {
 type ViewName = keyof typeof VIEWS;
 
 interface FrameParts {
-  /** Null before the first snapshot. */
+  /** The cluster state, or null before the first snapshot arrives. */
   readonly seen: Seen | null;
   readonly live: Live;
   readonly shown: ViewName;
-  /** The parts of the address. */
+  /** The segments of the URL fragment. */
   readonly place: readonly string[];
 }
 
-/** The header, the sections, and the view that is shown. */
+/** Renders the page layout: the header, the navigation and the current view. */
 export function Frame(parts: FrameParts) {
   const { seen, live, shown, place } = parts;
   const { View } = VIEWS[shown];
@@ -74,7 +74,7 @@ export function Frame(parts: FrameParts) {
   );
 }
 
-/** The address names the view: the link moves the focus without changing it. */
+/** Moves the focus to the content without changing the URL fragment, which selects the view. */
 function skip(event: Event): void {
   event.preventDefault();
   document.getElementById('main')?.focus();
@@ -100,7 +100,7 @@ function Header({ seen, live }: FrameParts) {
   );
 }
 
-/** Announced when it appears; the words that count down are kept out of what is announced. */
+/** The banner shown while disconnected. Screen readers announce it, but not its countdown. */
 function Banner({ live }: FrameParts) {
   const { link } = live;
   if (link.kind !== 'lost') return null;
@@ -111,7 +111,7 @@ function Banner({ live }: FrameParts) {
       <strong>
         {needsToken ? 'No access' : 'Disconnected'} since {clock(link.since)}
       </strong>
-      <span>{sentence(link.reason)} What you see is as of then.</span>
+      <span>{sentence(link.reason)} The data shown is from that time.</span>
       <span class="muted num" aria-live="off">
         {needsToken || (left > 0 ? `next try in ${duration(left)}` : 'trying now')}
       </span>

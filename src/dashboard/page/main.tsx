@@ -11,7 +11,7 @@ import { applyTheme } from './theme.js';
 
 const fault = await welcome().catch(messageOf);
 let seen: Seen | null = null;
-/** `#/records/resource/prod/acme%2Fdb-1`: the view, and what it is to show. */
+/** The segments of the URL fragment, such as `#/records/resource/prod/acme%2Fdb-1`. */
 let place = location.hash.split('/');
 const live = new Live(
   '/api/v1/admin/dashboard/stream',
@@ -29,19 +29,21 @@ function draw(): void {
 
 applyTheme();
 whenRefused(({ message }) => openAccessDialog(live, sentence(message)));
-/** What is shown, whatever of it is left out: a filter moves neither the page nor the focus. */
+/**
+ * Identifies the current view, ignoring filters, so that a filter change keeps scroll and focus.
+ */
 const shownIn = ([, view, kind, , id]: readonly string[]): string => [view, kind, id].join('/');
 window.addEventListener('hashchange', () => {
   const before = shownIn(place);
   place = location.hash.split('/');
   draw();
-  // A question about what is no longer shown is over.
+  // Close dialogs that belong to the previous view.
   for (const dialog of document.querySelectorAll('dialog')) dialog.close();
   if (shownIn(place) === before) return;
   window.scrollTo(0, 0);
   document.getElementById('main')?.focus({ preventScroll: true });
 });
-// While disconnected nothing else draws, and the words count seconds.
+// No events trigger a redraw while disconnected, so redraw every second for the countdown.
 setInterval(() => live.link.kind === 'lost' && draw(), 1_000);
 draw();
 if (fault !== undefined) openAccessDialog(live, sentence(fault));

@@ -1,4 +1,4 @@
-/** Light, dark, or as the system says; kept in this browser. */
+/** The color theme, stored in the browser's local storage. `system` follows the OS setting. */
 export type Theme = 'system' | 'light' | 'dark';
 
 const KEY = 'metad-theme';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 const { resolve } = createRequire(import.meta.url);
 const served = /\.(html|css|js|svg|woff2)$/;
-/** What is served at addresses of their own. */
+/** The HTML pages, as a map from URL path to file. */
 export const PAGES: Readonly<Record<string, string>> = {
   '/': '/dashboard/index.html',
   '/docs': '/dashboard/docs.html',
@@ -18,9 +18,9 @@ const FOLDERS = {
 } as const;
 
 /**
- * The files of the page by their addresses, read once at start, and the text of its import map,
- * which names the libraries among them. Only what was there then is served, looked up by its exact
- * name: no path from outside ever reaches the file system.
+ * Reads the dashboard's files once at startup. Returns them by URL path, with the text of the
+ * import map. Requests are looked up in this map by exact name, so a request path never reaches the
+ * file system.
  */
 export function readPageFiles() {
   const files = new Map<string, Buffer>();
@@ -32,7 +32,7 @@ export function readPageFiles() {
     }
   }
   const page = String(files.get('/dashboard/index.html'));
-  // The page of the HTTP interface is made of the same parts.
+  // The API documentation page uses the same HTML with another script and stylesheet.
   const docs = page.replace('/main.js', '/docs/main.js').replace('/styles/views', '/docs/docs');
   files.set('/dashboard/docs.html', Buffer.from(docs));
   const [, importMap = ''] = /"importmap">([^]*?)<\/script>/.exec(page) ?? [];

@@ -9,8 +9,7 @@ import { PAGES, readPageFiles } from './page-files.js';
 
 const headersFor = (importMap: string, provider: string | null) => ({
   /**
-   * The page may run and show what came with it, and talk to the node it came from and to the
-   * provider that gives it tokens.
+   * The page may load only its own files, and connect only to this node and the OpenID provider.
    */
   'Content-Security-Policy': [
     "default-src 'none'",
@@ -28,14 +27,16 @@ const headersFor = (importMap: string, provider: string | null) => ({
   'Cache-Control': 'no-cache',
 });
 
-/** Two pages, the dashboard at `/` and the HTTP interface at `/docs`, and what they are made of. */
+/** Serves the dashboard at `/`, the API documentation at `/docs`, and their static files. */
 @Controller()
 export class PageController {
   private readonly page = readPageFiles();
 
   constructor(@Inject(OpenIdProvider) private readonly provider: OpenIdProvider | null) {}
 
-  /** Never waits for the provider: the page does not wait either. */
+  /**
+   * Returns the sign-in options. It never waits for the provider, so that the page loads at once.
+   */
   @Get('dashboard/sign-in.json')
   signIn(): SignInOffer {
     const signIn = this.provider?.signIn ?? null;
@@ -52,6 +53,6 @@ export class PageController {
     if (body === undefined) throw pathNotFound(request);
     const { signIn } = this.signIn();
     const headers = headersFor(importMap, signIn && new URL(signIn.token).origin);
-    response.set(headers).type(extname(name)).send(body); // With an ETag of the content.
+    response.set(headers).type(extname(name)).send(body); // Express adds an ETag.
   }
 }

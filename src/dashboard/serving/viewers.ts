@@ -10,7 +10,7 @@ import { ClusterWatch } from '../cluster/cluster-watch.js';
 import { deltaOf, toldBy, type Told } from '../cluster/snapshot-delta.js';
 import type { ClusterSnapshot } from '../cluster/snapshot.js';
 
-/** More are refused with OVERLOADED: a dashboard must not weigh on what it shows. */
+/** Maximum number of open dashboards per node, to limit their load. More get OVERLOADED. */
 export const viewersMax = 32;
 const intervalMs = 1_000;
 const closing = 'event: closing\ndata: {}\n\n';
@@ -18,11 +18,10 @@ const closing = 'event: closing\ndata: {}\n\n';
 const NOTHING: Told = new Map();
 
 /**
- * Everybody who looks at the dashboard of this node: the cluster as this node sees it, as
- * server-sent events, one `snapshot` and then `delta`s. The cluster is asked once a second for all
- * of them together, and not at all while there is nobody. Each gets what is new since it was told
- * last, so whoever reads too slowly misses nothing but the steps between. It stands under
- * administration, since it shows records of every namespace.
+ * Streams the cluster state to all open dashboards as server-sent events: one `snapshot`, then
+ * `delta`s. The cluster is polled once per second for all viewers together, and not at all without
+ * viewers. Each viewer gets the changes since its own last event, so a slow reader misses only
+ * intermediate states. The route is under `admin` because it shows records of every namespace.
  */
 @Controller('api/v1/admin/dashboard')
 export class Viewers implements OnModuleDestroy {
@@ -46,12 +45,14 @@ export class Viewers implements OnModuleDestroy {
     }
   }
 
-  /** Throws OVERLOADED. */
+  /**
+   * Starts streaming to a new viewer. Throws OVERLOADED if the node is stopping or at its limit.
+   */
   add(response: Response): void {
     if (this.closed || this.viewers.size >= viewersMax) {
       const message = this.closed
         ? 'this node is stopping'
-        : `${viewersMax} dashboards are open here; use another node's`;
+        : `${viewersMax} dashboards are already open on this node; use another node`;
       throw new MetadError('OVERLOADED', message, { retryAfterMs: 5_000 });
     }
     this.viewers.set(response, NOTHING);
@@ -64,7 +65,7 @@ export class Viewers implements OnModuleDestroy {
     if (!this.looking) void this.look();
   }
 
-  /** The streams end before the HTTP server waits for its connections. */
+  /** Ends all streams before the HTTP server starts waiting for its connections to close. */
   onModuleDestroy(): void {
     this.closed = true;
     for (const response of this.viewers.keys()) response.end(closing);
@@ -80,7 +81,7 @@ export class Viewers implements OnModuleDestroy {
         this.last = { snapshot, told: toldBy(snapshot) };
         this.tell(this.viewers.keys());
       } catch (error) {
-        this.logger.warn({ err: error }, 'the dashboard could not be brought up to date');
+        this.logger.warn({ err: error }, 'failed to collect the cluster status for the dashboard');
       }
       const left = Math.max(50, intervalMs - (this.clock.monotonic() - startedAt));
       await delay(this.clock, left);
@@ -93,7 +94,7 @@ export class Viewers implements OnModuleDestroy {
   private tell(responses: Iterable<Response>): void {
     if (this.last === null) return;
     const { snapshot, told } = this.last;
-    /** Most were told the same before: they share one text. */
+    /** Caches the serialized delta, because most viewers have the same previous state. */
     const texts = new Map<Told, string>();
     for (const response of responses) {
       if (response.writableNeedDrain) continue;

@@ -28,7 +28,7 @@ const figures: NodeReport['facts'] = {
   backedUpUntil: null,
 };
 
-/** A replica of partition 1 with voters n1, n2 and n3, level at index 10 unless told otherwise. */
+/** Creates a sample replica status. By default it is in partition 1 and has applied index 10. */
 export function replica(
   role: ReplicaRow[1],
   { partition = 1, term = 2, applied = 10, state = 'running', digest = 'd' } = {},

@@ -1,12 +1,12 @@
 import { nameInToken } from '../../../auth/browser/person-name.js';
 
-/** What is wrong with one field of a request: `data.node` `is required`. */
+/** A validation error for one request field, such as `data.node` with the reason `is required`. */
 export interface Fault {
   readonly field: string;
   readonly reason: string;
 }
 
-/** An answer that is an error, with what the service says of it. */
+/** An error response from the HTTP API, with its status, message and field errors. */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   constructor(
@@ -20,7 +20,7 @@ export class ApiError extends Error {
 
 const KEY = 'metad-token';
 
-/** A program's or a person's; kept for this tab, gone when it closes. */
+/** The bearer token (an API token or a user's ID token). It is stored until the tab is closed. */
 export const token = {
   get: (): string => sessionStorage.getItem(KEY) ?? '',
   set: (value: string): void => {
@@ -31,12 +31,12 @@ export const token = {
 
 let onRefused = (_error: ApiError): void => undefined;
 
-/** Called whenever the service asks who is there, or says that this may not be done. */
+/** Sets the listener that is called when a request fails with status 401 or 403. */
 export function whenRefused(listener: typeof onRefused): void {
   onRefused = listener;
 }
 
-/** The only way from the page to its node. Throws TypeError when nobody is there. */
+/** Sends a request with the bearer token. Throws a TypeError if the node is unreachable. */
 export function ask(path: string, init: RequestInit = {}): Promise<Response> {
   const headers = new Headers(init.headers);
   const held = token.get();
@@ -44,7 +44,7 @@ export function ask(path: string, init: RequestInit = {}): Promise<Response> {
   return fetch(path, { ...init, headers, cache: 'no-store' });
 }
 
-/** Throws ApiError where the answer is an error. */
+/** Sends a request with the bearer token, and throws an ApiError if the response is an error. */
 export async function call(path: string, init: RequestInit = {}): Promise<Response> {
   const response = await ask(path, init);
   if (response.ok) return response;
@@ -62,7 +62,7 @@ async function post<Reply>(path: string, body: object): Promise<Reply> {
   return (await response.json()) as Reply;
 }
 
-/** Of the newest command from here, until this node has shown that it knows it. */
+/** The log position of this page's latest command, kept until a query has reflected it. */
 let written: string | undefined;
 
 export async function query<Reply>(namespace: string, name: string, body: object): Promise<Reply> {
@@ -79,7 +79,7 @@ export interface CommandReply {
   readonly record: { readonly id: string } | null;
 }
 
-/** What is asked next holds what this has changed. `commandId` makes a repetition harmless. */
+/** Sends a command. The next query reflects its effect, and `commandId` makes a retry safe. */
 export async function send(
   namespace: string,
   command: string,
@@ -91,7 +91,7 @@ export async function send(
   return reply;
 }
 
-/** A UUID; `crypto.randomUUID` is not there for pages that come without TLS from elsewhere. */
+/** Returns a random UUID. `crypto.randomUUID` is unavailable on pages served without HTTPS. */
 export function newCommandId(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
@@ -114,15 +114,18 @@ async function errorOf(response: Response): Promise<ApiError> {
     const { message, details } = error;
     return new ApiError(response.status, wordsFor(response.status) ?? message, details?.faults);
   } catch {
-    return new ApiError(response.status, `the node answered ${response.status}`);
+    return new ApiError(response.status, `the node returned HTTP ${response.status}`);
   }
 }
 
-/** The service's own words are for programs: they name the header. */
+/**
+ * Returns a user-friendly message for status 401, whose API message is about HTTP headers. Also
+ * discards a rejected ID token.
+ */
 function wordsFor(status: number): string | null {
   if (status !== 401) return null;
-  if (token.get() === '') return 'this node asks who you are';
+  if (token.get() === '') return 'this node requires authentication';
   if (nameInToken(token.get()) === null) return null;
   token.set('');
-  return 'your sign-in has ended';
+  return 'your session has expired';
 }

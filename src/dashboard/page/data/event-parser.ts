@@ -3,7 +3,7 @@ export interface StreamEvent {
   readonly data: string;
 }
 
-/** Server-sent events out of the text of a response, in whatever pieces it arrives. */
+/** Parses server-sent events from response text that arrives in arbitrary chunks. */
 export class EventParser {
   private rest = '';
 

@@ -9,14 +9,14 @@ import { plural } from '../parts/format.js';
 import type { Standing } from '../parts/parts.js';
 import type { Seen } from './store.js';
 
-/** How bad each problem of a partition is, what to call it, and what it means. */
+/** The severity, label and explanation of each partition problem. */
 export const PROBLEM_WORDS = {
   diverged: ['bad', 'Diverged', 'two replicas hold different state at the same index'],
   'no-leader': ['bad', 'No leader', 'commands wait until one is elected'],
-  'replica-stopped': ['bad', 'Replica stopped', 'a replica no longer votes: see its reason'],
-  'no-quorum-margin': ['warn', 'No margin', 'one more node away and no command is accepted'],
-  'replica-away': ['warn', 'Replica away', 'its node does not answer'],
-  'replica-installing': ['warn', 'Restoring', 'a replica is being filled from a snapshot'],
+  'replica-stopped': ['bad', 'Replica stopped', 'a replica has stopped and no longer votes'],
+  'no-quorum-margin': ['warn', 'No margin', 'if one more node fails, quorum is lost'],
+  'replica-away': ['warn', 'Replica unreachable', 'the node of a replica does not respond'],
+  'replica-installing': ['warn', 'Restoring', 'a replica is installing a snapshot'],
   lagging: ['warn', 'Lagging', 'a replica is far behind the commit index'],
 } as const satisfies Record<Problem, Standing>;
 
@@ -40,7 +40,7 @@ interface Trouble {
   readonly href: string;
 }
 
-/** Everything that wants an eye on it, the worst first. */
+/** Returns all problems in the cluster that need attention, most severe first. */
 export const troubles = ({ nodes, comers, partitions, projections }: Seen): Trouble[] =>
   [
     ...comers.map(comerTrouble),
@@ -73,12 +73,12 @@ function nodeTroubles({ node, leaving, state, figures }: NodeView): Trouble[] {
     { tone, text: `${node} ${text}`, href: '#/overview' },
   ];
   if (leaving) return say('warn', 'is leaving the cluster.');
-  if (state === 'absent') return say('bad', 'is down: nobody answers under its name.');
-  if (state === 'silent') return say('bad', 'does not answer in time.');
+  if (state === 'absent') return say('bad', 'is down: it is not connected to the broker.');
+  if (state === 'silent') return say('bad', 'did not respond in time.');
   if (figures === null) return [];
   if (figures.state !== 'serving') return say('warn', `is ${figures.state}.`);
-  if (!figures.broker) return say('bad', 'has lost the broker.');
-  if (figures.storageFull) return say('bad', 'takes only removals: its disk is nearly full.');
+  if (!figures.broker) return say('bad', 'has lost its connection to the broker.');
+  if (figures.storageFull) return say('bad', 'accepts only deletions, because its disk is nearly full.');
   const { cleaningFault } = figures;
   return cleaningFault === null ? [] : say('warn', `cannot clean its log: ${cleaningFault}`);
 }
@@ -96,7 +96,7 @@ function projectionTroubles({ name, differs, tables }: ProjectionView): Trouble[
   return differs ? [...say('bad', 'differs between nodes'), ...onNodes] : onNodes;
 }
 
-/** How the cluster stands, in one sentence. */
+/** Summarizes the health of the cluster in one sentence. */
 export function headline(seen: Seen): string {
   const leaderless = seen.partitions.filter(({ leader }) => leader === null).length;
   const down = seen.nodes.filter(({ state }) => state !== 'up').map(({ node }) => node);
@@ -108,7 +108,7 @@ export function headline(seen: Seen): string {
   if (down.length > 0) return `${away}; every partition still has a leader`;
   const words = {
     bad: 'Something is wrong',
-    warn: 'Serving, with something to look at',
+    warn: 'Serving, with warnings',
     ok: 'Everything is in order',
   };
   return words[worstOf(troubles(seen).map(({ tone }) => tone))];

@@ -2,25 +2,27 @@ import { ApiError, call } from './api.js';
 import { learnRights } from './rights.js';
 import { EventParser, type StreamEvent } from './event-parser.js';
 
-/** What the page knows about its own connection. */
+/** The state of the dashboard's connection to its node. */
 export type Link =
   | { readonly kind: 'connecting' | 'live' }
   | {
       readonly kind: 'lost';
       readonly since: number;
-      /** When it tries again; infinite when only a token can help. */
+      /** The time of the next attempt. Infinity if the user must first provide a token. */
       readonly retryAt: number;
       readonly reason: string;
     };
 
-/** The stream speaks once a second: this long in silence is as good as broken. */
+/**
+ * Silence after which the stream counts as broken. The node normally sends an event every second.
+ */
 const silenceMsMax = 6_000;
 const backOffMsMin = 500;
 const backOffMsMax = 10_000;
 
 /**
- * Keeps one stream open. Server-sent events are read from `fetch`, since an `EventSource` cannot
- * send the token. What breaks is opened again after a pause that doubles.
+ * Keeps the dashboard's event stream open, reconnecting with exponential backoff. It uses `fetch`,
+ * because an `EventSource` cannot send the bearer token.
  */
 export class Live {
   link: Link = { kind: 'connecting' };
@@ -52,14 +54,14 @@ export class Live {
     }
   }
 
-  /** Tries again at once, with the token of now. */
+  /** Reconnects immediately with the current token. */
   retry(): void {
     this.failures = 0;
     this.attempt.abort(new Error('reconnecting'));
     this.wake();
   }
 
-  /** Throws why it ended. */
+  /** Reads the stream until it ends, then throws an error with the reason. */
   private async read(): Promise<never> {
     this.attempt = new AbortController();
     this.listenForSilence();
@@ -86,11 +88,14 @@ export class Live {
   private listenForSilence(): void {
     const { attempt } = this;
     clearTimeout(this.silence);
-    const end = (): void => attempt.abort(new Error('the node has gone silent'));
+    const end = (): void => attempt.abort(new Error('the node stopped sending updates'));
     this.silence = window.setTimeout(end, silenceMsMax);
   }
 
-  /** Half of it is left to chance, so that many pages do not come back together. */
+  /**
+   * Returns the next backoff delay. Half of it is random, so that browsers do not reconnect
+   * together.
+   */
   private nextDelay(): number {
     const whole = Math.min(backOffMsMax, backOffMsMin * 2 ** this.failures);
     this.failures += 1;

@@ -1,6 +1,8 @@
 import type { NodeFigures } from '../../node/node-report.js';
 
-/** When the newest backup ends, by all nodes that answer; 0: there is none; null: nobody knows. */
+/**
+ * Returns the latest backup time that any node reports: 0 if there is no backup, null if unknown.
+ */
 export const newestBackupOf = (
   nodes: readonly (Pick<NodeFigures, 'backedUpUntil'> | null)[],
 ): number | null =>

@@ -1,8 +1,8 @@
 import type { CommandFact } from '../../node/node-report.js';
 
 /**
- * Newest first, each once: several nodes tell of a command, and the telling with the refusal's
- * words is kept. Refusals are counted by themselves, so that none is crowded out.
+ * Deduplicates the commands that nodes report, preferring a copy with an error message, and sorts
+ * them newest first. Rejections have a separate limit, so that other commands cannot push them out.
  */
 export function newestCommands(
   told: readonly CommandFact[],

@@ -4,17 +4,17 @@ import { token } from './api.js';
 
 let offered: SignInOffer = { signIn: null, isAway: false };
 
-/** Whether and where people sign in, as of when the page was loaded. */
+/** Returns the sign-in options that the node offered when the page was loaded. */
 export const offer = (): SignInOffer => offered;
 
-/** What the button says that asks for it. */
+/** Returns the label of the sign-in button: the user's name, or a prompt to authenticate. */
 export function whoIsThere(): string {
   const held = token.get();
   if (held === '') return offered.signIn === null ? 'Token' : 'Sign in';
   return nameInToken(held) ?? 'Token held';
 }
 
-/** Goes to the provider, which sends the browser back to a new page. */
+/** Redirects to the OpenID provider, which later redirects back and so reloads the page. */
 export async function signIn(): Promise<void> {
   if (offered.signIn === null) return;
   const { origin, search, pathname, hash } = location;
@@ -22,14 +22,19 @@ export async function signIn(): Promise<void> {
   location.assign(await leave(offered.signIn, place, sessionStorage));
 }
 
-/** Before anything is shown: takes what the provider has sent along. Rejects when it is no good. */
+/**
+ * Loads the sign-in options and completes a pending sign-in. Runs before the first render, and
+ * rejects if the sign-in fails.
+ */
 export async function welcome(): Promise<void> {
   offered = (await (await fetch('/dashboard/sign-in.json')).json()) as SignInOffer;
   if (offered.signIn === null || !location.search.includes('state=')) return;
   const { origin, search, hash } = location;
-  history.replaceState(null, '', `/${hash}`); // The code is of no use again, and no one's to see.
+  // Remove the single-use authorization code from the address bar and the history.
+  history.replaceState(null, '', `/${hash}`);
   const back = await arrive(offered.signIn, { origin, search, hash }, sessionStorage);
   history.replaceState(null, '', `/${back.hash}`);
   token.set(back.token);
-  if (location.pathname !== '/') location.reload(); // It was another page that asked.
+  // The sign-in was started from another page, such as /docs.
+  if (location.pathname !== '/') location.reload();
 }

@@ -1,29 +1,37 @@
 import { call } from './api.js';
 
-/** What the node lets the viewer do. */
+/** The permissions of the dashboard's current user. */
 interface Rights {
   readonly mayOperate: boolean;
   /** Null: in all namespaces. */
   readonly writesIn: readonly string[] | null;
 }
 
-/** Until the node has said it; what may not be is refused there in any case. */
+/**
+ * The user's permissions. Everything is assumed to be allowed until they are loaded; the node
+ * enforces them in any case.
+ */
 let held: Rights = { mayOperate: true, writesIn: null };
 
-/** Asked with every new connection: a token may have come, or gone. */
+/**
+ * Fetches the user's permissions. Called on every reconnect, because the token may have changed.
+ */
 export async function learnRights(): Promise<void> {
   held = (await (await call('/api/v1/access')).json()) as Rights;
 }
 
-/** Why the viewer may not administer; null: he may. */
+/** Returns the reason why the user may not run admin operations, or null if they may. */
 export const whyNotOperate = (): string | null =>
-  held.mayOperate ? null : 'You may look here; this takes an operator’s token.';
+  held.mayOperate ? null : 'This action requires an operator’s token.';
 
-/** The same of commands; an empty namespace is any. */
+/**
+ * Returns the reason why the user may not send commands, or null if they may. An empty `namespace`
+ * means any namespace.
+ */
 export function whyNotWrite(namespace: string): string | null {
   const { writesIn } = held;
   if (writesIn === null || writesIn.includes(namespace)) return null;
   if (namespace === '' && writesIn.length > 0) return null;
   const where = namespace === '' ? '' : ` for ${namespace}`;
-  return `You may look here; changes take a writer’s or an operator’s token${where}.`;
+  return `Changes require a writer’s or an operator’s token${where}.`;
 }

@@ -2,18 +2,18 @@ import type { ClusterSnapshot } from '../../cluster/snapshot.js';
 import type { StreamEvent } from './event-parser.js';
 import { newestCommands } from './newest-commands.js';
 
-/** Commands the page keeps while it is open; refusals beside the others. */
+/** Maximum number of commands kept in the browser. Rejected commands have their own limit. */
 const commandsMax = 400;
 const refusalsMax = 200;
-/** Seconds of the cluster's rate that the page remembers. */
+/** Number of commit rate samples (one per second) kept for the sparkline. */
 export const ratesMax = 90;
 
-/** The newest snapshot, put together from what the stream has brought: what views draw. */
+/** The current cluster state that the views render, assembled from the stream's events. */
 export interface Seen extends ClusterSnapshot {
   readonly rates: readonly number[];
 }
 
-/** Takes in a `snapshot`, or a `delta` to the one before. */
+/** Applies a `snapshot` or `delta` event to the cluster state, and returns the new state. */
 export function withNews(seen: Seen | null, { event, data }: StreamEvent): Seen {
   const news = JSON.parse(data) as ClusterSnapshot;
   const { partitions = [], commands = [], rates = [] } = seen ?? {};

@@ -5,8 +5,8 @@ import { offer, signIn } from '../data/people.js';
 import { Button, Field } from '../parts/parts.js';
 import { openDialog, type DialogParts } from './dialog.js';
 
-const WHY = 'Nodes that ask for a token let the page read with it and act with an operator’s.';
-/** What is done with another token than before. */
+const WHY = 'Enter a token if this node requires one. Administrative actions need an operator’s token.';
+/** The connection to retry after the token changes. */
 type Live = Pick<LiveStream, 'retry'>;
 let open: HTMLDialogElement | null = null;
 
@@ -15,7 +15,9 @@ function use(value: string, live: Live): void {
   live.retry();
 }
 
-/** Asks who is there; `why` says what it was needed for. Only one is open at a time. */
+/**
+ * Opens the sign-in or token dialog, unless it is already open. `why` explains what needs access.
+ */
 export function openAccessDialog(live: Live, why?: string): void {
   if (open?.isConnected) return;
   const person = nameInToken(token.get());
@@ -26,13 +28,13 @@ export function openAccessDialog(live: Live, why?: string): void {
 
 const signedIn = (person: string, live: Live, why?: string): DialogParts => ({
   title: `Signed in as ${person}`,
-  lead: why ?? 'You may do what your groups may.',
+  lead: why ?? 'Your permissions are those of your groups.',
   cancel: 'Close',
   submit: 'Sign out',
   onSubmit: () => use('', live),
 });
 
-const signedOut = (live: Live, why = 'You may then do what your groups may.'): DialogParts => ({
+const signedOut = (live: Live, why = 'Sign in to get the permissions of your groups.'): DialogParts => ({
   title: 'Sign in',
   lead: why,
   content: (
@@ -61,11 +63,11 @@ function withToken(live: Live, why = WHY): DialogParts {
         </Field>
         <p class="muted small" id="token-note">
           {isHeld
-            ? 'A token is held in this tab. A new one takes its place; none removes it.'
-            : 'It stays in this tab, is sent to this node alone and is gone when the tab closes.'}
+            ? 'This tab already has a token. Enter a new one to replace it, or leave the field empty to remove it.'
+            : 'The token is sent only to this node, and is deleted when you close this tab.'}
         </p>
         {offer().isAway && (
-          <p class="muted small">The provider that people sign in with does not answer.</p>
+          <p class="muted small">The sign-in provider is unreachable.</p>
         )}
       </>
     ),

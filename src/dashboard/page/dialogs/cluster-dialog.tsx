@@ -6,7 +6,7 @@ import { openChoices, openDialog, tell } from './dialog.js';
 
 interface NodeAct {
   readonly title: string;
-  /** As metactl and the service call it. */
+  /** The noun and verb that name the operation in metactl and in the admin API. */
   readonly noun: 'node' | 'member';
   readonly verb: string;
   readonly does: string;
@@ -23,14 +23,14 @@ const ACTS: readonly NodeAct[] = [
     noun: 'node',
     verb: 'drain',
     look: 'danger',
-    does: 'Hands its leaderships to others and refuses new work, so that it can be stopped.',
+    does: 'Transfers the node’s leaderships and rejects new work, so that it can be stopped.',
     isPossible: (view) => isIn(view, 'serving'),
   },
   {
     title: 'Undrain',
     noun: 'node',
     verb: 'undrain',
-    does: 'Lets it take work and lead again.',
+    does: 'Lets the node accept work and lead partitions again.',
     isPossible: (view) => isIn(view, 'draining', 'drained'),
   },
   {
@@ -39,13 +39,13 @@ const ACTS: readonly NodeAct[] = [
     verb: 'replace',
     look: 'danger',
     does:
-      'The disk that it had will never count again. Do this if it is lost, then start the node ' +
-      'with an empty data directory: it joins by itself.',
+      'Permanently invalidates the node’s old disk. Do this if the disk is lost, then start the ' +
+      'node with an empty data directory. It rejoins automatically.',
     isPossible: ({ state, leaving }) => state !== 'up' && !leaving,
   },
 ];
 
-/** Offers what can be done with a node. */
+/** Opens a dialog that lists the actions available for a node. */
 export function openNodeDialog(view: NodeView): void {
   const { node } = view;
   const choices = ACTS.map((one) => ({
@@ -54,18 +54,18 @@ export function openNodeDialog(view: NodeView): void {
     isPossible: one.isPossible(view),
     open: () => confirm(node, one),
   }));
-  openChoices({ title: node, lead: 'What can be done with this node.' }, whyNotOperate(), choices);
+  openChoices({ title: node, lead: 'Choose an action for this node.' }, whyNotOperate(), choices);
 }
 
-/** Lets a node become a member. */
+/** Asks for confirmation, then adds a joining node to the cluster. */
 export const confirmAccept = (node: string): void =>
   confirm(node, {
     title: 'Accept',
     noun: 'member',
     verb: 'add',
     does:
-      'It takes in all records, then it votes where it is chosen to. Accept it only if you ' +
-      'have started it.',
+      'The node receives a copy of all records and can then become a voter. Accept it only if you ' +
+      'started it yourself.',
   });
 
 function confirm(node: string, one: Omit<NodeAct, 'isPossible'>): void {
@@ -82,15 +82,15 @@ function confirm(node: string, one: Omit<NodeAct, 'isPossible'>): void {
   });
 }
 
-/** Hands the leadership of a partition to another of its voters. */
+/** Opens a dialog that transfers a partition's leadership to another voter. */
 export function openLeaderDialog({ partition, leader, voters }: PartitionView): void {
   const others = voters.filter((node) => node !== leader);
   const to = (form: FormData): string => form.get('to') as string;
   openDialog({
     title: `Move the leader of partition ${partition}?`,
     lead:
-      `${leader ?? 'Nobody'} leads it. Commands wait for a moment while another takes over. ` +
-      'While one node leads all partitions, it returns by itself.',
+      `The current leader is ${leader ?? 'unknown'}. Commands pause briefly during the transfer. ` +
+      'If one node leads all partitions, leadership returns to it automatically.',
     content: (
       <Field name="New leader">
         <select name="to">
@@ -101,7 +101,7 @@ export function openLeaderDialog({ partition, leader, voters }: PartitionView): 
       </Field>
     ),
     submit: 'Move',
-    whyNot: others.length === 0 ? 'Nobody else votes in it.' : whyNotOperate(),
+    whyNot: others.length === 0 ? 'This partition has no other voter.' : whyNotOperate(),
     line: (form) => `metactl partition transfer ${partition} ${to(form)}`,
     onSubmit: (form) => {
       const body = { partition, to: to(form) };
@@ -113,13 +113,13 @@ export function openLeaderDialog({ partition, leader, voters }: PartitionView): 
   });
 }
 
-/** A backup is written where metactl runs: no node can make one of the whole cluster. */
+/** Shows the metactl command for a backup. A node cannot back up the whole cluster by itself. */
 export const openBackupDialog = (cluster: string, newest: string): void =>
   void openDialog({
     title: 'Back up the cluster',
     lead:
-      `${newest} A backup is pulled from the nodes and written where this command runs, on a ` +
-      'machine that outlives them. The next one in the same place takes only what is new.',
+      `${newest} The command below reads a backup from the nodes and stores it where it runs, so ` +
+      'run it on a separate machine. Later backups to the same location are incremental.',
     cancel: 'Close',
     line: () => `metactl backup create /backups/${cluster}`,
   });

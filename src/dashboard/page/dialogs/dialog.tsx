@@ -3,7 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { ApiError } from '../data/api.js';
 import { ByHand } from '../parts/by-hand.js';
 
-/** What is wrong with a field, by its name in the form. */
+/** Validation error messages by form field name. */
 export type FieldFaults = Readonly<Record<string, string>>;
 
 export interface DialogParts {
@@ -11,18 +11,20 @@ export interface DialogParts {
   readonly lead: string;
   readonly content?: ComponentChildren | ((faults: FieldFaults) => ComponentChildren);
   readonly cancel?: string;
-  /** The button that sends the form; without one there is nothing to send. */
+  /** The label of the submit button. Without it, the dialog has no submit button. */
   readonly submit?: string;
   readonly look?: 'primary' | 'danger';
-  /** Why the viewer may not send it; null: he may. */
+  /** The reason why the user may not submit the form, or null if they may. */
   readonly whyNot?: string | null;
-  /** What metactl is told for the same, as the form stands. */
+  /** Returns the equivalent metactl command line for the current form values. */
   readonly line?: (form: FormData) => string;
-  /** The dialog closes when it is done, and shows the message of what it throws. */
+  /**
+   * Handles the submitted form. The dialog closes on success and shows the message of any error.
+   */
   readonly onSubmit?: (form: FormData) => unknown;
 }
 
-/** What one begins with: what is asked for, or else the buttons at the end. */
+/** Selects the element to focus when a dialog opens: the first input, or else the first button. */
 const FIRST = 'input:not([type=hidden]), select, textarea, .choice:enabled, .acts button';
 
 /**
@@ -88,7 +90,7 @@ function Form({ close, ...parts }: DialogParts & { readonly close: () => void })
   );
 }
 
-/** Faults of fields that the form has stand there; everything else is said below. */
+/** Splits an error into messages shown at their form fields and a message shown below the form. */
 function told(fault: unknown, form: HTMLFormElement | null) {
   if (fault === null) return { atFields: {}, others: '' };
   const faults = fault instanceof ApiError ? fault.faults : [];
@@ -104,7 +106,7 @@ function told(fault: unknown, form: HTMLFormElement | null) {
 export const messageOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 
-/** One of several acts, each of which asks before it is done. */
+/** An action offered in a dialog. Choosing it opens a confirmation dialog. */
 interface Choice {
   readonly title: string;
   readonly does: string;
@@ -112,7 +114,7 @@ interface Choice {
   readonly open: () => void;
 }
 
-/** Offers what can be done with something. */
+/** Opens a dialog with a list of actions to choose from. */
 export function openChoices(
   { title, lead }: Pick<DialogParts, 'title' | 'lead'>,
   whyNot: string | null,
@@ -130,7 +132,9 @@ export function openChoices(
             class="choice"
             disabled={!isPossible || whyNot !== null}
             onClick={() => {
-              dialog.close(); // Gives the focus back, which the next dialog then takes and returns.
+              // Closing first restores the focus, so that the next dialog returns it to the same
+              // element.
+              dialog.close();
               open();
             }}
           >
@@ -145,7 +149,9 @@ export function openChoices(
 
 const noticeMs = 6_000;
 
-/** Says in a corner, and to screen readers, what became of an act. */
+/**
+ * Shows the result of an action as a temporary notification, which screen readers also announce.
+ */
 export function notice(text: string, tone: 'ok' | 'bad' = 'ok'): void {
   const element = document.createElement('div');
   element.className = `notice ${tone}`;
@@ -154,7 +160,9 @@ export function notice(text: string, tone: 'ok' | 'bad' = 'ok'): void {
   setTimeout(() => element.remove(), noticeMs);
 }
 
-/** Says when an act was accepted; rejects when it was not. */
+/**
+ * Waits for an action and shows a notification once it is accepted. Rejects if the action fails.
+ */
 export async function tell(what: string, work: Promise<unknown>): Promise<void> {
   await work;
   notice(`${what} – accepted`);

@@ -6,13 +6,13 @@ import { openChoices, openDialog, tell } from './dialog.js';
 
 interface ActedProjection {
   readonly name: string;
-  /** Who is asked to act. */
+  /** The node to which the operation is sent. */
   readonly node: string;
-  /** All whose tables they are. */
+  /** All nodes that share these tables. */
   readonly nodes: readonly string[];
   readonly state: ProjectionView['tables'][number]['state'];
   readonly version: number;
-  /** A built version waits for being put in use. */
+  /** True if a rebuilt version is waiting to be activated. */
   readonly ready: boolean;
   readonly busy: boolean;
 }
@@ -34,21 +34,21 @@ const ACTS: readonly Act[] = [
     'rebuild',
     'Rebuild',
     isFree,
-    'Fills a new version from the log; the one in use goes on serving.',
+    'Builds a new version of the tables from the log, while the active version keeps serving.',
   ],
-  ['verify', 'Verify', isFree, 'Compares every row with the state machine. Reads only.'],
-  ['activate', 'Activate', isReady, 'Puts the version that was built and is ready in use.'],
-  ['rollback', 'Roll back', isFree, 'Catches the previous version up and puts it back in use.'],
-  ['pause', 'Pause', isLive, 'Stops absorbing changes: queries show the tables as they are now.'],
-  ['resume', 'Resume', isStopped, 'Absorbs changes again, from where it stopped.'],
+  ['verify', 'Verify', isFree, 'Compares every row with the state machine. Changes nothing.'],
+  ['activate', 'Activate', isReady, 'Switches queries to the rebuilt version.'],
+  ['rollback', 'Roll back', isFree, 'Updates the previous version and switches back to it.'],
+  ['pause', 'Pause', isLive, 'Stops applying changes. Queries keep seeing the current rows.'],
+  ['resume', 'Resume', isStopped, 'Resumes applying changes from the last checkpoint.'],
 ];
 const DANGEROUS = new Set(['rollback', 'pause']);
 
-/** Offers what can be done with the tables of a projection; each is confirmed before it is done. */
+/** Opens a dialog that lists the actions for a projection. Each action asks for confirmation. */
 export function openProjectionDialog(target: ActedProjection): void {
   const { version, busy } = target;
   const lead = busy
-    ? 'A job is at work on it: what is under way can be paused or cancelled there.'
+    ? 'A job is running on this projection. You can pause or cancel it in the list of jobs.'
     : `Version ${version} is in use.`;
   const choices = ACTS.map((one) => {
     const [, title, isAllowed, does] = one;
@@ -86,12 +86,12 @@ const REBUILD_OPTIONS = (
         <option value="snapshot">Newest snapshot (faster)</option>
       </select>
     </Field>
-    <Field name="At most, rows per second">
+    <Field name="Maximum rows per second">
       <input name="throttle" type="number" min="1" step="1" placeholder="No limit" />
     </Field>
     <label class="check">
       <input name="activate" type="checkbox" defaultChecked />
-      Put it in use when it is proved equal
+      Activate the new version once it is verified
     </label>
   </>
 );
@@ -111,15 +111,15 @@ function rebuildFlags(form: FormData): string {
 }
 
 const JOB_ACTS = {
-  pause: ['Pause', 'It keeps what it has done, and goes on when it is resumed.', 'primary'],
-  resume: ['Resume', 'It goes on from where it stopped.', 'primary'],
-  activate: ['Activate', 'Puts the version that was built in use.', 'primary'],
-  cancel: ['Cancel', 'What it has built is dropped; the version in use stays.', 'danger'],
+  pause: ['Pause', 'The job keeps its progress and can be resumed later.', 'primary'],
+  resume: ['Resume', 'The job continues from where it was paused.', 'primary'],
+  activate: ['Activate', 'Switches queries to the rebuilt version.', 'primary'],
+  cancel: ['Cancel', 'Discards the job’s work. The active version is not affected.', 'danger'],
 } as const;
 export type JobVerb = keyof typeof JOB_ACTS;
 export const jobWord = (verb: JobVerb): string => JOB_ACTS[verb][0];
 
-/** Asks before anything is done with a job that is under way. */
+/** Asks for confirmation, then pauses, resumes, activates or cancels a job. */
 export function confirmJob(verb: JobVerb, { jobId, projection, node }: JobFigures, title: string) {
   const [word, lead, look] = JOB_ACTS[verb];
   const [noun, named, body] =

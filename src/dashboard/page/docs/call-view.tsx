@@ -6,9 +6,9 @@ import { Block, Button, Field, Heading, State } from '../parts/parts.js';
 import { tableOf } from '../parts/table.js';
 import type { Call, Field as FieldFacts, Interface } from './openapi/interface.js';
 
-/** Of an answer that does not end, such as a watch's. */
+/** Maximum number of characters shown of a response, because a watch never ends. */
 const charsMax = 200_000;
-/** To begin with. */
+/** Initial values of the request parameters. */
 const USUAL: Readonly<Record<string, string>> = {
   namespace: 'prod',
   node: '_any',
@@ -42,12 +42,12 @@ export function CallView({ call, described }: CallParts) {
         <Trial {...{ call, described }} />
       </Block>
       {body && (
-        <Block title="What it takes">
+        <Block title="Request">
           <Fields rows={described.fieldsOf(body)} />
         </Block>
       )}
       {reply && (
-        <Block title="What it answers">
+        <Block title="Response">
           <Fields rows={described.fieldsOf(reply)} />
         </Block>
       )}
@@ -77,7 +77,7 @@ function Trial({ call, described }: CallParts) {
     try {
       const response = await ask(address, { method: call.method, headers, body, signal });
       await read(response, setAnswer);
-      // A second command with the id of the first would get the first one's answer.
+      // Use a new command id, or the next command would be treated as a duplicate.
       setBody(body && body.replace(/("commandId": ")[^"]*/, `$1${newCommandId()}`));
     } catch (error) {
       if (!signal.aborted) notice(messageOf(error), 'bad');
@@ -126,7 +126,7 @@ function Trial({ call, described }: CallParts) {
   );
 }
 
-/** Shows what comes as it comes. */
+/** Displays a response body incrementally as it arrives. */
 async function read(response: Response, show: (answer: Answer) => void): Promise<void> {
   const { status, body } = response;
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
@@ -151,7 +151,7 @@ function addressOf({ path, parameters }: Call, values: typeof USUAL): string {
 
 const quoted = (text: string): string => `'${text.replaceAll("'", String.raw`'\''`)}'`;
 
-/** The token itself is not in it: what is copied ends up in histories. */
+/** Returns the equivalent curl command. It omits the token, which would end up in shell history. */
 function curlOf({ method }: Call, address: string, body: string | null): string {
   const to = quoted(`${location.origin}${address}`);
   const proof = token.get() === '' ? '' : ' -H "authorization: Bearer $METAD_TOKEN"';

@@ -12,7 +12,7 @@ const description = (await (await call('/openapi.json')).json()) as Description;
 const described = new Interface(description, newCommandId);
 await welcome();
 
-/** The one that the address names. */
+/** Returns the API operation that the URL fragment names. */
 const chosen = (): Call | undefined =>
   described.calls.find(({ name }) => location.hash === `#/${name}`);
 
@@ -38,10 +38,10 @@ function Docs({ shown }: { readonly shown: Call | undefined }) {
         ) : (
           <div class="view">
             <Heading title="HTTP interface">
-              Choose a call to read what it takes, and to send it to this node.
+              Choose a call to see its fields and to send it to this node.
             </Heading>
             <Empty title="Generate a client">
-              <a href="/openapi.json">/openapi.json</a> describes all of this for generators.
+              <a href="/openapi.json">/openapi.json</a> describes this API for client generators.
             </Empty>
           </div>
         )}
@@ -50,7 +50,7 @@ function Docs({ shown }: { readonly shown: Call | undefined }) {
   );
 }
 
-/** All calls by kind. What is typed need only be somewhere in a name; Enter opens the first. */
+/** Lists all API operations by kind, with a substring filter. Enter opens the first match. */
 function Calls({ shown }: { readonly shown: Call | undefined }) {
   const [wanted, want] = useState('');
   const found = described.calls.filter(({ name, group }) =>
@@ -81,7 +81,7 @@ function Calls({ shown }: { readonly shown: Call | undefined }) {
           </ul>
         </section>
       ))}
-      {found.length === 0 && <p class="muted small">No call has that in its name.</p>}
+      {found.length === 0 && <p class="muted small">No call matches the filter.</p>}
     </nav>
   );
 }

@@ -1,19 +1,19 @@
 import { useRef, useState } from 'preact/hooks';
 import { Button } from './parts.js';
 
-/** The same act for a terminal, to be copied. */
+/** Shows the equivalent shell command for an action, with a button to copy it. */
 export function ByHand({ line }: { readonly line: string }) {
   const [copied, setCopied] = useState('');
   const text = useRef<HTMLElement>(null);
   const copy = async (): Promise<void> => {
-    // Pages without TLS from another machine have no clipboard: there the text is selected.
+    // The clipboard API requires HTTPS or localhost. Without it, the text is only selected.
     getSelection()?.selectAllChildren(text.current as Node);
     await (navigator.clipboard as Clipboard | undefined)?.writeText(line);
     setCopied(line);
   };
   return (
     <div class="by-hand">
-      <span class="muted small">The same by hand</span>
+      <span class="muted small">Equivalent command</span>
       <Button look="quiet" onClick={() => void copy().catch(() => undefined)}>
         {copied === line ? 'Copied' : 'Copy'}
       </Button>

@@ -1,4 +1,4 @@
-/** Numbers and times as people read them; the same everywhere on the page. */
+/** Formatters for the numbers and times shown in the dashboard. */
 const grouped = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const time = new Intl.DateTimeFormat('en', { timeStyle: 'medium', hourCycle: 'h23' });
 const dateTime = new Intl.DateTimeFormat('en', {
@@ -15,7 +15,7 @@ export const NOT_KNOWN = '–';
 
 export const count = (value: number): string => grouped.format(value);
 
-/** Three digits at most: `0.4`, `12`, `1,204`. */
+/** Formats a rate with one decimal below 10 and none above: `0.4`, `12`, `1,204`. */
 export function rate(perSecond: number | null): string {
   if (perSecond === null) return NOT_KNOWN;
   return perSecond > 0 && perSecond < 10 ? perSecond.toFixed(1) : grouped.format(perSecond);
@@ -37,7 +37,7 @@ export function bytes(value: number): string {
   return `${left < 10 && unit > 0 ? left.toFixed(1) : Math.round(left)} ${UNITS[unit]}`;
 }
 
-/** `9 s`, `4 min 10 s`, `3 h 5 min`, `2 d 4 h`. */
+/** Formats a duration with at most two units: `9 s`, `4 min 10 s`, `3 h 5 min`, `2 d 4 h`. */
 export function duration(milliseconds: number): string {
   const seconds = Math.max(0, Math.round(milliseconds / 1_000));
   if (seconds < 60) return `${seconds} s`;
@@ -58,6 +58,6 @@ export const moment = (iso: string | number): string => dateTime.format(new Date
 export const plural = (many: number, one: string, more = `${one}s`): string =>
   `${count(many)} ${many === 1 ? one : more}`;
 
-/** The service's messages begin small and end without a stop. */
+/** Turns a server message into a sentence by capitalizing it and adding a period. */
 export const sentence = (text: string): string =>
   `${text.charAt(0).toUpperCase()}${text.slice(1).replace(/\.$/, '')}.`;

@@ -10,13 +10,13 @@ export const Dot = ({ tone }: { readonly tone: Tone }) => (
   <span class={`dot ${tone}`} aria-hidden="true" />
 );
 
-/** For screen readers only. */
+/** Renders text that only screen readers present. */
 export const Hidden = ({ children }: Parts) => <span class="hidden-text">{children}</span>;
 
-/** How something stands: a word for it, and perhaps why. */
+/** A status to display: its severity, a label and an optional explanation. */
 export type Standing = readonly [tone: Tone, word: string, why?: string];
 
-/** What is as it should be is said, but not shouted. */
+/** Renders a status. A healthy status is plain text, and any other is a colored badge. */
 export const State = ({ is: [tone, word, why] }: { readonly is: Standing }) => (
   <span class={tone === 'ok' ? 'calm' : `pill ${tone}`} title={why}>
     {tone === 'ok' && <Dot tone="ok" />}
@@ -31,19 +31,21 @@ export const Empty = ({ title, children }: Parts & { readonly title: string }) =
   </div>
 );
 
-/** Says what was not answered. */
+/** Renders the error message of a failed request. */
 export const Fault = ({ children }: Parts) => (
   <p class="banner" role="alert">
-    <strong>Not answered.</strong>
+    <strong>Request failed.</strong>
     {children}
   </p>
 );
 
-/** Characters at the end of a long name that are always seen: ids of one time begin alike. */
+/**
+ * Number of trailing characters of a long name that stay visible, because ids often share a prefix.
+ */
 const tailChars = 8;
 const shortChars = 24;
 
-/** One line, cut in its middle where there is no room; copied as a whole. */
+/** Renders text on one line, shortened in the middle if necessary. Copying yields the full text. */
 export const Long = ({ text }: { readonly text: string }) =>
   text.length <= shortChars ? (
     <span class="short">{text}</span>
@@ -67,7 +69,7 @@ export const Heading = ({ title, children }: Parts & { readonly title: string })
   </div>
 );
 
-/** A part of a view with a heading; `aside` stands at its other end. */
+/** Renders a section with a heading. `aside` appears at the right of the heading. */
 export function Block({
   title,
   aside,
@@ -84,7 +86,7 @@ export function Block({
   );
 }
 
-/** A control with its name above it. */
+/** Renders a form control with a label above it. */
 export const Field = ({ name, look = '', children }: Parts & { name: string; look?: string }) => (
   <label class={`field ${look}`}>
     {name}
@@ -97,7 +99,7 @@ interface FilterParts {
   readonly onText: (text: string) => void;
 }
 
-/** Gives what is written, in small letters. */
+/** Renders a filter input. `onText` receives the trimmed text in lower case. */
 export const Filter = ({ placeholder, onText }: FilterParts) => (
   <Field name="Filter" look="grow">
     <input
@@ -109,7 +111,7 @@ export const Filter = ({ placeholder, onText }: FilterParts) => (
 );
 
 interface ButtonParts extends Parts {
-  /** Also says what it acts on, for those who hear the button alone. */
+  /** The accessible name of the button, which should also name the object that it acts on. */
   readonly label?: string;
   readonly look?: string;
   readonly disabled?: boolean;
@@ -120,7 +122,7 @@ export const Button = ({ label, look = '', ...rest }: ButtonParts) => (
   <button type="button" class={`button slim ${look}`} aria-label={label} {...rest} />
 );
 
-/** A line of the last values; the words beside it say what matters. */
+/** Renders a small chart of recent values. It is hidden from screen readers. */
 export function Sparkline({ values, slots }: { values: readonly number[]; slots: number }) {
   const top = Math.max(1, ...values);
   const first = slots - values.length;
@@ -140,7 +142,7 @@ export function Sparkline({ values, slots }: { values: readonly number[]; slots:
   );
 }
 
-/** One of `icons.svg`. */
+/** Renders an icon from `icons.svg`. */
 export const Icon = ({ name }: { readonly name: string }) => (
   <svg aria-hidden="true">
     <use href={`/dashboard/icons.svg#${name}`} />

@@ -2,9 +2,9 @@ import type { ComponentChildren } from 'preact';
 import { Hidden } from './parts.js';
 
 /**
- * One column: its name, and what it says of a row; the second of a pair stands smaller below the
- * first. Numbers stand at the right (`r`), `wide` cells get a whole line on a phone, and the name
- * of a `quiet` column is for screen readers only.
+ * A table column: its name, a function that renders a cell, and a style. If the function returns a
+ * pair, the second item appears in smaller type below the first. `r` aligns right, `wide` takes a
+ * full line on a phone, and `quiet` shows the column name only to screen readers.
  */
 export type Column<Row> = readonly [
   name: string,
@@ -12,7 +12,7 @@ export type Column<Row> = readonly [
   look?: 'r' | 'wide' | 'quiet',
 ];
 
-/** How the rows stand by one column, and the address that orders them otherwise. */
+/** A column's current sort direction, and the link that changes it. */
 export interface Ordering {
   readonly href: string;
   readonly now: 'ascending' | 'descending' | 'none';
@@ -20,14 +20,16 @@ export interface Ordering {
 
 interface TableParts<Row> {
   readonly rows: readonly Row[];
-  /** `even`: columns keep their width, whatever they hold, and rows their height. */
+  /** `even` gives columns a fixed width and rows a fixed height, regardless of content. */
   readonly look?: 'even';
   readonly orderOf?: (column: string) => Ordering | null;
 }
 
 const ARROWS = { ascending: ' ↑', descending: ' ↓', none: '' };
 
-/** A table whose rows become cards on a phone. The first column names its row. */
+/**
+ * Creates a table component whose rows become cards on a phone. The first column is the row header.
+ */
 export const tableOf =
   <Row,>(caption: string, keyOf: (row: Row) => string, columns: readonly Column<Row>[]) =>
   ({ rows, look: whole, orderOf = () => null }: TableParts<Row>) => (
@@ -58,7 +60,7 @@ export const tableOf =
     </div>
   );
 
-/** Names itself when its row is a card, and is left out there when it says nothing. */
+/** Renders a cell. In the card layout, the cell shows its column name and is hidden if empty. */
 function cellOf<Row>([name, cell, look]: Column<Row>, row: Row, isHead: boolean) {
   const said = cell(row);
   const [main, below] = Array.isArray(said) ? (said as ComponentChildren[]) : [said];

@@ -7,12 +7,12 @@ import { nextTheme, theme } from '../theme.js';
 
 interface TopParts {
   readonly home: string;
-  /** What to do with another token. */
+  /** The connection to retry after the token changes. */
   readonly access: Parameters<typeof openAccessDialog>[0];
   readonly children?: ComponentChildren;
 }
 
-/** The bar above every page of a node: whose it is, who looks, and in which colours. */
+/** Renders the top bar of every page: the logo, the sign-in button and the theme switch. */
 export function Top({ home, access, children }: TopParts) {
   const [chosen, choose] = useState(theme());
   return (

@@ -1,13 +1,13 @@
 import { ms } from '../parts/format.js';
 import type { Lag } from './lookup.js';
 
-/** How old what is shown may be. */
+/** Describes how stale the displayed data may be. */
 export const Age = ({ lagMs }: { readonly lagMs: Lag }) => (
   <>
     {lagMs === null
-      ? 'this node hears of no leader: nobody knows how old this is'
+      ? 'possibly stale, because this node has no contact with a leader'
       : lagMs === 0
         ? 'up to date'
-        : `as it was at most ${ms(lagMs)} ago`}
+        : `at most ${ms(lagMs)} old`}
   </>
 );

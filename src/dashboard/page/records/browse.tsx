@@ -12,13 +12,13 @@ import { useAnswer } from './use-answer.js';
 interface BrowseParts {
   readonly kind: KindDeclaration;
   readonly search: Search;
-  /** Another one asks anew. */
+  /** The current location. The records are fetched again whenever this value changes. */
   readonly place: unknown;
 }
 
-/** The records of a kind by pages, with the counts by which they can be narrowed. */
+/** Lists the records of a kind page by page, with facet counts for filtering. */
 export function Browse({ kind, search, place }: BrowseParts) {
-  /** Where the pages up to this one begin. */
+  /** The start cursors of all pages up to the current one. */
   const [cursors, turnTo] = useState<readonly (string | undefined)[]>([undefined]);
   const [asked, setAsked] = useState(place);
   if (asked !== place) {
@@ -39,7 +39,7 @@ export function Browse({ kind, search, place }: BrowseParts) {
         <Chosen {...search} />
         {items.length === 0 ? (
           <Empty title={`No ${kind.kind} here`}>
-            Without filters, and in all namespaces, there may be some.
+            Try removing filters or searching all namespaces.
           </Empty>
         ) : (
           <RecordTable {...{ kind, search, items }} />
@@ -66,7 +66,7 @@ export function Browse({ kind, search, place }: BrowseParts) {
   );
 }
 
-/** The filters that are in force; each can be taken away. */
+/** Lists the active filters, each as a link that removes it. */
 const Chosen = (search: Search) => {
   const { where = {}, beginning = '' } = search;
   const without = (name: string) => recordAddress({ ...search, where: { ...where, [name]: '' } });
@@ -97,7 +97,7 @@ const Chosen = (search: Search) => {
 
 const valuesShown = 6;
 
-/** How many records have which values: a click leaves these. */
+/** Shows the number of records for each field value. Clicking a value filters by it. */
 function Narrowing({
   kind,
   search,
@@ -114,7 +114,7 @@ function Narrowing({
   const isTold = (field: string): boolean => {
     if (field === 'namespace') return namespace === '';
     const own = facets.filter((facet) => facet.field === field);
-    // What every record has another value of narrows nothing.
+    // Hide a field whose value differs in every record, because it is useless as a facet.
     return own.some((facet) => facet.value !== null && (facet.count > 1 || facet.values < 4));
   };
   const told = fields.filter(isTold);
@@ -162,7 +162,7 @@ function RecordTable({
 }: Omit<BrowseParts, 'place'> & { items: readonly RecordBody[] }) {
   const isOfAll = search.namespace === '';
   const names = Object.keys(kind.fields).length === 0 ? partsOf(kind, items[0]) : fieldsOf(kind);
-  // The same component as long as its columns are: the focus stays on what orders them.
+  // Reuse the component while the columns are unchanged, so that a sort link keeps the focus.
   const Table = useMemo(
     () => tableOf('Records found', (item) => JSON.stringify(item), columnsOf(kind, names, isOfAll)),
     [kind, names.join(), isOfAll],
@@ -180,7 +180,7 @@ function RecordTable({
   return <Table rows={items} look="even" orderOf={orderOf} />;
 }
 
-/** Those that records are searched by come first, and what is long last. */
+/** Returns the fields to show as columns: indexed fields first, labels and JSON last. */
 function fieldsOf({ fields, owner }: KindDeclaration): readonly string[] {
   const isLong = (name: string): boolean => ['labels', 'json'].includes(fields[name]?.type ?? '');
   const rank = (name: string): number => (isLong(name) ? 2 : fields[name]?.index ? 0 : 1);
@@ -188,7 +188,10 @@ function fieldsOf({ fields, owner }: KindDeclaration): readonly string[] {
   return names.sort((a, b) => rank(a) - rank(b)).slice(0, fieldsShown);
 }
 
-/** Kinds that are made of parts are listed by these, whose fields nobody declares. */
+/**
+ * Returns the columns for kinds that are listed by their parts (shards, routes). Those fields are
+ * not declared, so they are taken from an item.
+ */
 const partsOf = ({ key }: KindDeclaration, item: RecordBody = {}): readonly string[] =>
   Object.keys(item)
     .filter((name) => name !== 'namespace' && !key.includes(name))
@@ -229,7 +232,7 @@ function columnsOf(
   ];
 }
 
-/** `app=web, tier=hot` for labels. */
+/** Formats a field value on one line, for example labels as `app=web, tier=hot`. */
 function textIn(value: unknown): string {
   if (value === undefined || value === null) return '';
   if (typeof value !== 'object') return `${value as string}`;

@@ -1,4 +1,6 @@
-/** One field that differs between two versions of a record; undefined on the side without it. */
+/**
+ * A field that differs between two versions of a record. A side is undefined if it lacks the field.
+ */
 export interface FieldChange {
   readonly field: string;
   readonly before: string | undefined;
@@ -7,12 +9,12 @@ export interface FieldChange {
 
 export type RecordBody = Readonly<Record<string, unknown>>;
 
-/** What every record has and every change moves: it would drown what really changed. */
+/** Bookkeeping fields that every record has. They are left out of diffs as noise. */
 const KEPT_OUT = new Set(['kind', 'version', 'updatedAt', 'createdAt', 'namespace', 'id', 'fence']);
 const fieldsMax = 500;
 const NOTHING = 'none';
 
-/** `labels.zone: eu → us`: the leaves that differ, by path, in the order of their paths. */
+/** Returns the leaf fields that differ between two records, sorted by path (`labels.zone`). */
 export function differences(before: RecordBody | null, after: RecordBody | null): FieldChange[] {
   const [old, fresh] = [leavesOf(before), leavesOf(after)];
   const fields = [...new Set([...old.keys(), ...fresh.keys()])].sort();
@@ -21,14 +23,14 @@ export function differences(before: RecordBody | null, after: RecordBody | null)
     .filter((change) => said(change.before) !== said(change.after));
 }
 
-/** Something empty that comes or goes with its parts is no change of its own. */
+/** Treats an empty object like a missing one, so that adding its first entry is only one change. */
 const said = (text: string | undefined): string => (text === NOTHING ? '' : (text ?? ''));
 
-/** Nested values as paths, so that one changed label is one changed line. */
+/** Flattens a record into a map from path to value, so that each label is compared separately. */
 export function leavesOf(record: RecordBody | null, keptOut = KEPT_OUT): Map<string, string> {
   const leaves = new Map<string, string>();
   const { data, ...rest } = record ?? {};
-  // No field is called like what every record has.
+  // Data fields cannot have reserved names, so merging both objects is safe.
   const open: (readonly [string, unknown])[] = Object.entries({ ...rest, ...(data as object) })
     .filter(([name]) => !keptOut.has(name))
     .reverse();

@@ -4,7 +4,7 @@ import { tableOf } from '../parts/table.js';
 import type { KindFacts } from './kinds.js';
 import { recordAddress } from './record-address.js';
 
-/** What kinds of record there are, those of applications first: nobody knows them by heart. */
+/** Lists all record kinds, with the application's own kinds before the built-in ones. */
 export const Kinds = ({ kinds }: { readonly kinds: readonly KindFacts[] }) => (
   <Block title="Kinds">
     <KindTable rows={[...kinds].sort((a, b) => Number(b.applied) - Number(a.applied))} />

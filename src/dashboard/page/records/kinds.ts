@@ -1,14 +1,14 @@
 import { DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import { act } from '../data/api.js';
 
-/** What the nodes tell of a kind in their list of all. */
+/** One entry of the reply to `kind.list`. */
 export interface KindFacts {
   readonly kind: string;
   readonly about: string;
-  /** An application has brought it; the others are in every cluster. */
+  /** True for a kind that an application has applied, and false for a built-in kind. */
   readonly applied: boolean;
   readonly state: 'ready' | 'changing' | 'going';
-  /** How many, beside those of the key. */
+  /** Number of fields, excluding the key fields. */
   readonly fields: number;
   readonly refused?: { readonly reason: string };
 }
@@ -19,7 +19,9 @@ export const builtIn = (name: string): KindDeclaration | null =>
 export const allKinds = async (): Promise<readonly KindFacts[]> =>
   (await act<{ items: readonly KindFacts[] }>('_any', 'kind', 'list', {})).items;
 
-/** Asks the node for what the page does not bring with it. Throws ApiError for an unknown name. */
+/**
+ * Returns a kind's declaration, fetching it unless it is built in. Throws an ApiError if unknown.
+ */
 export async function kindNamed(name: string): Promise<KindDeclaration> {
   const known = builtIn(name);
   if (known !== null) return known;

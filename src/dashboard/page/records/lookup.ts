@@ -4,7 +4,7 @@ import type { RecordBody } from './diff.js';
 import { kindNamed } from './kinds.js';
 import type { Search } from './record-address.js';
 
-/** One change of a record, as `GetHistory` tells it. */
+/** One change of a record, as returned by `GetHistory`. */
 export interface Change {
   readonly namespace: string;
   readonly id: string;
@@ -20,18 +20,18 @@ export interface Change {
 }
 
 export interface Answer {
-  /** Records, or the parts of some; what is left of a removed record names it. */
+  /** The records found. For a deleted record, only its kind, namespace and id are present. */
   readonly items: readonly RecordBody[];
-  /** Of the one record that was asked for, newest first. */
+  /** The history of the requested record, newest first. */
   readonly changes: readonly Change[];
-  /** Why there are no changes; empty when there are. */
+  /** The reason why the history is unavailable, or an empty string if it is available. */
   readonly withoutHistory: string;
   readonly lagMs: Lag;
-  /** There when more would follow. */
+  /** The cursor for the next page, if there is one. */
   readonly cursor?: string;
 }
 
-/** How old an answer may be; null when the node that gave it is cut off from a leader. */
+/** Maximum staleness of a reply in milliseconds. Null if the node has no contact with a leader. */
 export type Lag = number | null;
 
 type Reply<Item> = Pick<Answer, 'lagMs' | 'cursor'> & {
@@ -50,14 +50,14 @@ const ask = <Item>(
 ): Promise<Reply<Item>> =>
   query(namespace || '_all', name, { params, consistency: 'any', ...rest });
 
-/** How many of the records that are listed have a value; without a field: how many there are. */
+/** The number of listed records with a given field value, or their total if `field` is null. */
 export interface Facet {
   readonly field: string | null;
   readonly value: string | null;
   readonly count: number;
-  /** How many different ones the field has. */
+  /** Number of distinct values of the field. */
   readonly values: number;
-  /** Not all were counted. */
+  /** Set if counting stopped at a limit, so that `count` is a lower bound. */
   readonly orMore?: true;
 }
 
@@ -72,18 +72,18 @@ export const facetsOf = async (search: Search): Promise<readonly Facet[]> =>
   (await ask<Facet>(search.namespace, 'Facets', selected(search))).items;
 
 /**
- * Looks for one record, at any node and without a leader's word: the page answers also where a
- * partition has no quorum, and says how old the answer may be.
+ * Looks up one record and its history with consistency `any`, so that the dashboard also works when
+ * a partition has no quorum. The result includes its maximum staleness.
  */
 export async function find(search: Search): Promise<Answer> {
   const { namespace, id } = search;
   const kind = await kindNamed(search.kind);
-  let withoutHistory = 'No change is kept.';
+  let withoutHistory = 'No history is stored for this record.';
   try {
     const named = { kind: kind.kind, id, newestFirst: true };
     const reply = await ask<Change>(namespace, 'GetHistory', named, { limit: changesMax });
     const changes = reply.items;
-    // Records of several namespaces may have one id, and what is gone was there.
+    // The same id can exist in several namespaces. Deleted records are included.
     const items = [...new Set(changes.map((change) => change.namespace))].map((of) => {
       const newest = changes.find((change) => change.namespace === of);
       return newest?.record ?? { kind: kind.kind, id, namespace: of };

@@ -9,18 +9,18 @@ import { openRecordDialog } from './record-dialog.js';
 interface ActsParts {
   readonly kind: KindDeclaration;
   readonly namespace: string;
-  /** Null: acts that make one. */
+  /** The record to change, or null to offer the commands that create one. */
   readonly record: RecordBody | null;
 }
 
-/** What can be done with a record: the commands of its kind, or why the viewer has none. */
+/** Shows a button for each command that applies to a record, or why the user may not write. */
 export function RecordActs({ kind, namespace, record }: ActsParts) {
   const [forms, setForms] = useState<readonly CommandForm[]>([]);
   useEffect(() => {
     let isWanted = true;
     commandsOf(kind).then(
       (found) => void (isWanted && setForms(found)),
-      () => undefined, // Looking goes on without.
+      () => undefined, // If loading fails, the record is shown without buttons.
     );
     return () => void (isWanted = false);
   }, [kind]);

@@ -1,21 +1,24 @@
-/** What is asked for: one record by its id, or without one a list, perhaps of some alone. */
+/** A record search: a lookup if `id` is set, and otherwise an optionally filtered list. */
 export interface Search {
   readonly kind: string;
-  /** Empty for all. */
+  /** The namespace to search. An empty string means all namespaces. */
   readonly namespace: string;
   readonly id: string;
-  /** What the ids of a list begin with. */
+  /** Lists only records whose id starts with this prefix. */
   readonly beginning?: string | undefined;
-  /** A field, or one with a minus before it for the other way round. */
+  /** The field to sort by. A leading minus sign sorts in descending order. */
   readonly order?: string | undefined;
-  /** Values by the parameters of the kind's list. */
+  /** Filter values, by the parameter names of the kind's list query. */
   readonly where?: Readonly<Record<string, string>>;
 }
 
-/** No field is called so: these stand among the filters. */
+/** URL parameters for the id prefix and sort order. They cannot collide with field names. */
 const [BEGINNING, ORDER] = ['_id', '_order'] as const;
 
-/** `#/records/resource/prod/acme%2Fdb-1`, or `#/records/resource/prod//node/node-1` for a list. */
+/**
+ * Returns the URL fragment for a search: `#/records/resource/prod/acme%2Fdb-1` for a record, or
+ * `#/records/resource/prod//node/node-1` for a list.
+ */
 export function recordAddress(search: Search): string {
   const { kind, namespace, id, beginning = '', order = '', where = {} } = search;
   const said = { ...where, [BEGINNING]: beginning, [ORDER]: order };
@@ -25,7 +28,7 @@ export function recordAddress(search: Search): string {
     .replace(/\/+$/, '');
 }
 
-/** Null when the address asks for nothing. */
+/** Parses a search from the segments of the URL fragment. Returns null if no kind is given. */
 export function searchIn(place: readonly string[]): Search | null {
   const [, , kind = '', namespace = '', id = '', ...rest] = place.map(decoded);
   if (kind === '') return null;
@@ -39,6 +42,6 @@ function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    return part; // Written by hand, with a lone percent sign.
+    return part; // A hand-typed URL may contain an unescaped percent sign.
   }
 }

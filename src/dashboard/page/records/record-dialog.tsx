@@ -11,22 +11,24 @@ import { recordAddress } from './record-address.js';
 interface Target {
   readonly kind: KindDeclaration;
   readonly namespace: string;
-  /** Null for one that is to be made. */
+  /** The record to change, or null if a new one is being created. */
   readonly record: RecordBody | null;
 }
 
 const DOES = {
-  merge: 'What you change here changes; everything else stays as it is.',
-  patch: 'What you change here changes; everything else stays as it is.',
-  put: 'The record will be what stands here, as a whole.',
-  delete: 'The record goes; its history stays.',
-  claim: 'Makes somebody its owner, or lets the owner keep it longer.',
-  transfer: 'Hands it from its owner to somebody else.',
-  release: 'Takes it back: nobody owns it then.',
-  rule: 'This command has rules of its own.',
+  merge: 'Only the fields that you edit are changed.',
+  patch: 'Only the fields that you edit are changed.',
+  put: 'Replaces the whole record with these values.',
+  delete: 'Deletes the record. Its history is kept.',
+  claim: 'Assigns an owner to the record, or extends the current owner’s lease.',
+  transfer: 'Transfers the record to a new owner.',
+  release: 'Removes the record’s owner.',
+  rule: 'This command is handled by a custom rule of its kind.',
 };
 
-/** Asks for what a command needs, and sends it for the record as it was shown. */
+/**
+ * Opens a form for a command. The command is sent only for the record version that was displayed.
+ */
 export function openRecordDialog({ command, verb, fields }: CommandForm, target: Target): void {
   const { kind, record } = target;
   const { owner, version } = record ?? {};
@@ -64,7 +66,7 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
         {owner !== undefined && GUARDED.has(verb) && (
           <label class="check">
             <input name={OWNED} type="checkbox" />
-            Also while {owner as string} owns it
+            Apply even though {owner as string} owns the record
           </label>
         )}
       </>
@@ -80,13 +82,13 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
       const { faults, namespace, data, expect } = requestOf(form);
       if (faults.length > 0) throw new ApiError(400, 'see the fields', faults);
       const text = JSON.stringify([namespace, data, expect]);
-      // The same once more is the same command: it cannot be done twice.
+      // Resubmitting the same data reuses the command id, so the command cannot run twice.
       if (attempt.text !== text) attempt = { text, commandId: newCommandId() };
       const { commandId } = attempt;
       const isBound = Object.keys(expect).length > 0;
       const body = { commandId, data, ...(isBound && { expect }) };
       const reply = await send(namespace, command, body).catch((error: unknown) => {
-        // What was refused is over, and may be allowed the next time.
+        // A rejection is final for its command id, so the next attempt needs a new id.
         if (error instanceof ApiError && error.status < 500) attempt = { text: '', commandId: '' };
         throw error;
       });
@@ -99,9 +101,9 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
   });
 }
 
-/** No field is called so. */
+/** Names of the extra form inputs. They cannot collide with record field names. */
 const [NAMESPACE, OWNED] = ['_namespace', '_owned'] as const;
-/** What an owner is asked about first, unless he is named. */
+/** Verbs that are rejected for an owned record unless the command names the owner. */
 const GUARDED: ReadonlySet<CommandForm['verb']> = new Set(['merge', 'patch', 'put', 'delete']);
 
 interface InputsParts extends Target {
@@ -149,7 +151,7 @@ interface InputParts {
   readonly text: string;
 }
 
-const HINTS = { pairs: 'name=value, one a line', lines: 'One a line', json: 'JSON' };
+const HINTS = { pairs: 'name=value, one per line', lines: 'One per line', json: 'JSON' };
 
 function Input({ field: { name, type, isRequired, choices }, text }: InputParts) {
   if (type === 'choice') {

@@ -12,13 +12,13 @@ type RecordPageParts = Omit<Answer, 'items'> & {
   readonly record: RecordBody;
 };
 
-/** One record as it is, and everything that ever became of it. */
+/** Shows a record's current state and its history. */
 export function RecordPage(parts: RecordPageParts) {
   const { kind, record, changes, cursor, withoutHistory } = parts;
-  // What is left of a removed one names it alone.
+  // A deleted record has only its kind, namespace and id.
   const isRemoved = record['version'] === undefined;
   const namespace = String(record['namespace']);
-  /** The places of the two versions that are compared, the earlier first. */
+  /** The indexes in `changes` of the two versions being compared, the earlier one first. */
   const [compared, compare] = useState<readonly [number, number] | null>(null);
   const [from, to] = compared ?? [changes.length - 1, 0];
   const select = (label: string, chosen: number, pair: (at: number) => [number, number]) => (
@@ -71,7 +71,7 @@ export function RecordPage(parts: RecordPageParts) {
   );
 }
 
-/** The way up: its kind, its namespace, and what its id begins with. */
+/** Renders breadcrumb links to the record's kind, its namespace and each prefix of its id. */
 function Place({ kind, namespace, id }: Pick<RecordPageParts, 'kind'> & Named) {
   const parts = id.split('/').slice(0, -1);
   const steps = parts.map((_part, at) => `${parts.slice(0, at + 1).join('/')}/`);
@@ -119,7 +119,7 @@ function Facts(record: RecordBody) {
 }
 
 interface Two {
-  /** Undefined before the first. */
+  /** The earlier change, or undefined if `after` is the record's first change. */
   readonly before: Change | undefined;
   readonly after: Change | undefined;
 }
@@ -141,7 +141,7 @@ function Moment({ before, after }: Two & { readonly after: Change }) {
         <p class="muted small">
           {command} at index {index} of partition {partition}
           {actor && `, by ${actor}`}
-          {provedBy && `, proved by ${provedBy}`}
+          {provedBy && `, authenticated as ${provedBy}`}
           {reason && `, “${reason}”`}
         </p>
         {record && <Differences before={before} after={after} />}
@@ -150,7 +150,7 @@ function Moment({ before, after }: Two & { readonly after: Change }) {
   );
 }
 
-/** Of a change of more, these are seen at once. */
+/** Number of changed fields shown before the rest is collapsed. */
 const changesShown = 12;
 
 function Differences({ before, after }: Two) {
@@ -185,5 +185,5 @@ const Changes = ({ found }: { readonly found: readonly FieldChange[] }) => (
   </dl>
 );
 
-/** Names of labels are long: they break between their parts, if they must. */
+/** Lets a long field name wrap after each dot or slash. */
 const breakable = (name: string) => name.split(/(?<=[./])/).flatMap((part) => [part, <wbr />]);

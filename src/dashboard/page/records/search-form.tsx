@@ -10,17 +10,17 @@ interface SearchFormParts {
   readonly kinds: readonly Pick<KindFacts, 'kind'>[];
 }
 
-/** Kinds that are made of parts are searched by what these hold. */
+/** The filter fields of kinds that are listed by their parts (shards, routes). */
 const PARTS: Readonly<Record<string, readonly string[]>> = {
   'shard-map': ['node', 'map'],
   'routing-table': ['backend', 'table'],
 };
 
-/** Asks by changing the address. */
+/** The record search form. Submitting it changes the URL fragment, which runs the search. */
 export function SearchForm({ search, kind, kinds }: SearchFormParts) {
   const go = (next: Search): void => {
     const address = recordAddress(next);
-    // The same address once more asks once more.
+    // Submitting the same search again reloads the results.
     if (location.hash === address) window.dispatchEvent(new Event('hashchange'));
     else location.hash = address;
   };
@@ -30,7 +30,7 @@ export function SearchForm({ search, kind, kinds }: SearchFormParts) {
     const text = (field: string): string => ((form.get(field) ?? '') as string).trim();
     const [namespace, id, value] = [text('namespace'), text('id'), text('value')];
     const where = { ...search.where, ...(value !== '' && { [text('filter')]: value }) };
-    // What can be a whole id is looked up; where there is none, those that begin so are shown.
+    // Look up a complete id directly. Treat anything else as an id prefix.
     const isWhole = keyFieldsOf(kind, id) !== null && Object.keys(where).length === 0;
     const named = isWhole ? { id } : { id: '', beginning: id, where, order: search.order };
     go({ kind: kind.kind, namespace, ...named });
@@ -42,7 +42,7 @@ export function SearchForm({ search, kind, kinds }: SearchFormParts) {
   const filters =
     PARTS[kind.kind] ?? filteredFields(kind).map((field) => filterNameOf(kind, field));
   const names = new Set([...kinds.map((each) => each.kind), kind.kind]);
-  // Each search has a form of its own: what was typed for the one before would narrow this one.
+  // The key resets the form for each search, so that earlier input does not filter the next one.
   return (
     <form
       key={recordAddress(search)}

@@ -1,14 +1,14 @@
 import { useEffect, useState } from 'preact/hooks';
 import { messageOf } from '../dialogs/dialog.js';
 
-/** What was asked: at first neither is there; what was answered before stays until the next is. */
+/** The state of an asynchronous request. The previous result is kept while a new one loads. */
 export interface Asked<Answer> {
   readonly answer?: Answer;
   readonly fault?: string;
   readonly isWaiting: boolean;
 }
 
-/** Asks whenever `about` is another, and takes no answer but the newest's. */
+/** A hook that runs `ask` whenever `about` changes, and ignores results of superseded requests. */
 export function useAnswer<Answer>(
   ask: () => Promise<Answer>,
   about: readonly unknown[],

@@ -13,7 +13,7 @@ const OUTCOMES: Readonly<Record<CommandFact['outcome'], Standing>> = {
   refused: ['bad', 'Refused'],
 };
 
-/** What was applied and refused lately, anywhere in the cluster. */
+/** The view of recently applied and rejected commands from all nodes. */
 export function Commands({ commands }: Seen) {
   const [outcome, setOutcome] = useState('all');
   const [text, setText] = useState('');
@@ -24,7 +24,7 @@ export function Commands({ commands }: Seen) {
   return (
     <>
       <Heading title="Commands">
-        Newest first, from all nodes: what was applied lately, and what was refused.
+        Recently applied and refused commands from all nodes, newest first.
       </Heading>
       <div class="toolbar">
         <Filter placeholder="Command, record, namespace, actor or code" onText={setText} />
@@ -61,7 +61,7 @@ function mentions(fact: CommandFact, text: string): boolean {
   return text === '' || words.some((word) => word?.toLowerCase().includes(text));
 }
 
-/** Also for the overview's short list. */
+/** Renders a table of commands. The overview uses it too. */
 export const CommandTable = ({ facts }: { readonly facts: readonly CommandFact[] }) =>
   facts.length === 0 ? (
     <Empty title="No command">Commands appear here as they are applied or refused.</Empty>

@@ -11,10 +11,10 @@ import { CommandTable } from './commands.js';
 
 const recentMax = 6;
 const troublesMax = 8;
-/** Up to this many partitions get a cell with their number. */
+/** The partition map shows partition numbers only if there are at most this many partitions. */
 const fewMax = 64;
 
-/** Everything at one glance; what is wrong comes first. */
+/** The overview of the cluster, with any problems listed first. */
 export function Overview(seen: Seen) {
   const { at, by, partitions, commands } = seen;
   const nodes = seen.nodes.map((view) => ({ ...view, at }));
@@ -69,7 +69,7 @@ function Tiles({ at, cluster, nodes, projections, committedRate, partitions, rat
     [
       'Nodes up',
       `${nodes.length - away.length} of ${nodes.length}`,
-      away.length === 0 ? 'all answer' : `not ${away.join(', ')}`,
+      away.length === 0 ? 'all responding' : `down: ${away.join(', ')}`,
     ],
     ['With a leader', `${count(led)} of ${count(partitions.length)}`, leads.join(' · ')],
     [
@@ -77,7 +77,7 @@ function Tiles({ at, cluster, nodes, projections, committedRate, partitions, rat
       `${rate(committedRate)} entries/s`,
       <Sparkline values={rates} slots={ratesMax} />,
     ],
-    ['Replica lag', plural(lag, 'entry', 'entries'), 'the worst of all'],
+    ['Replica lag', plural(lag, 'entry', 'entries'), 'of the slowest replica'],
     tables.length === 0
       ? ['Table lag', NOT_KNOWN, 'no projection database']
       : ['Table lag', late, `${plural(behind, 'entry', 'entries')} behind`],
@@ -109,10 +109,10 @@ function backupTile(cluster: string, nodes: readonly NodeView[], at: number): Ti
   const until = newestBackupOf(nodes.map(({ figures }) => figures));
   const [value, words] =
     until === null
-      ? [NOT_KNOWN, 'Backups are noted from feature level 2 on.']
+      ? [NOT_KNOWN, 'Backup times are recorded only at feature level 2 or higher.']
       : until === 0
-        ? ['none', 'There is none yet.']
-        : [`${duration(at - until)} old`, `The newest holds all until ${moment(until)}.`];
+        ? ['none', 'There is no backup yet.']
+        : [`${duration(at - until)} old`, `The newest backup contains all changes up to ${moment(until)}.`];
   const open = (): void => openBackupDialog(cluster, words);
   return [
     'Backup',
@@ -123,7 +123,7 @@ function backupTile(cluster: string, nodes: readonly NodeView[], at: number): Ti
   ];
 }
 
-/** What a node says of itself; nothing while it does not answer. */
+/** Creates a cell renderer for a node metric. It shows a dash if the node did not respond. */
 const ofNode =
   <Said,>(say: (figures: NodeFigures) => Said) =>
   ({ figures }: NodeView): Said | string =>
@@ -153,13 +153,13 @@ const NodeTable = tableOf<NodeView & { at: number }>('Nodes of the cluster', ({ 
   ],
 ]);
 
-/** Who may become a member. */
+/** Lists the nodes that are joining, with a button to accept each one that asks. */
 const Comers = ({ comers }: Seen) => (
   <>
     {comers.map(({ node, asks }) => (
       <div class="panel padded toolbar comer" key={node}>
         <span class="grow">
-          <b>{node}</b> {asks ? 'asks to join, with an empty disk.' : 'is expected to come.'}
+          <b>{node}</b> {asks ? 'asks to join, with an empty disk.' : 'is accepted but has not joined yet.'}
         </span>
         {asks && (
           <Button look="primary" label={`Accept ${node}`} onClick={() => confirmAccept(node)}>

@@ -11,7 +11,7 @@ const pageRows = 50;
 const replicasMax = 8_192;
 const TONE_ORDER = { bad: 0, warn: 1, ok: 2 };
 
-/** Every partition, those in trouble first, a page at a time: usable with thousands. */
+/** The paginated list of all partitions, with unhealthy partitions first. */
 export function Partitions({ by, nodes, partitions }: Seen) {
   const [text, setText] = useState('');
   const [onlyTroubled, setOnlyTroubled] = useState(false);
@@ -30,7 +30,7 @@ export function Partitions({ by, nodes, partitions }: Seen) {
       <Heading title="Partitions">
         {troubled.length === 0
           ? `All ${all} are in order.`
-          : `${count(troubled.length)} of ${all} want a look; they come first.`}
+          : `${count(troubled.length)} of ${all} need attention and are listed first.`}
         {nodes.some(({ figures }) => (figures?.partitions ?? 0) > replicasMax) &&
           ` Only the first ${count(replicasMax)} replicas of each node are shown.`}
       </Heading>
@@ -45,7 +45,7 @@ export function Partitions({ by, nodes, partitions }: Seen) {
         </label>
       </div>
       {found.length === 0 ? (
-        <Empty title="No partition like that">Clear the filter to see all of them.</Empty>
+        <Empty title="No matching partition">Clear the filter to see all of them.</Empty>
       ) : (
         <PartitionTable rows={shown} />
       )}
@@ -107,11 +107,11 @@ const problemsOf = ({ problems }: PartitionView) =>
     problems.map((problem) => <State is={PROBLEM_WORDS[problem]} />)
   );
 
-/** In words, since not everybody can hover over a chip. */
+/** Lists the replicas' problems as text, because not every user can hover over a tooltip. */
 const reasonsOf = ({ replicas }: PartitionView): string =>
   replicas.flatMap(({ node, reason }) => (reason === null ? [] : `${node}: ${reason}`)).join('; ');
 
-const ROLES = { leader: 'leads', follower: 'follows', candidate: 'stands', preCandidate: 'stands' };
+const ROLES = { leader: 'leads', follower: 'follows', candidate: 'campaigns', preCandidate: 'campaigns' };
 
 const chipIn =
   ({ leader, learners }: PartitionView) =>

@@ -9,7 +9,7 @@ import { tableOf } from '../parts/table.js';
 
 const finishedMax = 8;
 
-/** The tables: how far they are, whether they are proved, and the work on them. */
+/** The view of all projections: their lag, their verification results and their jobs. */
 export function Projections({ projections, jobs, at }: Seen) {
   const open = jobs.filter(isOpen);
   const over = jobs.filter((job) => !isOpen(job)).slice(0, finishedMax);

@@ -11,11 +11,13 @@ import { RecordPage } from '../records/record-page.js';
 import { SearchForm } from '../records/search-form.js';
 import { useAnswer } from '../records/use-answer.js';
 
-/** Every kind; the records of one; one record with its history. */
+/**
+ * The records view. It shows all kinds, the records of one kind, or one record with its history.
+ */
 export function Records({ place }: { readonly place: readonly string[] }) {
   const search = searchIn(place);
   const kinds = useAnswer(allKinds, [search === null]);
-  // Those that every cluster has are known to the page.
+  // The declarations of built-in kinds ship with the page and need no request.
   const asked = useAnswer(() => kindNamed(search?.kind ?? 'tenant'), [search?.kind]);
   const kind = builtIn(search?.kind ?? '') ?? asked.answer;
   if (search === null) {
@@ -57,7 +59,7 @@ interface FoundParts {
   readonly place: readonly string[];
 }
 
-/** The record of that name; where there is none, those whose ids begin so. */
+/** Shows the record with the given id. If there is none, lists records with that id prefix. */
 function Found({ kind, search, place }: FoundParts) {
   const { answer, fault } = useAnswer(() => find(search), [place]);
   if (fault !== undefined) return <Fault>{fault}</Fault>;
@@ -69,7 +71,7 @@ function Found({ kind, search, place }: FoundParts) {
     return (
       <>
         <Empty title={`No ${kind.kind} ${id} in ${where}`}>
-          Names are case-sensitive. Below are those that begin so.
+          Names are case-sensitive. Records whose id starts with this text are listed below.
         </Empty>
         <Browse {...{ kind, place }} search={{ ...search, id: '', beginning: id }} />
       </>

@@ -1,4 +1,4 @@
-/** As much of OpenAPI 3.0 as the node's own document has. */
+/** The subset of an OpenAPI 3.0 schema that metad's own document uses. */
 export interface Schema {
   readonly $ref?: string;
   readonly allOf?: readonly Schema[];
@@ -34,7 +34,7 @@ export interface Description {
   readonly components: { readonly schemas: Readonly<Record<string, Schema>> };
 }
 
-/** One thing that can be asked of the node. */
+/** One operation of the HTTP API. */
 export interface Call {
   readonly name: string;
   readonly group: string;
@@ -53,13 +53,13 @@ export interface Field {
   readonly about: string;
 }
 
-/** What the document says, with every reference followed. */
+/** Reads the operations and fields from an OpenAPI document, resolving all references. */
 export class Interface {
   readonly calls: readonly Call[];
 
   constructor(
     private readonly description: Description,
-    /** A UUID; not every page can ask its browser for one. */
+    /** Returns a new UUID. It is injected because `crypto.randomUUID` requires HTTPS. */
     private readonly newId: () => string,
   ) {
     this.calls = Object.entries(description.paths).flatMap(([path, methods]) =>
@@ -75,7 +75,7 @@ export class Interface {
     );
   }
 
-  /** The fields of an object and of what it holds, as `labels.zone` and `shards[].node`. */
+  /** Lists an object's fields recursively, with paths such as `labels.zone` and `shards[].node`. */
   fieldsOf(schema: Schema, above = ''): readonly Field[] {
     const { properties = {}, required = [] } = this.found(schema);
     return Object.entries(properties).flatMap(([key, property]) => {
@@ -93,7 +93,7 @@ export class Interface {
     });
   }
 
-  /** A value with what it must have, to begin with. */
+  /** Returns an example value for a schema, containing only the required fields. */
   exampleOf(schema: Schema, name = ''): unknown {
     const found = this.found(schema);
     const { type, format, properties = {}, required = [], items, minimum = 1 } = found;
@@ -139,7 +139,7 @@ function limitsOf(schema: Schema): string {
     range(minimum, maximum),
     range(minLength, maxLength, ' characters'),
     range(minItems, maxItems, ' entries'),
-    schema.uniqueItems ? 'none twice' : '',
+    schema.uniqueItems ? 'no duplicates' : '',
     schema.pattern === '^[^/]*$' ? 'no /' : (schema.pattern ?? ''),
   ];
   return said.filter((one) => one !== '').join(', ');
