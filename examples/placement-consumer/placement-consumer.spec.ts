@@ -44,7 +44,7 @@ afterAll(async () => {
   process.env = environment;
 });
 
-/** Asked again while the cluster cannot answer. */
+/** Retries while the cluster is unavailable. */
 const ask = (path: string, method: 'GET' | 'PUT'): Promise<unknown> =>
   eventually(`an answer to ${path}`, async () => {
     const response = await fetch(`${url}${path}`, { method });
@@ -53,13 +53,13 @@ const ask = (path: string, method: 'GET' | 'PUT'): Promise<unknown> =>
 const get = (path: string): Promise<unknown> => ask(path, 'GET');
 const put = (path: string): Promise<unknown> => ask(path, 'PUT');
 
-/** Somebody else moves db-2. */
+/** Moves db-2 as another client would. */
 async function move(node: string, labels = {}): Promise<void> {
   const data = { tenantId: 'acme', resourceId: 'db-2', node, labels };
   await scheduler.command('AssignResource', data);
 }
 
-/** Waits until so many resources have come to node-a, node-b and node-c. */
+/** Waits until node-a, node-b and node-c have the given numbers of assignments. */
 async function counted(...counts: number[]): Promise<void> {
   const arrivals = app.get<Repository<Arrivals>>(getRepositoryToken(Arrivals));
   await eventually(`arrivals: ${counts.join(' ')}`, async () => {
@@ -68,13 +68,13 @@ async function counted(...counts: number[]): Promise<void> {
   });
 }
 
-describe('a service that lives on placement', () => {
-  it('places what has no place, once', async () => {
+describe('the placement example', () => {
+  it('assigns an unassigned resource only once', async () => {
     expect(await put('/where/acme/db-1?node=node-a')).toEqual({ node: 'node-a' });
     expect(await put('/where/acme/db-1?node=node-b')).toEqual({ node: 'node-a' });
   });
 
-  it('finds it in the cluster at once, and in its own copy soon', async () => {
+  it('finds a resource in the cluster at once, and in its cache soon after', async () => {
     expect(await get('/where/acme/db-1')).toMatchObject({ node: 'node-a' });
     await eventually('the copy knows it', async () => {
       const { from } = (await get('/where/acme/db-1')) as { from: string };
@@ -83,7 +83,7 @@ describe('a service that lives on placement', () => {
     expect(await get('/on/node-a')).toEqual(['acme/db-1']);
   });
 
-  it('moves it only from where it is', async () => {
+  it('moves a resource only from its current node', async () => {
     const placement = app.get(PlacementService);
     expect(await placement.move('acme', 'db-1', 'node-x', 'node-b')).toBe(false);
     expect(await placement.move('acme', 'db-1', 'node-a', 'node-b')).toBe(true);
@@ -91,7 +91,7 @@ describe('a service that lives on placement', () => {
     expect(placement.on('node-a')).toEqual([]);
   });
 
-  it('counts in the tables what runs where', async () => {
+  it('counts resources per node with SQL', async () => {
     const data = { tenantId: 'acme', resourceId: 'db-2', node: 'node-c', type: 'db' };
     await app.get<MetadClient>(METADATA_CLIENT).command('AssignResource', data);
     await eventually('the tables have it', async () => {
@@ -103,7 +103,7 @@ describe('a service that lives on placement', () => {
     expect(newest?.updatedAt).toBeInstanceOf(Date);
   });
 
-  it('counts each arrival once, also those that came while it was not running', async () => {
+  it('counts each assignment once, including those made while it was stopped', async () => {
     await counted(1, 1, 1);
     await app.close();
     await move('node-a');
@@ -113,7 +113,7 @@ describe('a service that lives on placement', () => {
     await counted(2, 2, 1);
   });
 
-  it('counts them once also where it runs twice, and goes on where one of them ends', async () => {
+  it('counts assignments once with two instances, and continues when one stops', async () => {
     const other = app;
     await startApp();
     for (const node of ['node-a', 'node-b', 'node-a', 'node-b']) await move(node);
@@ -123,7 +123,7 @@ describe('a service that lives on placement', () => {
     await counted(4, 4, 2);
   });
 
-  it('says so when there is nothing', async () => {
+  it('reports a missing resource', async () => {
     expect((await fetch(`${url}/where/acme/nothing`)).status).toBe(404);
   });
 });

@@ -59,7 +59,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** The body, or why there was none. */
+/** Returns the response body, or the error if the request failed. */
 function ask(own: { cert?: Buffer; key?: Buffer }, to = port, path = '/who'): Promise<string> {
   const ca = readFileSync(certificates.ca);
   const options = { host: '127.0.0.1', port: to, path, agent: false, ca };
@@ -74,21 +74,21 @@ function ask(own: { cert?: Buffer; key?: Buffer }, to = port, path = '/who'): Pr
   });
 }
 
-describe('where client certificates are asked for', () => {
-  it('one of the authority is let in, by its name', async () => {
+describe('when client certificates are required', () => {
+  it('a certificate from the CA is accepted and identifies the caller', async () => {
     const [cert, key] = [certificates.clientCert, certificates.clientKey];
     const answer = await ask({ cert: readFileSync(cert), key: readFileSync(key) });
     expect(answer).toBe('max-age=31536000 {"caller":"certificate:ops"}');
   });
 
-  it('nobody gets a connection without one, or with one of another authority', async () => {
+  it('a client without a certificate, or with one from another CA, cannot connect', async () => {
     expect(await ask({})).toMatch(/^refused: /);
     const other = makeCertificates(join(folder, 'other'));
     const foreign = { cert: readFileSync(other.clientCert), key: readFileSync(other.clientKey) };
     expect(await ask(foreign)).toMatch(/^refused: /);
   });
 
-  it('probes need none at their own port, and metrics do', async () => {
+  it('the probe port requires a certificate for metrics but not for probes', async () => {
     const other = makeCertificates(join(folder, 'forger'));
     const forged = { cert: readFileSync(other.clientCert), key: readFileSync(other.clientKey) };
     for (const own of [{}, forged]) {
@@ -100,7 +100,7 @@ describe('where client certificates are asked for', () => {
     expect(await ask(proved, probePort, '/metrics')).toContain('certificate:ops');
   });
 
-  it('renewed certificates are taken without a restart', async () => {
+  it('renewed certificates are loaded without a restart', async () => {
     const adapter = app.getHttpAdapter() as unknown as LimitedAdapter;
     expect(() => adapter.reloadTls()).not.toThrow();
     const [cert, key] = [certificates.clientCert, certificates.clientKey];

@@ -57,7 +57,7 @@ async function dial(): Promise<Socket> {
   return socket;
 }
 
-/** What comes back until the server closes the connection, also where it resets it at last. */
+/** Returns all data received until the server closes or resets the connection. */
 async function untilClosed(socket: Socket): Promise<string> {
   let text = '';
   socket.on('data', (chunk: Buffer) => (text += chunk.toString()));
@@ -71,8 +71,8 @@ const serves = async (): Promise<void> => expect(await read()).toBe('here');
 
 const aMoment = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 20));
 
-describe('a caller who', () => {
-  it('sends the head of a request slowly is cut off', async () => {
+describe('a client that', () => {
+  it('sends the request headers slowly is disconnected', async () => {
     const socket = await dial();
     socket.write('GET /here HTTP/1.1\r\nHost: localhost\r\n');
     const drip = setInterval(() => socket.write('X-A: b\r\n'), 50);
@@ -82,12 +82,12 @@ describe('a caller who', () => {
     await serves();
   });
 
-  it('sends nothing at all is cut off', async () => {
+  it('sends nothing is disconnected', async () => {
     expect(await untilClosed(await dial())).toMatch(/^HTTP\/1\.1 408 /);
     await serves();
   });
 
-  it('sends a body slowly is cut off', async () => {
+  it('sends a body slowly is disconnected', async () => {
     const socket = await dial();
     const head = 'Host: localhost\r\nContent-Type: application/json\r\nContent-Length: 500\r\n';
     socket.write(`POST /echo HTTP/1.1\r\n${head}\r\n`);
@@ -97,7 +97,7 @@ describe('a caller who', () => {
     await serves();
   });
 
-  it('opens many connections is turned away beyond the limit, until he lets go', async () => {
+  it('exceeds the connection limit is rejected until it closes connections', async () => {
     const sockets = await Promise.all(Array.from({ length: 20 }, dial));
     for (const socket of sockets) socket.resume();
     const open = () => sockets.filter((socket) => !socket.closed && !socket.readableEnded);
@@ -105,7 +105,7 @@ describe('a caller who', () => {
     await aMoment();
     expect(open().length).toBeGreaterThan(0);
     for (const socket of sockets) socket.destroy();
-    // The server learns of each end by itself, and turns away until then.
+    // The server notices each close separately, and rejects connections until then.
     while ((await read().catch(() => '')) !== 'here') await aMoment();
   });
 

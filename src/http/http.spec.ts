@@ -135,7 +135,7 @@ describe('a command by HTTP', () => {
 });
 
 describe('administration by HTTP', () => {
-  it('says that there is no such node, act or path', async () => {
+  it('reports an unknown node, operation or path', async () => {
     const other = await post('/api/v1/admin/n9/node/describe', '{}');
     expect(await errorOf(other)).toMatchObject({ code: 'NOT_FOUND' });
     const act = await post('/api/v1/admin/n1/fence/paint', '{}');
@@ -150,7 +150,7 @@ describe('a path that nothing serves', () => {
     ['PUT', '/nope?a=b'],
     ['GET', '/api/v1/commands/prod/Do'],
     ['DELETE', '/openapi.json'],
-  ])('is answered with the error body of everything else: %s %s', async (method, path) => {
+  ])('gets the standard error body: %s %s', async (method, path) => {
     const response = await fetch(`${url}${path}`, { method });
     expect(response.headers.get('content-type')).toContain('application/json');
     expect([response.status, await errorOf(response)]).toEqual([
@@ -166,7 +166,7 @@ describe('a path that nothing serves', () => {
     ]);
   });
 
-  it('is a fault of the caller where it cannot be decoded', async () => {
+  it('is a client error if it cannot be decoded', async () => {
     const response = await fetch(`${url}/api/v1/admin/n1/a/%ff`, { method: 'POST', body: '{}' });
     expect([response.status, await errorOf(response)]).toEqual([
       400,
@@ -189,14 +189,14 @@ describe('a watch by HTTP', () => {
     return text.split('\n\n').slice(1, count + 1);
   }
 
-  it('streams events whose ids are places to go on from', async () => {
+  it('streams events whose ids are resumable positions', async () => {
     log.append(1, { key: 'a', value: { node: 'n1' } });
     const [first, end] = await events('/api/v1/watch/prod?from=snapshot&node=n1', 2);
     expect(first).toMatch(/^event: snapshot\ndata: \{"event":"snapshot",/);
     expect(end).toMatch(/^id: m1\.aa\.1\.1\nevent: snapshot-end\n/);
   });
 
-  it('goes on after what the browser saw last', async () => {
+  it('resumes after Last-Event-ID', async () => {
     log.append(1, { key: 'b', value: { node: 'n1' } });
     log.append(1, { key: 'c', value: { node: 'n1' } });
     const seen = { 'last-event-id': 'm1.aa.1.2' };
@@ -210,7 +210,7 @@ describe('a watch by HTTP', () => {
     expect(await errorOf(response)).toMatchObject({ code: 'INCARNATION_CHANGED' });
   });
 
-  it('ends on the node when its reader leaves', async () => {
+  it('is closed on the node when the client disconnects', async () => {
     await events('/api/v1/watch/prod?from=snapshot', 1);
     for (let tries = 0; node.sessions.size > 0 && tries < 100; tries += 1) {
       await new Promise((resolve) => setTimeout(resolve, 20));
@@ -219,8 +219,8 @@ describe('a watch by HTTP', () => {
   });
 });
 
-describe('the description of the interface', () => {
-  it('follows the kinds', async () => {
+describe('the OpenAPI document', () => {
+  it('is updated when kinds change', async () => {
     const described = async () => (await fetch(`${url}/openapi.json`)).text();
     const before = await described();
     expect(await described()).toBe(before);

@@ -72,7 +72,7 @@ async function dial(to: number): Promise<Socket> {
   return socket;
 }
 
-/** The status of an answer on a connection of its own, from another address of this machine. */
+/** Returns the HTTP status of a request on a new connection from another local address. */
 function statusOf(to: number, path: string, localAddress = '127.0.0.1'): Promise<number> {
   return new Promise((resolve, reject) => {
     const options = { host: '127.0.0.1', port: to, path, localAddress, agent: false };
@@ -84,8 +84,8 @@ function statusOf(to: number, path: string, localAddress = '127.0.0.1'): Promise
   });
 }
 
-describe('who holds more idle connections than one address may have', () => {
-  it('takes neither the probes nor another address their answers, and fills no log', async () => {
+describe('a client that exceeds the per-address connection limit', () => {
+  it('blocks neither probes nor other addresses, and does not flood the log', async () => {
     const idle = await Promise.all(Array.from({ length: addressMax * 8 }, () => dial(port)));
     for (const socket of idle) socket.resume();
     const held = () => idle.filter((socket) => !socket.closed).length;
@@ -100,7 +100,7 @@ describe('who holds more idle connections than one address may have', () => {
   });
 });
 
-describe('the port of probes', () => {
+describe('the probe port', () => {
   it('answers however many connections are held open there', async () => {
     for (let round = 0; round < 5; round += 1) {
       await Promise.all(Array.from({ length: 8 }, () => dial(probePort)));
@@ -116,8 +116,8 @@ describe('the port of probes', () => {
   it('serves metrics', async () => expect(await statusOf(probePort, '/metrics')).toBe(200));
 });
 
-describe('who does not take an answer', () => {
-  it.each(['/large', '/stream'])('%s is cut off', async (path) => {
+describe('a client that does not read its response', () => {
+  it.each(['is disconnected from %s', '/stream'])('%s is cut off', async (path) => {
     const before = cutOffs.counts.get('unread') ?? 0;
     const socket = await dial(port);
     socket.pause();

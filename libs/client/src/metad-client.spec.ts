@@ -25,7 +25,7 @@ async function clientWith(options: Partial<ClientOptions> = {}): Promise<MetadCl
   });
 }
 
-/** Answers commands by the script, one step per attempt; null stays silent. */
+/** Answers commands from a script, one step per attempt. A null step sends no reply. */
 function scripted(...script: (object | null)[]): Body[] {
   const heard: Body[] = [];
   broker.answer('metad.v1.cmd.*.*', (body) => {
@@ -75,7 +75,7 @@ describe('a command', () => {
     expect(new Set(sent.map(({ text }) => text)).size).toBe(1);
   });
 
-  it('tells of every attempt that is followed by another', async () => {
+  it('reports every retry', async () => {
     scripted(refusal('NO_LEADER', { retryAfterMs: 100 }), refusal('OVERLOADED'), applied());
     const told: unknown[] = [];
     const client = await clientWith({
@@ -91,7 +91,7 @@ describe('a command', () => {
     ]);
   });
 
-  it('is sent again after silence, and a duplicate is its answer', async () => {
+  it('is resent after a timeout, and returns the duplicate reply', async () => {
     const heard = scripted(null, { ...applied(), outcome: 'duplicate' });
     const client = await clientWith({ attemptTimeoutMs: 500 });
     const reply = client.command('AssignResource', assign);
@@ -111,7 +111,7 @@ describe('a command', () => {
     },
   );
 
-  it('fails with the last refusal when time runs out and nothing was in doubt', async () => {
+  it('fails with the last error on timeout if no attempt had an unknown outcome', async () => {
     scripted(refusal('NO_LEADER'));
     const client = await clientWith();
     const error = failure(client.command('AssignResource', assign, { timeoutMs: 1_000 }));
@@ -119,7 +119,7 @@ describe('a command', () => {
     expect(await error).toMatchObject({ code: 'NO_LEADER', definite: true });
   });
 
-  it('stays unknown when one attempt got no answer, whatever the next ones say', async () => {
+  it('has an unknown outcome if one attempt got no reply, whatever later attempts return', async () => {
     scripted(null, refusal('NO_LEADER'));
     const client = await clientWith({ attemptTimeoutMs: 300 });
     const error = failure(client.command('AssignResource', assign, { timeoutMs: 1_000 }));
@@ -127,7 +127,7 @@ describe('a command', () => {
     expect(await error).toMatchObject({ code: 'OUTCOME_UNKNOWN', definite: false });
   });
 
-  it('stays unknown when the door closes after an attempt without answer', async () => {
+  it('has an unknown outcome if it is rejected before the log after an unanswered attempt', async () => {
     scripted(null, refusal('FORBIDDEN'));
     const client = await clientWith({ attemptTimeoutMs: 300 });
     const error = failure(client.command('AssignResource', assign));
@@ -135,7 +135,7 @@ describe('a command', () => {
     expect(await error).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
   });
 
-  it('does not wait for room that somebody has to make', async () => {
+  it('is not retried when an operator must first free capacity', async () => {
     const heard = scripted(refusal('QUOTA_EXCEEDED', { retryAfterMs: 10 }), applied());
     const client = await clientWith();
     const error = await failure(client.command('AssignResource', assign));
@@ -161,7 +161,7 @@ describe('a command', () => {
     expect(heard).toHaveLength(2);
   });
 
-  it('knows nothing when nobody answers at all: NO_LEADER, definitely', async () => {
+  it('fails definitely with NO_LEADER if no node is subscribed', async () => {
     const client = await clientWith();
     const error = failure(client.command('AssignResource', assign, { timeoutMs: 500 }));
     await clock.advance(1_000);
@@ -190,7 +190,7 @@ describe('a command', () => {
     expect(await reply).toEqual(applied());
   });
 
-  it('that was on its way when the connection broke is sent again', async () => {
+  it('is resent if the connection broke while it was in flight', async () => {
     const heard = scripted(null, { ...applied(), outcome: 'duplicate' });
     const client = await clientWith();
     const reply = client.command('AssignResource', assign);
@@ -203,7 +203,7 @@ describe('a command', () => {
     expect(heard).toHaveLength(2);
   });
 
-  it('of a name that this library does not know goes through all the same', async () => {
+  it('is sent even if this library does not know its name', async () => {
     const heard = scripted(applied());
     const client = await clientWith();
     await client.command('PaintFence', { colour: 'green' });
@@ -237,7 +237,7 @@ describe('routing', () => {
     expect(subjects()).toEqual([expect.stringMatching(/^metad\.v1\.p\.\d\.cmd$/)]);
   });
 
-  it('takes any node at once when the leader is away', async () => {
+  it('falls back to any node at once when the leader is unreachable', async () => {
     const client = await primed();
     expect(await client.command('AssignResource', assign)).toEqual(applied());
     expect(subjects()).toEqual([
@@ -255,7 +255,7 @@ describe('routing', () => {
     expect(client.statistics().mapRefreshes).toBe(2);
   });
 
-  it('asks a look-up of a key that has moved once more, and then of its leader', async () => {
+  it('retries a lookup of a moved key, and then sends it to the new leader', async () => {
     const client = await primed();
     const found = { item: { node: 'n1' }, position: 'm1.aa.1.9', lagMs: 0 };
     let moves = 1;
@@ -275,7 +275,7 @@ describe('routing', () => {
     ]);
   });
 
-  it('leaves leaders alone when the broker forbids to ask them', async () => {
+  it('stops calling leaders directly when the broker denies it', async () => {
     const client = await primed();
     for (let id = 0; id <= 4; id += 1) connection.forbidden.add(`metad.v1.p.${id}.cmd`);
     const first = client.command('AssignResource', assign);
@@ -291,7 +291,7 @@ describe('routing', () => {
 
 describe('a session', () => {
   let asked: Body[];
-  /** What nodes answer to queries instead of the usual. */
+  /** Overrides the nodes' normal reply to queries. */
   let says: object | null;
 
   beforeEach(() => {
@@ -314,13 +314,13 @@ describe('a session', () => {
     expect(asked.map((body) => body['position'])).toEqual([undefined, 'm1.aa.1.6', undefined]);
   });
 
-  it('does not wait for what was only tried', async () => {
+  it('is not advanced by a dry run', async () => {
     const client = await clientWith();
     await client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' }, { dryRun: true });
     expect(client.position()).toBeUndefined();
   });
 
-  it('reaches into other namespaces, and not into other sessions', async () => {
+  it('is shared across namespaces, but not with other sessions', async () => {
     const client = await clientWith();
     await client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
     await client.in('test').query('GetTenant', { tenantId: 'acme' }, { consistency: 'session' });
@@ -329,13 +329,13 @@ describe('a session', () => {
     expect(asked.map((body) => body['namespace'])).toEqual(['test', 'prod']);
   });
 
-  it('does not go behind its reads, if asked for', async () => {
+  it('never reads older data than before if monotonicReads is set', async () => {
     const client = await clientWith({ monotonicReads: true });
     await client.query('GetTenant', { tenantId: 'acme' });
     expect(client.position()).toBe('m1.aa.1.99');
   });
 
-  it('is not lost to a position of another history that a caller gave', async () => {
+  it('survives an explicit position from another incarnation', async () => {
     const client = await clientWith();
     await client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
     says = refusal('INCARNATION_CHANGED', { incarnation: 'aa' });
@@ -344,7 +344,7 @@ describe('a session', () => {
     expect(client.position()).toBe('m1.aa.1.6');
   });
 
-  it('is told once that its history is gone, and then reads what it writes', async () => {
+  it('fails once when the incarnation changes, and then reads its own writes again', async () => {
     const client = await clientWith();
     client.continueFrom('m1.old.1.9');
     says = refusal('INCARNATION_CHANGED', { incarnation: 'aa' });
@@ -355,7 +355,7 @@ describe('a session', () => {
     expect(client.position()).toBe('m1.aa.1.6');
   });
 
-  it('asks again where a node still speaks of a history that was left', async () => {
+  it('retries when a node still reports a replaced incarnation', async () => {
     const client = await clientWith({ monotonicReads: true });
     says = { item: null, position: 'm1.old.1.9', lagMs: 0 };
     await client.query('GetTenant', { tenantId: 'acme' });
@@ -369,7 +369,7 @@ describe('a session', () => {
     expect(client.position()).toBe('m1.aa.1.99');
   });
 
-  it('follows the cluster into a history that it insists on', async () => {
+  it('switches to an incarnation that the cluster keeps reporting', async () => {
     const client = await clientWith({ monotonicReads: true });
     says = { item: null, position: 'm1.old.1.9', lagMs: 0 };
     await client.query('GetTenant', { tenantId: 'acme' });

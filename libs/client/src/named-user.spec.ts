@@ -6,7 +6,7 @@ import { ManualClock, MemoryBroker } from './testing/index.js';
 const reply = { outcome: 'applied', version: 1, events: [], record: null, position: 'm1.aa.1.5' };
 const assign = { tenantId: 'acme', resourceId: 'db-1', node: 'n1' };
 
-it('commands of a named user go where that one alone may publish, never to a leader', async () => {
+it('sends the commands of a named user to the subject of that user, never directly to a leader', async () => {
   await loadHasher();
   const broker = new MemoryBroker();
   let heard = 0;

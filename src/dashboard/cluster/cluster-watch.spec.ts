@@ -31,7 +31,7 @@ const silent = () => {
 };
 
 describe('the cluster as one node sees it', () => {
-  it('remembers since when a node is away', async () => {
+  it('tracks how long a node has been down', async () => {
     let answer: () => NodeReport = () => report('n2');
     const { watch, pass } = watched({ n2: () => answer() });
     await watch.look();
@@ -46,21 +46,21 @@ describe('the cluster as one node sees it', () => {
     ]);
   });
 
-  it('tells a node that is silent, or talks nonsense, from one that is not there', async () => {
+  it('distinguishes a node that times out or sends an invalid report from an absent one', async () => {
     const { watch } = watched({ n2: silent });
     expect((await watch.look()).nodes[1]?.state).toBe('silent');
     const nonsense = watched({ n2: () => Promise.reject(new SyntaxError('not JSON')) });
     expect((await nonsense.watch.look()).nodes[1]?.state).toBe('silent');
   });
 
-  it('measures rates between two looks', async () => {
+  it('measures rates between two polls', async () => {
     const { watch, pass } = watched({ n2: absent });
     expect((await watch.look()).nodes[0]?.appliedRate).toBeNull();
     pass(1_000);
     expect((await watch.look()).nodes[0]?.appliedRate).toBe(3_000);
   });
 
-  it('names a command once, with the words of whoever refused it', async () => {
+  it('lists a command once, with the error message of the node that rejected it', async () => {
     const refused = { outcome: 'refused', code: 'VERSION_CONFLICT' } as const;
     const told = [command('1/7', { ...refused, message: 'it is 8' }), command('1/6')];
     const { watch } = watched({ n2: () => report('n2', { commands: told }) });
@@ -73,7 +73,7 @@ describe('the cluster as one node sees it', () => {
 });
 
 describe('a delta', () => {
-  it('leaves out what did not change, and brings the words of a refusal later', async () => {
+  it('omits unchanged data, and includes an error message that arrives later', async () => {
     const { watch } = watched({ n2: absent });
     const snapshot = await watch.look();
     const view = (partition: number, commit: number) => ({

@@ -10,7 +10,7 @@ const only = (...reports: Parameters<typeof partitionViews>[0][number][]) => {
 const n = (name: string, row: ReturnType<typeof replica>) => report(name, { replicas: [row] });
 
 describe('a partition', () => {
-  it('has the leader of the newest term, and nothing wrong when all are level', () => {
+  it('has the leader of the newest term, and no problems if all replicas are caught up', () => {
     const view = only(
       n('n1', replica('follower')),
       n('n2', replica('leader')),
@@ -24,18 +24,18 @@ describe('a partition', () => {
     ]);
   });
 
-  it('without anybody who leads has no leader, whoever its followers believe in', () => {
+  it('has no leader if no replica reports the leader role', () => {
     const view = only(n('n1', replica('follower')), n('n2', replica('candidate')));
     expect(view).toMatchObject({ leader: null, problems: ['no-leader', 'no-quorum-margin'] });
   });
 
-  it('shows the replica of a node that does not answer as away', () => {
+  it('shows the replica of an unresponsive node as unreachable', () => {
     const view = only(n('n1', replica('leader')), n('n2', replica('follower')));
     expect(view.replicas[2]).toMatchObject({ node: 'n3', role: null, state: null });
     expect(view.problems).toEqual(['no-quorum-margin']);
   });
 
-  it('names a replica that lags, one that stopped and one that is being filled', () => {
+  it('flags replicas that lag, have stopped or are installing a snapshot', () => {
     const view = only(
       n('n1', replica('leader', { applied: 10 })),
       n('n2', replica('follower', { state: 'corrupt' })),
@@ -59,7 +59,7 @@ describe('a partition', () => {
 });
 
 describe('partitions', () => {
-  it('come in order, from whichever node knows them', () => {
+  it('are sorted, whichever nodes report them', () => {
     const rows = [7, 3, 12].map((partition) => replica('leader', { partition }));
     const views = partitionViews([report('n1', { replicas: rows })]);
     expect(views.map(({ partition }) => partition)).toEqual([3, 7, 12]);

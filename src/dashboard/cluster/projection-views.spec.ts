@@ -11,7 +11,7 @@ const differs = (...figures: ReturnType<typeof projection>[]) =>
   )[0]?.differs;
 
 describe('the tables of several nodes', () => {
-  it('differ where the same point has two digests', () => {
+  it('differ if the same log position has two digests', () => {
     expect(differs(projection('r'), projection('r'))).toBe(false);
     const other = projection('r', { digestHash: 'e' });
     expect(differs(projection('r'), other)).toBe(true);
@@ -19,7 +19,7 @@ describe('the tables of several nodes', () => {
     expect(differs(projection('r'), { ...other, state: 'paused' })).toBe(false);
   });
 
-  it('are one where the nodes share them, as whoever is in trouble or has seen most says', () => {
+  it('are listed once if shared, using the report with a problem or the most progress', () => {
     const writers = ['n1', 'n2', 'n3'];
     const seen = (...projections: ReturnType<typeof projection>[]) =>
       projectionViews(
@@ -33,7 +33,7 @@ describe('the tables of several nodes', () => {
     expect(seen(waiting, ahead)).toMatchObject([{ node: 'n1', state: 'waiting' }]);
   });
 
-  it('carry the newest proof about them, and what any node found to differ', () => {
+  it('show the latest verification, preferring a mismatch on any node', () => {
     const job = (at: string, node: string, equal: boolean | null, version = 1): JobFigures => ({
       jobId: at,
       node,

@@ -33,7 +33,7 @@ const refusal = (details: object, at = 50): RefusedCommand => ({
 });
 
 describe('recent commands', () => {
-  it('are what was applied and what was refused, newest first', () => {
+  it('list applied and rejected commands, newest first', () => {
     const facts = recentCommands([entry(1, 2), entry(1, 1, { changes: [] })], [refusal({})], KINDS);
     expect(facts.map(({ outcome, at }) => [outcome, at])).toEqual([
       ['refused', 50],
@@ -43,7 +43,7 @@ describe('recent commands', () => {
     expect(facts[1]).toMatchObject({ record: { kind: 'resource', id: 'acme/db-1' }, actor: 'me' });
   });
 
-  it('join a refusal at apply with its entry', () => {
+  it('merge a rejection by the state machine with its log entry', () => {
     const rejected = entry(1, 9, { changes: [], rejected: 'VERSION_CONFLICT' });
     const record = { kind: 'db', id: 'db-1' };
     const facts = recentCommands(
@@ -62,7 +62,7 @@ describe('recent commands', () => {
 });
 
 describe('the ring of applied entries', () => {
-  it('gives the newest of all partitions in the order they came, without no-ops', () => {
+  it('returns the newest entries of all partitions in arrival order, without no-ops', () => {
     const ring = new EntryRing({ entriesMax: 4, bytesMax: 1_000, entriesMin: 4 });
     const noop = { command: null, changes: [] };
     for (const each of [entry(1, 1), entry(2, 1), entry(1, 2, noop), entry(2, 2), entry(1, 3)]) {

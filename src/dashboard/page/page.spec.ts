@@ -4,7 +4,7 @@ import { bytes, duration, ms, rate } from './parts/format.js';
 import { differences, leavesOf } from './records/diff.js';
 
 describe('the stream', () => {
-  it('is understood in whatever pieces it comes', () => {
+  it('is parsed regardless of how it is split into chunks', () => {
     const whole = 'event: snapshot\ndata: {"a":1}\n\nevent: delta\ndata: {"b":\ndata: 2}\n\n';
     for (let size = 1; size <= whole.length; size += 7) {
       const parser = new EventParser();
@@ -32,7 +32,7 @@ describe('two versions of a record', () => {
     ]);
   });
 
-  it('do not differ by what is empty on one side and filled on the other, twice', () => {
+  it('show one change when an empty object gains an entry', () => {
     const found = differences({ labels: {} }, { labels: { zone: 'eu' } });
     expect(found).toEqual([{ field: 'labels.zone', before: undefined, after: 'eu' }]);
   });
@@ -44,7 +44,7 @@ describe('two versions of a record', () => {
 });
 
 describe('numbers', () => {
-  it('are written as people read them', () => {
+  it('are formatted for people', () => {
     expect([ms(0), ms(0.4), ms(2.34), ms(740), ms(12_000)]).toEqual([
       '0 ms',
       '0.40 ms',

@@ -32,7 +32,9 @@ class FakeResponse extends EventEmitter {
   end = (text: string) => this.write(text);
 }
 
-/** Looks happen when the test lets the clock strike; each finds one partition, with its number. */
+/**
+ * Polls run when the test advances the clock. Each returns one partition with the poll's number.
+ */
 function hub() {
   const strikes: (() => void)[] = [];
   let looks = 0;
@@ -70,7 +72,7 @@ function hub() {
 }
 
 describe('viewers', () => {
-  it('share one look a second: all of it at first, then what changed', async () => {
+  it('share one poll per second, and get a snapshot followed by deltas', async () => {
     const { add, strike, settle, looks } = hub();
     const first = add();
     await settle();
@@ -81,7 +83,7 @@ describe('viewers', () => {
     expect(looks()).toBe(2);
   });
 
-  it('cost nothing once the last has gone', async () => {
+  it('cause no polling after the last one has left', async () => {
     const { add, strike, settle, looks, forgotten } = hub();
     const response = add();
     await settle();
@@ -91,7 +93,7 @@ describe('viewers', () => {
     expect([looks(), forgotten()]).toEqual([1, 1]);
   });
 
-  it('who read too slowly get what they missed, once they have read', async () => {
+  it('that read slowly receive the missed changes when they catch up', async () => {
     const { add, strike, settle } = hub();
     const slow = add();
     await settle();
@@ -107,7 +109,7 @@ describe('viewers', () => {
   it('are refused beyond the limit, and while the node stops', async () => {
     const { viewers, add } = hub();
     const all = Array.from({ length: viewersMax }, add);
-    expect(add).toThrow(`${viewersMax} dashboards are open`);
+    expect(add).toThrow(`${viewersMax} dashboards are already open`);
     viewers.onModuleDestroy();
     expect(all[0]?.events.at(-1)).toBe('closing');
     expect(add).toThrow('stopping');

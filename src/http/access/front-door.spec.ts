@@ -86,7 +86,7 @@ interface Answer {
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
 }
 
-/** By hand: `fetch` does not let a test set `Host`, `Origin` or `Sec-Fetch-Site`. */
+/** Uses `node:http`, because `fetch` cannot set `Host`, `Origin` or `Sec-Fetch-Site`. */
 function call(server: Server, method: string, path: string, headers = {}): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const options = { port: portOf(server), host: '127.0.0.1', method, path, headers };
@@ -154,7 +154,7 @@ describe('access with tokens', () => {
   });
 
   it.each(['/livez', '/readyz', '/readyz?verbose', '/startupz', '/', '/docs', '/openapi.json'])(
-    '%s needs none',
+    '%s needs no token',
     async (path) => {
       expect((await call(guarded, GET, path)).status).toBe(200);
     },
@@ -175,7 +175,7 @@ describe('access with tokens', () => {
     expect(refused.slice(before)).toMatchObject([{ code: 'UNAUTHENTICATED', name: null }]);
   });
 
-  it('is slowed for who keeps failing, without keeping out who has a token', async () => {
+  it('rate-limits repeated failures without locking out valid tokens', async () => {
     const wrong = { authorization: `Bearer ${newToken()}` };
     const answers = [];
     for (let tries = 0; tries < 30; tries += 1) {
@@ -188,7 +188,7 @@ describe('access with tokens', () => {
     expect((await call(throttled, GET, '/metrics', withToken('reader'))).status).toBe(200);
   });
 
-  it('is written down 20 times a minute for who keeps asking for what he may not', async () => {
+  it('logs at most 20 forbidden requests per minute from one address', async () => {
     const before = refused.length;
     const path = '/api/v1/commands/prod/PlaceTenant';
     for (let tries = 0; tries < 30; tries += 1) {
@@ -197,7 +197,7 @@ describe('access with tokens', () => {
     expect(refused.slice(before)).toHaveLength(20);
   });
 
-  it('follows the file, and keeps what it knew when the file is spoiled', async () => {
+  it('reloads the tokens file, and keeps the old tokens if it is invalid', async () => {
     const metrics = () => call(guarded, GET, '/metrics', withToken('reader'));
     writeTokens(ALL.filter(({ name }) => name !== 'reader'));
     book.reload();
@@ -247,11 +247,11 @@ describe('a page of another origin', () => {
     ['the sixth version of it', { host: '[::1]:8080' }],
     ['a name that was given', { host: 'METAD.example' }],
     ['a page of this node', { host, origin: `http://${host}`, 'sec-fetch-site': 'same-origin' }],
-  ])('is not what this is: %s', async (_what, headers) => {
+  ])('is not assumed for: %s', async (_what, headers) => {
     expect((await call(open, POST, path, headers)).status).toBe(200);
   });
 
-  it('may link to this node, and read nothing', async () => {
+  it('may link to this node, but cannot read from it', async () => {
     const linked = { host, 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'navigate' };
     expect((await call(open, GET, '/', linked)).status).toBe(200);
     const read = { host, 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' };
@@ -259,7 +259,7 @@ describe('a page of another origin', () => {
   });
 });
 
-describe('every answer', () => {
+describe('every response', () => {
   it.each([
     ['given', GET, '/', {}],
     ['refused', POST, '/api/v1/commands/a/B', { host: 'evil.example' }],
@@ -279,7 +279,7 @@ describe('every answer', () => {
 });
 
 describe('a new token', () => {
-  it('is shown once and known by its hash', () => {
+  it('is printed once and stored as a hash', () => {
     const made = createToken(['--role', 'writer', '--namespace', 'prod', '--expires', '90d'], 0);
     const { entries, faults } = parseTokensFile(made.entry);
     expect(faults).toEqual([]);
@@ -298,7 +298,7 @@ describe('a new token', () => {
     [['--role', 'reader', '--expires', 'soon']],
     [['--rule', 'reader']],
     [[]],
-  ])('is not made with %j', (args) => {
+  ])('is not created with %j', (args) => {
     expect(() => createToken(args, 0)).toThrow();
   });
 });
@@ -316,7 +316,7 @@ describe('failed attempts', () => {
   });
 });
 
-describe('what somebody may do', () => {
+describe('the permissions of a caller', () => {
   it.each([
     [[], { mayOperate: false, writesIn: [] }],
     [[{ role: 'reader', namespaces: null }], { mayOperate: false, writesIn: [] }],
@@ -329,7 +329,7 @@ describe('what somebody may do', () => {
     ],
     [[{ role: 'writer', namespaces: null }], { mayOperate: false, writesIn: null }],
     [[{ role: 'operator', namespaces: null }], { mayOperate: true, writesIn: null }],
-  ] as const)('by %j is told to the page', (rights, permitted) => {
+  ] as const)('are reported to the dashboard for %j', (rights, permitted) => {
     expect(permittedBy(rights)).toEqual(permitted);
   });
 });

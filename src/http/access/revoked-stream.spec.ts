@@ -10,7 +10,7 @@ import { hashOf, newToken } from '../../auth/tokens/tokens-file.js';
 import { TokenBook } from '../../auth/tokens/token-book.js';
 import { FrontDoor } from './front-door.js';
 
-// A token is checked as a stream of events opens, and may be revoked while it goes on.
+// A token is checked when an event stream opens, but may be revoked while the stream is open.
 
 const token = newToken();
 let folder: string;

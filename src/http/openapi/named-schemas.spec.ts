@@ -2,10 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import { z } from 'zod';
 import { NamedSchemas } from './named-schemas.js';
 
-describe('what rules in code may take', () => {
+describe('the OpenAPI schema of a command with a custom rule', () => {
   const written = (schema: z.ZodType) => new NamedSchemas({}).of(schema);
 
-  it('is one object where it is one of several', () => {
+  it('merges a union of objects into one object', () => {
     const one = z.strictObject({ by: z.literal('id'), id: z.int().max(9), note: z.string() });
     const other = z.strictObject({ by: z.literal('name'), id: z.string(), size: z.number() });
     expect(written(z.discriminatedUnion('by', [one, other]))).toEqual({
@@ -33,7 +33,7 @@ describe('what rules in code may take', () => {
     });
   });
 
-  it('is open where it refers to itself', () => {
+  it('accepts any value where it is recursive', () => {
     const tree = z.strictObject({
       get below() {
         return z.array(tree);

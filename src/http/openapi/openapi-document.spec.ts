@@ -31,7 +31,7 @@ describe('the OpenAPI document', () => {
     expect(paths).toContain('/api/v1/queries/{namespace}/CountBy');
   });
 
-  it('keeps to the words of OpenAPI 3.0, and names nothing that it does not have', () => {
+  it('uses only OpenAPI 3.0 keywords, and has no dangling references', () => {
     expect(text).not.toMatch(
       /"(const|\$defs|definitions|oneOf|anyOf)":|"type":(\[|"null")|\\\\p\{/,
     );
@@ -42,7 +42,7 @@ describe('the OpenAPI document', () => {
     }
   });
 
-  it('names the parts of a command, and the record that it answers with', () => {
+  it('names the schemas of a command and of the record in its reply', () => {
     expect(fieldsOf('PutGpuPoolCommand')).toMatchObject({
       data: reference('PutGpuPoolData'),
       expect: reference('GpuPoolExpectation'),
@@ -55,7 +55,7 @@ describe('the OpenAPI document', () => {
     expect(fieldsOf('ListGpuPoolsReply')).toMatchObject({ items });
   });
 
-  it('shows records field by field, also where code says what they hold', () => {
+  it('describes records field by field, including fields defined in code', () => {
     expect(schemas['GpuPoolRecord']).toMatchObject({
       description: 'Pools of accelerators',
       properties: { kind: { enum: ['gpu-pool'] }, fence: { type: 'integer', format: 'int64' } },
@@ -78,13 +78,13 @@ describe('the OpenAPI document', () => {
   });
 });
 
-describe('the page that is made of it', () => {
+describe('the API documentation page', () => {
   const read = new Interface(document as unknown as Description, randomUUID);
   const examples = new Map(
     read.calls.map(({ name, body }) => [name, body && read.exampleOf(body)] as const),
   );
 
-  it('begins with bodies that the service takes', () => {
+  it('offers example bodies that pass validation', () => {
     const { registry } = known.now;
     const refused = registry.commandNames().flatMap((name) => {
       const { data } = examples.get(name) as { readonly data: unknown };
@@ -100,7 +100,7 @@ describe('the page that is made of it', () => {
     expect(refused).toEqual([]);
   });
 
-  it('says of each field what it may be', () => {
+  it('shows the allowed values of each field', () => {
     const { body } = read.calls.find(({ name }) => name === 'PutGpuPool') ?? {};
     const fields = read.fieldsOf(body ?? {});
     expect(fields.find(({ name }) => name === 'data.size')).toEqual({

@@ -30,10 +30,10 @@ const told = (call: Promise<unknown>): Promise<MetadError | null> =>
     (error: unknown) => error as MetadError,
   );
 
-describe('a call while the link is down', () => {
+describe('a call while the connection is down', () => {
   const reply = { outcome: 'applied', version: 1, position: 'm1.aa.1.1', events: [], record: null };
 
-  it('counts as under way', async () => {
+  it('counts as pending', async () => {
     broker.answer('metad.v1.cmd.*.*', () => reply);
     const client = await cutOffClient(3);
     const calls = [1, 2, 3].map(() => told(client.command('AssignResource', assign)));
@@ -45,7 +45,7 @@ describe('a call while the link is down', () => {
     expect(await Promise.all(calls)).toEqual([null, null, null]);
   });
 
-  it('is not under way any more once it has timed out, or was aborted', async () => {
+  it('is no longer pending after a timeout or an abort', async () => {
     const client = await cutOffClient(2);
     const controller = new AbortController();
     const { signal } = controller;
@@ -63,7 +63,7 @@ describe('a call while the link is down', () => {
     expect(await next).toMatchObject({ details: { reason: 'disconnected' } });
   });
 
-  it('is not remembered after its time', async () => {
+  it('is forgotten after its timeout', async () => {
     const quiet = { lost: () => {}, restored: () => {}, refused: () => {} };
     const follower = new ConnectionFollower(connection, clock, quiet);
     const followed = follower.follow();
@@ -94,14 +94,14 @@ describe('a call on a closed connection', () => {
     }
   });
 
-  it('fails as the connection closes, if it waited for the link', async () => {
+  it('fails when the connection closes while it is waiting to reconnect', async () => {
     const client = await cutOffClient();
     const call = told(client.command('AssignResource', assign));
     connection.close();
     expect(await call).toMatchObject({ code: 'NO_LEADER', details: { reason: 'closed' } });
   });
 
-  it('fails as the client closes, if it waited for the link', async () => {
+  it('fails when the client closes while it is waiting to reconnect', async () => {
     const client = await cutOffClient();
     const calls = [client.query('ListTenants', {}), client.query('ListTenants', {})].map(told);
     await client.close();
@@ -111,7 +111,7 @@ describe('a call on a closed connection', () => {
     expect(client.statistics().pending).toBe(0);
   });
 
-  it('stays unknown when it had been sent before', async () => {
+  it('has an unknown outcome if it was already sent', async () => {
     broker.answer('metad.v1.cmd.*.*', () => null);
     const options = { namespace: 'prod', clock, routing: 'any' } as const;
     const client = await MetadClient.over(connection, options);

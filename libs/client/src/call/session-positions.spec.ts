@@ -2,14 +2,14 @@ import { describe, expect, it } from '@jest/globals';
 import { SessionPositions } from './session-positions.js';
 
 describe('the positions of a session', () => {
-  it('keep the furthest of each partition', () => {
+  it('keep the highest index of each partition', () => {
     const session = new SessionPositions();
     session.note('m1.aa.1.10');
     session.note('m1.aa.2.7,1.9');
     expect(session.position()).toBe('m1.aa.1.10,2.7');
   });
 
-  it('begin anew in another incarnation, and ignore late answers of the one before', () => {
+  it('reset in a new incarnation, and ignore late replies from the previous one', () => {
     const session = new SessionPositions();
     session.note('m1.aa.1.10');
     session.note('m1.bb.2.3');
@@ -17,7 +17,7 @@ describe('the positions of a session', () => {
     expect(session.position()).toBe('m1.bb.2.3');
   });
 
-  it('forget a history that the cluster does not know any more', () => {
+  it('drop an incarnation that the cluster no longer knows', () => {
     const session = new SessionPositions();
     session.note('m1.aa.1.10');
     session.forget('bb');
@@ -27,7 +27,7 @@ describe('the positions of a session', () => {
     expect(session.position()).toBe('m1.bb.1.1');
   });
 
-  it('go on in their own history after a node has spoken of one that is not met again', () => {
+  it('continue in their incarnation after a node reports another one only once', () => {
     const session = new SessionPositions();
     session.note('m1.bb.1.10');
     session.forget('aa');
@@ -35,14 +35,14 @@ describe('the positions of a session', () => {
     expect(session.position()).toBe('m1.bb.1.11');
   });
 
-  it('stay when the history that the cluster names is the one they are of', () => {
+  it('are kept if the cluster reports their own incarnation', () => {
     const session = new SessionPositions();
     session.note('m1.bb.1.10');
     session.forget('bb');
     expect(session.position()).toBe('m1.bb.1.10');
   });
 
-  it('know which histories were left, and take one up again that the cluster insists on', () => {
+  it('track replaced incarnations, and return to one that the cluster keeps reporting', () => {
     const session = new SessionPositions();
     session.note('m1.aa.1.10');
     session.note('m1.bb.1.1');
@@ -56,7 +56,7 @@ describe('the positions of a session', () => {
     expect(session.position()).toBe('m1.aa.1.12');
   });
 
-  it('that are handed over begin anew, and give way to the next reply of another history', () => {
+  it('reset for a supplied position, and yield to the next reply from another incarnation', () => {
     const session = new SessionPositions();
     session.note('m1.bb.1.10');
     session.continueFrom('m1.aa.1.99,2.3');

@@ -7,7 +7,7 @@ describe('an id', () => {
     expect(id).toMatch(/^01990102-0304-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
   });
 
-  it('is never made twice', () => {
+  it('is unique', () => {
     const ids = new Set(Array.from({ length: 10_000 }, () => uuidV7(1)));
     expect(ids.size).toBe(10_000);
   });

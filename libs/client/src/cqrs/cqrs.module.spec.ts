@@ -67,7 +67,7 @@ describe('the buses of @nestjs/cqrs', () => {
     ]);
   });
 
-  it('ask, also in another namespace', async () => {
+  it('run a query, also in another namespace', async () => {
     const query = new GetResource(resource, { namespace: 'test', consistency: 'any' });
     const { item } = await app.get(QueryBus).execute(query);
     const node: string = item.data.node;
@@ -90,24 +90,25 @@ describe('the buses of @nestjs/cqrs', () => {
   });
 });
 
-/** Queries without a class, and classes without a query. */
+/** Queries that lack a class, and classes that lack a query. */
 type Unlike = Exclude<keyof Queries, keyof typeof queries>;
 
 describe('the classes', () => {
   const namesOf = (classes: object): readonly string[] => Object.keys(classes).sort();
 
-  it('are those of the catalog', () => {
+  it('match the catalog of commands, queries and events', () => {
     const declared = (what: 'commands' | 'events') =>
       DECLARATIONS.flatMap((kind) => Object.keys(kind[what]));
     expect(namesOf(commands)).toEqual([...declared('commands'), 'Batch'].sort());
     expect(namesOf(events)).toEqual(declared('events').sort());
-    const unlike: [Unlike] extends [never] ? 'none' : Unlike = 'none'; // The compiler names them.
+    // The compiler error lists any mismatches.
+    const unlike: [Unlike] extends [never] ? 'none' : Unlike = 'none';
     expect(unlike).toBe('none');
     const derived = DECLARATIONS.map((kind) => queryNames(kind).get);
     expect(namesOf(queries)).toEqual(expect.arrayContaining(derived));
   });
 
-  it('are exported, and named as what they send', () => {
+  it('are exported, and named after the message that they send', () => {
     for (const [name, type] of Object.entries({ ...commands, ...queries, ...events })) {
       expect(entry).toHaveProperty(name, type);
       expect(Object.getPrototypeOf(type)).toHaveProperty('name', name);

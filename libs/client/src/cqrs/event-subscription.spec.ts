@@ -21,7 +21,7 @@ const change = (type: string, partition: number, index: number, more?: true): Ch
 });
 const progress = (position: string): WatchMessage => ({ event: 'progress', position });
 
-/** A cluster's events: every watch gets the next list, and then nothing until it is ended. */
+/** Scripted events: each watch gets the next list, then stays idle until it is closed. */
 class Scripted {
   readonly asked: string[] = [];
   readonly logged: string[] = [];
@@ -64,7 +64,7 @@ class Scripted {
   }
 }
 
-/** Tells of every position that it is given. */
+/** A checkpoint store that reports every position saved to it. */
 class WatchedStore extends MemoryCheckpointStore {
   readonly saved: string[] = [];
   private waiting: { readonly position: string; readonly resolve: () => void }[] = [];
@@ -86,7 +86,7 @@ let script: Scripted;
 afterEach(() => script.stop());
 
 describe('events for the handlers of an application', () => {
-  it('come one after the other, and their position is saved after them', async () => {
+  it('arrive in order, and their position is saved after they are handled', async () => {
     const store = new WatchedStore();
     const seen: string[] = [];
     const slowly = async (occurrence: Occurrence): Promise<void> => {
@@ -114,7 +114,7 @@ describe('events for the handlers of an application', () => {
     ]);
   });
 
-  it('go on after a restart where they were', async () => {
+  it('resume from the checkpoint after a restart', async () => {
     const store = new WatchedStore();
     script = new Scripted([progress('m1.c1.1.4'), change('Assigned', 1, 5)]);
     script.start({ Assigned: () => undefined }, store);
@@ -140,7 +140,7 @@ describe('events for the handlers of an application', () => {
     expect(script.logged[0]).toMatch(/a handler of Assigned failed .*the mail server is away/s);
   });
 
-  it('are undone with the position where the store has transactions', async () => {
+  it('are rolled back with the position if the store has transactions', async () => {
     const store = new WatchedStore();
     const [tables, undone]: [string[], string[]] = [[], []];
     const transaction = async (work: () => Promise<void>): Promise<void> => {
@@ -165,7 +165,7 @@ describe('events for the handlers of an application', () => {
   });
 });
 
-describe('a position that cannot be continued', () => {
+describe('a position that cannot be resumed', () => {
   const restarted = (reason: string): WatchMessage[] => [
     { event: 'restart', reason },
     { event: 'snapshot', record: { id: 'a' } as never, position: 'm1.c2.1.3' },
@@ -174,7 +174,7 @@ describe('a position that cannot be continued', () => {
   ];
 
   it.each(['POSITION_COMPACTED', 'INCARNATION_CHANGED'])(
-    'is told to HistoryLost (%s), and all records follow',
+    'raises HistoryLost (%s), followed by all records',
     async (reason) => {
       const store = new WatchedStore();
       await store.save('billing', 'm1.c1.1.9', null);
@@ -190,7 +190,7 @@ describe('a position that cannot be continued', () => {
     },
   );
 
-  it('is never passed over where nothing handles that', async () => {
+  it('is never skipped if HistoryLost has no handler', async () => {
     const store = new WatchedStore();
     await store.save('billing', 'm1.c1.1.9', null);
     script = new Scripted(restarted('POSITION_COMPACTED'));
@@ -202,7 +202,7 @@ describe('a position that cannot be continued', () => {
 });
 
 describe('two instances with one checkpoint', () => {
-  it('do not go back behind each other: one goes on from where the other is', async () => {
+  it('never move the checkpoint back: each continues from the position of the other', async () => {
     const store = new WatchedStore();
     const other = async (): Promise<void> => {
       const before = await store.load('billing');

@@ -4,7 +4,7 @@ import { loadHasher, PartitionMap } from '@metad/contract';
 import { MetadClient } from '../metad-client.js';
 import { MemoryBroker, type MemoryConnection } from '../testing/index.js';
 
-/** As `kind.show` tells it. */
+/** A declaration in the form that `kind.show` returns. */
 const gpuPool = defineKind({
   kind: 'gpu-pool',
   about: 'Pools of accelerators',
@@ -42,8 +42,8 @@ afterEach(() => connection.close());
 const subjects = () =>
   broker.published.map(({ subject }) => subject).filter((one) => one.startsWith('metad.v1.'));
 
-describe('a kind that a client was given', () => {
-  it('is typed, and asked for at its leader', async () => {
+describe('a kind declaration passed to the client', () => {
+  it('gives typed requests that go to the partition leader', async () => {
     const metad = await MetadClient.over(connection, { namespace: 'prod', kinds: [gpuPool] });
     await metad.command('PutGpuPool', { ...a100, size: 8 });
     await metad.command('PutGpuPool', { ...a100, size: 8 });
@@ -59,7 +59,7 @@ describe('a kind that a client was given', () => {
     ]);
   });
 
-  it('is not needed: any node takes commands of other names', async () => {
+  it('is optional: commands of other kinds go through any node', async () => {
     const metad = await MetadClient.over(connection, { namespace: 'prod' });
     await metad.command('AssignResource', { tenantId: 'acme', resourceId: 'db', node: 'n1' });
     const reply = await metad.command('PutGpuPool', { ...a100, size: 8 });

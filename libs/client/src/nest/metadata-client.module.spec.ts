@@ -26,7 +26,7 @@ afterEach(() => connection.close());
 const settings = (namespace: string) => ({ namespace, connection, routing: 'any' as const });
 
 describe('the Nest module', () => {
-  it('gives its client to whoever injects it', async () => {
+  it('provides its client for injection', async () => {
     broker.answer('metad.v1.query.prod.*', () => ({
       item: { cell: 'eu' },
       position: '',

@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 afterEach(() => memory.close());
 
-describe('the service in memory', () => {
+describe('MemoryMetad', () => {
   it('decides by the rules of the service', async () => {
     const { version } = await metad.command('AssignResource', { ...resource, node: 'n1' });
     await metad.command('AssignResource', { ...resource, node: 'n2' }, { expect: { version } });
@@ -48,7 +48,7 @@ describe('the service in memory', () => {
     });
   });
 
-  it('ends leases when its clock says so, and fences grow', async () => {
+  it('expires leases by its own clock, and increases fencing tokens', async () => {
     await metad.command('AssignResource', { ...resource, node: 'n1' });
     const claim = (owner: string) =>
       metad.command('ClaimOwnership', { ...resource, owner, ttlMs: 30_000 });
@@ -60,7 +60,7 @@ describe('the service in memory', () => {
     expect((await claim('worker-2')).fence).toBeGreaterThan(fence);
   });
 
-  it('remembers commands for a day of its own', async () => {
+  it('deduplicates commands for one day of its own clock', async () => {
     await metad.command('PlaceTenant', { tenantId: 'a', cell: 'eu' });
     await memory.advance(48 * 3_600_000);
     expect(await metad.command('PlaceTenant', { tenantId: 'b', cell: 'eu' })).toMatchObject({
@@ -84,7 +84,7 @@ describe('the service in memory', () => {
     ]);
   });
 
-  it('tells watches what happened, from a position on, a batch as one', async () => {
+  it('sends changes to watches from a position, with a batch as one entry', async () => {
     const { position } = await metad.command('AssignResource', { ...resource, node: 'n1' });
     const step = (resourceId: string) => ({
       command: 'AssignResource',
@@ -100,7 +100,7 @@ describe('the service in memory', () => {
     expect(seen).toEqual(['acme/db-2', 'acme/db-3', 'acme/db-1']);
   });
 
-  it('keeps a cache, which sees a record go with its time to live', async () => {
+  it('supports a cache, which drops a record when its TTL expires', async () => {
     const cache = metad.cache('instance');
     await cache.ready();
     const instance = { service: 'api', instanceId: 'i', address: '10.0.0.1', port: 80 };
@@ -128,7 +128,7 @@ describe('the service in memory', () => {
     await expect(metad.batch(commands)).rejects.toMatchObject({ code: 'CROSS_PARTITION' });
   });
 
-  it('says what it does not answer', async () => {
+  it('names the queries that it does not support', async () => {
     await expect(
       metad.query('ChangedSince', { since: '2026-01-01T00:00:00Z' }),
     ).rejects.toMatchObject({

@@ -5,7 +5,7 @@ import { ManualClock, MemoryBroker, type Body, type MemoryConnection } from '../
 import type { Watch } from './watch.js';
 import type { WatchMessage } from './watch-types.js';
 
-/** A node that says what a test tells it to. */
+/** A fake node that sends the messages that a test gives it. */
 class ScriptedNode {
   readonly opened: Body[] = [];
   readonly closed: unknown[] = [];
@@ -56,7 +56,7 @@ class ScriptedNode {
   }
 }
 
-/** Whichever node is asked has dropped what comes next. */
+/** Makes every node report that the watch's position has been compacted. */
 async function allLack(): Promise<void> {
   for (let asked = 0; asked < 5; asked += 1) {
     node.say({ event: 'reset', reason: 'POSITION_COMPACTED', available: null });
@@ -83,7 +83,7 @@ afterEach(async () => {
   connection.close();
 });
 
-/** Takes messages as they come and keeps them. */
+/** Consumes a watch and collects its messages. */
 function collect(watch: Watch): WatchMessage[] {
   const messages: WatchMessage[] = [];
   void (async () => {
@@ -95,7 +95,7 @@ const ids = (messages: readonly WatchMessage[]) =>
   messages.map((one) => (one.event === 'change' ? one.id : one.event));
 
 describe('a watch', () => {
-  it('hands out changes in order', async () => {
+  it('delivers changes in order', async () => {
     const messages = collect(client.watch({ kind: 'tenant' }));
     await clock.advance(1);
     expect(node.opened[0]).toMatchObject({ from: 'now', filter: { kind: 'tenant' } });
@@ -105,7 +105,7 @@ describe('a watch', () => {
     expect(ids(messages)).toEqual(['r12', 'r15']);
   });
 
-  it('opens again from what it has when an event is missing', async () => {
+  it('reopens from its last position when an event is missing', async () => {
     const messages = collect(client.watch());
     await clock.advance(1);
     node.change(12, 10);
@@ -119,7 +119,7 @@ describe('a watch', () => {
     expect(ids(messages)).toEqual(['r12', 'r13', 'r15']);
   });
 
-  it('opens again when progress counts messages that did not come', async () => {
+  it('reopens when a progress message reveals lost messages', async () => {
     const messages = collect(client.watch());
     await clock.advance(1);
     node.change(12, 10);
@@ -132,7 +132,7 @@ describe('a watch', () => {
     expect(ids(messages)).toEqual(['r12']);
   });
 
-  it('goes on after a reset, after silence, and after a new link', async () => {
+  it('resumes after a reset, after silence, and after a reconnect', async () => {
     collect(client.watch());
     await clock.advance(1);
     node.change(12, 10);
@@ -151,7 +151,7 @@ describe('a watch', () => {
     ]);
   });
 
-  it('does not repeat the events of an entry that it got half of', async () => {
+  it('does not repeat the events of a partly received entry', async () => {
     const messages = collect(client.watch());
     await clock.advance(1);
     node.change(12, 10, { id: 'a', more: true });
@@ -166,7 +166,7 @@ describe('a watch', () => {
     expect(ids(messages)).toEqual(['a', 'b', 'c']);
   });
 
-  it('asks other nodes where one lacks what comes next', async () => {
+  it('tries other nodes if one has compacted its position', async () => {
     const messages = collect(client.watch());
     await clock.advance(1);
     node.change(12, 10);
@@ -179,7 +179,7 @@ describe('a watch', () => {
     expect(ids(messages)).toEqual(['r12', 'r13']);
   });
 
-  it('begins again with a snapshot where its position is worthless, and says so', async () => {
+  it('reports a restart and sends a snapshot if it cannot resume', async () => {
     const messages = collect(client.watch());
     await clock.advance(1);
     node.change(12, 10);
@@ -216,14 +216,14 @@ describe('a watch', () => {
     expect(ids(messages)).toEqual(['r12']);
   });
 
-  it('ends with what a node refuses for good', async () => {
+  it('fails when a node returns a non-retryable error', async () => {
     node.refuse = new MetadError('INVALID_ARGUMENT', 'filter.kind must be text');
     const watch = client.watch();
     const first = watch[Symbol.asyncIterator]().next();
     await expect(first).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
   });
 
-  it('answers a mark once its consumer has come that far', async () => {
+  it('acknowledges a flow control mark once the consumer has reached it', async () => {
     const taking = client.watch()[Symbol.asyncIterator]();
     const first = taking.next();
     await clock.advance(1);
@@ -238,7 +238,7 @@ describe('a watch', () => {
     expect(node.answered).toEqual(['answers.2']);
   });
 
-  it('answers progress that nobody asked to see', async () => {
+  it('acknowledges progress messages that the consumer did not ask for', async () => {
     const messages = collect(client.watch());
     await clock.advance(1);
     node.say({ event: 'progress', position: 'm1.aa.1.20', messages: 0 }, 'answers.1');
@@ -247,7 +247,7 @@ describe('a watch', () => {
     expect(messages).toEqual([]);
   });
 
-  it('tells the node when it is left', async () => {
+  it('notifies the node when the consumer leaves the loop', async () => {
     const watch = client.watch();
     for await (const message of takeOne(watch)) expect(message.event).toBe('change');
     await clock.advance(1);
@@ -322,7 +322,7 @@ describe('a cache', () => {
     expect(cache.size).toBe(0);
   });
 
-  it('answers while the cluster is away, and says how stale it is', async () => {
+  it('serves reads while the cluster is unreachable, and reports its staleness', async () => {
     const cache = await filled();
     connection.cut();
     await clock.advance(30_000);

@@ -12,7 +12,7 @@ let broker: MemoryBroker;
 let connection: MemoryConnection;
 let client: MetadClient;
 
-/** A client that knows its leader: there is one partition. */
+/** Creates a client that has loaded the map of a cluster with one partition. */
 async function start(options: Partial<ClientOptions> = {}): Promise<void> {
   clock = new ManualClock();
   broker = new MemoryBroker();
@@ -39,7 +39,7 @@ const refusal = (code: MetadError['code'], details = {}): Body => ({
   ...new MetadError(code, 'as scripted', details).toBody(),
 });
 
-/** The leader: answers each request of a list, or `whole` for all of it. */
+/** A fake leader that answers each request of a batch, or the entire batch with `whole`. */
 function lead(
   answer: (body: Body) => Body,
   whole: () => Body | null | undefined = () => undefined,
@@ -64,7 +64,7 @@ const assign = (at: number, options = {}): Promise<string> =>
 const assignAll = (count: number): Promise<string[]> =>
   Promise.all(Array.from({ length: count }, (_, at) => assign(at)));
 
-/** How many requests each message to a subject held. */
+/** Returns the number of requests in each message published to a subject. */
 const lengths = (subject = CMD): number[] =>
   broker.published
     .filter((message) => message.subject === subject)
@@ -81,7 +81,7 @@ beforeEach(async () => {
 afterEach(() => connection.close());
 
 describe('requests to one leader', () => {
-  it('leave at once where nothing is under way', async () => {
+  it('are sent at once if nothing is in flight', async () => {
     lead(applied);
     const call = assign(0);
     expect(lengths()).toEqual([1]);
@@ -90,7 +90,7 @@ describe('requests to one leader', () => {
     expect(lengths()).toEqual([1, 1]);
   });
 
-  it('share messages where there are many, and each has its own answer', async () => {
+  it('are batched under load, and each gets its own reply', async () => {
     lead(applied);
     expect(await assignAll(300)).toEqual(by('leader', 300));
     const messages = lengths();
@@ -100,7 +100,7 @@ describe('requests to one leader', () => {
     expect(client.statistics()).toMatchObject({ pending: 0, retries: 0 });
   });
 
-  it('share no message that would be too large', async () => {
+  it('are never batched into an oversized message', async () => {
     lead(applied);
     const node = 'n'.repeat(30_000);
     const data = (at: number) => ({ tenantId: 'a', resourceId: `r${at}`, node });
@@ -110,7 +110,7 @@ describe('requests to one leader', () => {
     expect(Math.max(...lengths())).toBe(2);
   });
 
-  it('fail each by itself, and only those that failed are repeated', async () => {
+  it('fail individually, and only the failed ones are retried', async () => {
     const moved = refusal('PARTITION_MOVED', { partition: 1 });
     lead((body) =>
       resourceOf(body) === 'r2'
@@ -135,14 +135,14 @@ describe('requests to one leader', () => {
     expect(await assignAll(5)).toEqual(by('any node', 5));
   });
 
-  it('go through any node when the broker forbids to ask leaders', async () => {
+  it('go through any node when the broker denies calls to leaders', async () => {
     connection.forbidden.add(CMD);
     const calls = assignAll(5);
     await clock.advance(10);
     expect(await calls).toEqual(by('any node', 5));
   });
 
-  it('have an unknown end where the answer cannot be read', async () => {
+  it('have an unknown outcome if the reply is malformed', async () => {
     await start({ timeoutMs: 15 });
     lead(applied, () => [applied({ data: {} })] as unknown as Body);
     const calls = assignAll(3);
@@ -152,7 +152,7 @@ describe('requests to one leader', () => {
 });
 
 describe('while a leader is silent', () => {
-  it('each request ends in its own time', async () => {
+  it('each request times out individually', async () => {
     lead(applied, () => null);
     const ends: string[] = [];
     for (const timeoutMs of [1_000, 300, 600]) {
@@ -183,7 +183,7 @@ describe('while a leader is silent', () => {
     expect(await stuck).toEqual(by('any node', 4));
   });
 
-  it('what gathers is sent again after the connection was lost', async () => {
+  it('queued requests are resent after the connection was lost', async () => {
     let isSilent = true;
     lead(applied, () => (isSilent ? null : undefined));
     const calls = [assignAll(4)];
@@ -202,17 +202,17 @@ describe('while a leader is silent', () => {
   });
 });
 
-describe('an answer that had no room beside others', () => {
+describe('a reply that did not fit into a batched message', () => {
   const cut = (body: Body): Body => ({ ...applied(body), brief: true, record: null });
 
-  it('is asked for again alone, and is then as if it had come alone', async () => {
+  it('is requested again alone, and then returned in full', async () => {
     lead((body) => (resourceOf(body) === 'r2' ? cut(body) : applied(body)));
     const answers = by('leader', 4);
     answers[2] = 'r2 applied by any node';
     expect(await assignAll(4)).toEqual(answers);
   });
 
-  it('is not asked for again where it is a refusal, which might then be done', async () => {
+  it('is not requested again for a rejection, because the command might then run', async () => {
     let refusals = 0;
     const busy = refusal('OVERLOADED', { brief: true });
     lead((body) => ((refusals += 1) > 1 ? applied(body) : busy));
@@ -222,7 +222,7 @@ describe('an answer that had no room beside others', () => {
     expect(lengths(anyNode)).toEqual([]);
   });
 
-  it('stays as it is where nobody can tell more', async () => {
+  it('stays shortened if the full reply is unavailable', async () => {
     lead(cut);
     broker.answer('metad.v1.cmd.*.*', () => refusal('NO_LEADER'));
     const reply = await client.command('AssignResource', {
@@ -233,7 +233,7 @@ describe('an answer that had no room beside others', () => {
     expect(reply).toMatchObject({ outcome: 'applied' });
   });
 
-  it('to a look-up is asked for again alone', async () => {
+  it('is requested again alone for a lookup', async () => {
     const found = { item: { node: 'n' }, position: 'm1.aa.1.9', lagMs: 0 };
     const details = { limit: 'listReplyBytesMax' };
     broker.answer('metad.v1.p.1.query', () => refusal('TOO_LARGE', details));
@@ -242,7 +242,7 @@ describe('an answer that had no room beside others', () => {
     expect(await look).toEqual(found);
   });
 
-  it('makes later messages shorter', async () => {
+  it('makes later batches smaller', async () => {
     lead((body) => ({ ...applied(body), filler: 'x'.repeat(16 * 1024) }));
     await assignAll(40);
     broker.published.length = 0;

@@ -20,8 +20,8 @@ function inboxes(options: InboxOptions) {
   return { made, replies };
 }
 
-describe('where a client is answered', () => {
-  it('is a prefix for each namespace, opened by the first request', () => {
+describe('the reply inbox', () => {
+  it('has one prefix per namespace, and is opened by the first request', () => {
     const { made, replies } = inboxes({ namespace: 'prod' });
     expect(open.size).toBe(0);
     const subjects = [
@@ -37,7 +37,7 @@ describe('where a client is answered', () => {
     expect(open.size).toBe(0);
   });
 
-  it('is one place for all where the prefix names no namespace', () => {
+  it('is shared by all namespaces if the prefix has no namespace placeholder', () => {
     const { made } = inboxes({ inboxPrefix: '_INBOX.ops' });
     expect([made.subjectOf('1', 'prod'), made.subjectOf('2', 'test')]).toEqual([
       '_INBOX.ops.me.1',
@@ -46,7 +46,7 @@ describe('where a client is answered', () => {
     expect(open.size).toBe(1);
   });
 
-  it('is asked for again after the broker refused it', () => {
+  it('is subscribed again after the broker denied it', () => {
     const { made } = inboxes({});
     made.subjectOf('1', 'prod');
     const [[subject, refuse]] = [...open] as [[string, (error: Error) => void]];
@@ -56,7 +56,7 @@ describe('where a client is answered', () => {
     expect([...open.keys()]).toEqual([subject]);
   });
 
-  it('has a limit: the namespace that was asked about longest ago gives way', () => {
+  it('is closed, least recently used first, when there are too many', () => {
     const { made } = inboxes({});
     for (let at = 0; at < 1_024; at += 1) made.subjectOf('1', `n${at}`);
     made.subjectOf('1', 'n0');

@@ -5,7 +5,7 @@ import type { WireConnection, WireMessage } from './wire-connection.js';
 
 const attemptMs = 2_500;
 
-/** A requester, and what its broker hears and says. */
+/** Creates a requester on a fake connection that records publishes and injects replies. */
 function connected() {
   const clock = new ManualClock();
   const inboxes: string[] = [];
@@ -37,8 +37,8 @@ function connected() {
   return { clock, requester, nobodyFor, answer, published };
 }
 
-describe('requests under way', () => {
-  it('are given up soon when their listener is found to be gone, others are not', async () => {
+describe('requests in flight', () => {
+  it('time out early only if their subject has lost its subscriber', async () => {
     const { clock, requester, nobodyFor } = connected();
     const ended: string[] = [];
     const ask = (subject: string): void =>
@@ -55,7 +55,7 @@ describe('requests under way', () => {
     expect(ended.at(-1)).toBe('p.2.cmd timeout');
   });
 
-  it('make a client ask whether their leader is still there', async () => {
+  it('make the client probe their leader', async () => {
     const { clock, requester, nobodyFor, published } = connected();
     let outcome = '';
     void requester.gather('p.1.cmd', '{}', attemptMs).then(({ kind }) => (outcome = kind));
@@ -68,7 +68,7 @@ describe('requests under way', () => {
     expect(outcome).toBe('timeout');
   });
 
-  it('are given up when another leader listens since they were sent', async () => {
+  it('time out if a new leader subscribed after they were sent', async () => {
     const { clock, requester, answer } = connected();
     const ended: string[] = [];
     const ask = (name: string): void =>
