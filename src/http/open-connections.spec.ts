@@ -117,7 +117,7 @@ describe('the probe port', () => {
 });
 
 describe('a client that does not read its response', () => {
-  it.each(['is disconnected from %s', '/stream'])('%s is cut off', async (path) => {
+  it.each(['/large', '/stream'])('is disconnected from %s', async (path) => {
     const before = cutOffs.counts.get('unread') ?? 0;
     const socket = await dial(port);
     socket.pause();
