@@ -32,31 +32,31 @@ import type { FigureReport, Report } from './report/report.js';
 import { saveReport } from './report/save.js';
 
 const usage = `usage: npm run bench -- <what> [options]
-  commands | reads        metad by itself: closed and open loops, with and without projections
+  commands | reads        metad alone: closed and open loops, with and without projections
   watch | look-ups | projection | rebuild | failover | idle | recovery | growth
-  tables                  commands without tables, with those of the cluster, with one set a node
-  lists                   lists by an index through the client, beside a bare select
-  own-kind                a kind that an application applied, beside a built-in one
-  backup                  a million records: what it costs while it is made, and a restore of it
-  members                 three nodes, five, three others, under load, while leaders are killed
+  tables                  command throughput with no tables, shared tables and per-node tables
+  lists                   indexed list queries through the client, compared with a plain SELECT
+  own-kind                a dynamic kind compared with a built-in kind
+  backup                  throughput during a backup of a million records, and the restore time
+  members                 latency while growing to five nodes, shrinking to three and killing nodes
   tenants                 one tenant's commands while another floods the same nodes
-  take-over               shared tables whose writer is killed, and lists on the other nodes
-  versus all              the same work on metad without and with tables, on etcd, ZooKeeper and
-                          JetStream KV, in turns, while the others stand still
+  take-over               lag of shared tables when their writer is killed, and list latency
+  versus all              one workload on metad without and with tables, on etcd, ZooKeeper and
+                          JetStream KV, in alternating rounds, with the other systems paused
   versus etcd|zookeeper|jetstream|postgres|ceiling
-                          the same with one of them
+                          the same comparison with a single system
   baseline <main.js>      this build against another one's dist/src/main.js, in alternating rounds
   consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions
-  ceiling                 a bare replication loop by itself: what this machine could do
-  alone <peer>            any peer by itself
-  profile [outstanding]   where the time of metad's nodes goes
-  page                    benchmark/README.md and its plots, from the saved results
+  ceiling                 a minimal replication loop: the upper bound on this machine
+  alone <peer>            one system alone, without a comparison
+  profile [outstanding]   a CPU profile of the metad nodes
+  page                    regenerate benchmark/README.md and its plots from the saved results
 options
   --quick                 one load (commands@256), within 100 s; nothing is saved
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
-  --rounds N              turns in versus (3), kills in failover and take-over (20)
-  --node PATH             the program \`node\` of metad's nodes (24 or newer, if it can be had)`;
+  --rounds N              rounds in versus (3), kills in failover and take-over (20)
+  --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
 
 type Measure = (options: VersusOptions, argument: string) => Promise<Report | FigureReport | null>;
 
@@ -92,7 +92,7 @@ async function nothing(work: Promise<void>): Promise<null> {
   return null;
 }
 
-/** Null, and a line that says why, for options that there are not. */
+/** Parses the command line. Prints the error and returns null if an option is invalid. */
 function readArguments() {
   try {
     return parseArgs({

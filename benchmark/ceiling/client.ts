@@ -3,7 +3,10 @@ import type { Done, PeerAddress, PeerClient } from '../peers/peer.js';
 
 const requestMsMax = 10_000;
 
-/** Client of the yardstick: opaque values straight to the replica that leads the record's third. */
+/**
+ * Connects to the ceiling benchmark (a minimal replication loop). Each value goes directly to the
+ * replica that leads its record.
+ */
 export async function connectCeiling(address: PeerAddress): Promise<PeerClient> {
   const requester = await InboxRequester.connect(address.endpoints);
   const put = (record: number, value: string, done: Done): void =>
@@ -11,7 +14,7 @@ export async function connectCeiling(address: PeerAddress): Promise<PeerClient> 
   return {
     insert: put,
     put,
-    get: (_record, done) => setImmediate(done, new Error('the yardstick has no reads')),
+    get: (_record, done) => setImmediate(done, new Error('the ceiling benchmark does not support reads')),
     close: () => requester.close(),
   };
 }

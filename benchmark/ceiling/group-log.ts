@@ -4,9 +4,8 @@ import { crc32 } from '@node-rs/crc32';
 const headBytes = 8;
 
 /**
- * Group commit and nothing else: while one write and fdatasync is under way the next batch
- * gathers. The file is a ring written over and over, filled beforehand, so that fdatasync never
- * has a new length to record.
+ * A minimal log with group commit: the next batch accumulates while one write and fdatasync are in
+ * progress. The file is a preallocated ring buffer, so fdatasync never has to record a new length.
  */
 export class GroupLog {
   private readonly file: number;
@@ -14,7 +13,7 @@ export class GroupLog {
   private position = 0;
   private scheduled = false;
   writing = false;
-  /** Called whenever a write has ended: the moment to hand over the next batch. */
+  /** Called after each write completes, so that the caller can submit the next batch. */
   onIdle: () => void = () => undefined;
 
   constructor(

@@ -4,10 +4,10 @@ import type { Msg, NatsConnection } from '@nats-io/transport-node';
 import { GroupLog } from './group-log.js';
 
 /**
- * One of three processes of the yardstick: replicate opaque values by key, group commit with
- * fdatasync, answer when two of three have it on disk. There is no election, no term, no read,
- * no JSON and no SQL: what remains is what NATS, a file and JavaScript cost on this machine, and
- * how much of that a whole product keeps is the question it answers.
+ * One of the three processes of the ceiling benchmark. It replicates opaque values by key, uses
+ * group commit with fdatasync, and replies when two of three replicas have the value on disk. There
+ * are no elections, terms, reads, JSON or SQL. It measures only the cost of NATS, a file and
+ * JavaScript on this machine, which gives an upper bound for metad's throughput.
  */
 const logBytes = 64 << 20;
 const OK = Buffer.from('1');
@@ -58,7 +58,7 @@ class Replica {
     this.scheduled = true;
     setImmediate(() => {
       this.scheduled = false;
-      // A write is under way: gather until it ends, its end schedules again.
+      // If a write is in progress, keep batching. Its completion calls `schedule` again.
       if (!this.log.writing) this.replicate();
     });
   }

@@ -6,7 +6,7 @@ import type { PeerOptions, PeerServers } from '../peers/peer.js';
 
 const clientPort = 20550;
 
-/** Three replicas of the yardstick on one nats-server. */
+/** Starts one nats-server and the three replicas of the ceiling benchmark. */
 export async function startCeiling(options: PeerOptions): Promise<PeerServers> {
   const { directory } = options;
   const broker = await NatsServer.start({ name: 'ceiling', directory, clientPort });
@@ -20,7 +20,7 @@ export async function startCeiling(options: PeerOptions): Promise<PeerServers> {
     }),
   );
   for (const me of [0, 1, 2]) {
-    await eventually('a replica of the yardstick', async () =>
+    await eventually('a replica of the ceiling benchmark', async () =>
       readFileSync(logOf(me), 'utf8').includes('ready'),
     );
   }

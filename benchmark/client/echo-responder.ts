@@ -1,6 +1,6 @@
 import { connect } from '@nats-io/transport-node';
 
-/** A process that answers every request at once with the same bytes: the least there can be. */
+/** A process that replies to every NATS request with fixed bytes, as a baseline for look-ups. */
 const [, , servers = '', subject = ''] = process.argv;
 const connection = await connect({ servers });
 const reply = Buffer.from(

@@ -13,14 +13,14 @@ const echoProgram = fileURLToPath(new URL('./echo-responder.js', import.meta.url
 
 export interface Rate {
   readonly perSecond: number;
-  /** Microseconds. */
+  /** Median latency in microseconds. */
   readonly p50: number;
   readonly p99: number;
-  /** All calls, those of the warm-up included: what processor time is divided by. */
+  /** Number of calls, including the warm-up. Used to compute CPU time per call. */
   readonly calls: number;
 }
 
-/** Keeps `outstanding` calls under way for a round. */
+/** Measures throughput and latency for one round, with `outstanding` calls in flight. */
 export async function measure(call: () => Promise<unknown>): Promise<Rate> {
   const warmUp = new Histogram();
   await drive(call, warmUpMs, warmUp);
@@ -43,7 +43,7 @@ async function drive(call: () => Promise<unknown>, ms: number, times: Histogram)
   await Promise.all(Array.from({ length: outstanding }, worker));
 }
 
-/** The NATS client's own request against a process that only echoes. */
+/** Measures plain NATS requests to an echo process. */
 export async function measureEcho(servers: string): Promise<Rate> {
   const child = spawn(process.execPath, [echoProgram, servers, subject], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -59,7 +59,7 @@ export async function measureEcho(servers: string): Promise<Rate> {
   }
 }
 
-/** Linearizable look-ups by key, spread over tenants and so over partitions. */
+/** Measures linearizable look-ups by key, spread over tenants and therefore over partitions. */
 export async function measureLookUps(servers: string): Promise<Rate> {
   const client = await MetadClient.connect({ servers, namespace: 'bench' });
   const tenants = 64;

@@ -2,9 +2,10 @@ import { measureEcho, measureLookUps, type Rate } from './look-ups.js';
 import { measureDelivery } from './watch-delivery.js';
 
 /**
- * Against a running cluster:
+ * Benchmarks the client library against a running cluster:
  * `NATS_URL=… node dist/benchmark/client/main.js [look-ups | watch [events per second] [watchers]]`
- * Look-ups alternate with the echo they are compared with, since machines change their mind.
+ * Look-up rounds alternate with rounds of the echo baseline, because machine speed varies over
+ * time.
  */
 const rounds = 3;
 

@@ -22,9 +22,9 @@ import { WatchService } from '../../src/watch/watch.service.js';
 import { informed } from '../../src/consensus/kinds/testing/applied.js';
 
 /**
- * What the watch stage alone costs: a log that is written here, the stage of one node over it, a
- * broker, and watchers in a process of their own. Processor time of this process, less that of
- * writing the log, so that it can be compared on a machine that does other work:
+ * Measures the CPU cost of watch delivery in isolation. This process writes a log and runs one
+ * node's watch services on it; the broker and the watchers run in other processes. The result is
+ * this process's CPU time minus the cost of writing the log, so it is comparable on a busy machine:
  * `NATS_URL=… node dist/benchmark/client/watch-cost.js [changes] [watchers]`
  */
 const namespace = 'bench-watch';
@@ -35,7 +35,7 @@ const watcherProgram = fileURLToPath(new URL('./watcher-process.js', import.meta
 
 const QUOTA = { ...DEFAULT_QUOTA, watches: 4_096 };
 
-/** A log whose records look to clients as those of a node do. */
+/** A test log that serializes records in the same format as a real node. */
 class BenchmarkLog extends WatchedLog {
   override bodyText(record: Parameters<WatchedLog['bodyText']>[0]): string {
     return JSON.stringify(toRecordBody(record));
@@ -100,7 +100,7 @@ class Stage {
     this.feed.stop();
   }
 
-  /** Writes `changes` at a steady rate; microseconds of this process's CPU for each. */
+  /** Writes `changes` changes at a steady rate. Returns the CPU microseconds used per change. */
   async write(changes: number): Promise<number> {
     const before = process.cpuUsage();
     for (let at = 0; at < changes; at += 1) {

@@ -7,7 +7,7 @@ import { MetadClient } from '@metad/client';
 const tickMs = 10;
 const drainMs = 2_000;
 const secondsDefault = 10;
-/** A watcher's process is compiled in the meantime; its own pauses are not the nodes'. */
+/** Warm-up time for the watcher process, so that its JIT pauses do not count as node latency. */
 const warmUpSeconds = 3;
 const namespace = 'bench-watch';
 const watcherProgram = fileURLToPath(new URL('./watcher-process.js', import.meta.url));
@@ -16,7 +16,9 @@ export interface Delivery {
   readonly events: number;
   readonly delivered: number;
   readonly expected: number;
-  /** Microseconds from the leader's log time to a watcher: replication and commit are included. */
+  /**
+   * Median microseconds from the leader's log time to delivery, including replication and commit.
+   */
   readonly p50: number;
   readonly p90: number;
   readonly p99: number;
@@ -25,13 +27,16 @@ export interface Delivery {
 export interface DeliveryLoad {
   readonly watchers: number;
   readonly eventsPerSecond: number;
-  /** Default 10. */
+  /** Duration of the measurement. Defaults to 10 seconds. */
   readonly seconds?: number;
-  /** Called when what is measured begins: writer and watchers have run for a while. */
+  /** Called when the warm-up ends and the measurement begins. */
   readonly onBegin?: () => void;
 }
 
-/** Watchers of one namespace in a process of their own, while events happen at a steady rate. */
+/**
+ * Writes events at a steady rate and measures their delivery to the watchers of one namespace,
+ * which run in a separate process.
+ */
 export async function measureDelivery(servers: string, load: DeliveryLoad): Promise<Delivery> {
   const { watchers } = load;
   const args = [watcherProgram, servers, namespace, String(watchers)];
@@ -54,7 +59,8 @@ export async function measureDelivery(servers: string, load: DeliveryLoad): Prom
 
 async function write(writer: MetadClient, load: DeliveryLoad): Promise<number> {
   const { eventsPerSecond, seconds = secondsDefault } = load;
-  const run = Date.now().toString(36); // Else a second run would find everything assigned.
+  // A unique prefix, so that the commands of a second run are not no-ops.
+  const run = Date.now().toString(36);
   const perTick = (eventsPerSecond * tickMs) / 1_000;
   const underWay: Promise<unknown>[] = [];
   const startedAt = performance.now();

@@ -3,9 +3,10 @@ import { connect } from '@nats-io/transport-node';
 import { Histogram } from '../load/histogram.js';
 
 /**
- * A process with many bare watches: an inbox each, every mark answered. Prints `ready`, forgets
- * what it has seen when told to `begin` (until then this process was being compiled), and says when
- * told to `stop` how long events took from the log time that the leader stamped on them.
+ * A process that opens many raw watches, each with its own inbox, and acknowledges every message
+ * that asks for a reply. It prints `ready` once they are open. On `begin` it discards the samples
+ * taken during JIT warm-up. On `stop` it prints the event latencies, measured from the log time
+ * that the leader assigned.
  */
 const [, , servers = '', namespace = '', count = '1'] = process.argv;
 const connection = await connect({ servers });
@@ -14,7 +15,7 @@ let delivered = 0;
 
 const CHANGE = Buffer.from('{"event":"change"');
 const TIME = '"time":"';
-/** Reading the time of every message would make this process the bottleneck. */
+/** Only every nth message is timed; timing all of them would make this process the bottleneck. */
 const timedEvery = 7;
 
 function arrived(data: Uint8Array): void {

@@ -3,8 +3,8 @@ import type { Entry } from '@metad/raft';
 import { encodeCommand, PartitionMachine } from '@metad/state-machine';
 import { KINDS } from '@metad/kinds/rules';
 
-// What one entry costs the state machines of a node that replays its log: eight partitions, fed in
-// slices as the applier does, and the time of all threads, since the collector works beside. Run:
+// Measures the cost of applying one entry during log replay. Eight partitions are fed in slices, as
+// the applier does. CPU time covers all threads, because garbage collection runs in parallel. Run:
 // npm run build && node --max-semi-space-size=32 dist/benchmark/core/apply.js 200000
 
 const PARTITIONS = 8;
@@ -67,6 +67,6 @@ for (let from = 1; from <= perPartition; from += SLICE) {
 const count = perPartition * PARTITIONS;
 const digests = machines.map((machine) => machine.digest()).join(' ');
 const elapsedUs = Number(elapsedNs) / 1_000 / count;
-console.log(`${(usedUs / count).toFixed(1)} us of CPU an entry`);
+console.log(`${(usedUs / count).toFixed(1)} us of CPU per entry`);
 console.log(`${elapsedUs.toFixed(1)} us elapsed, digests ${digests.slice(0, 16)}`);
 console.log(`heap ${Math.round(process.memoryUsage().heapUsed / 2 ** 20)} MiB`);

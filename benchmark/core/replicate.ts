@@ -1,8 +1,8 @@
 import { nodeName } from '@metad/foundation';
 import { ReplicaGroup, perform } from '@metad/raft/testing';
 
-// What one entry costs the core: three replicas in memory, written and delivered at once, so that
-// nothing but the core and the smallest driver is measured. Run: npm run bench:core
+// Measures the cost of one entry in the Raft core. Three replicas run in memory with instant writes
+// and delivery, so only the core and a minimal driver are measured. Run: npm run bench:core
 
 const names = ['n1', 'n2', 'n3'].map(nodeName);
 const data = new Uint8Array(256);
@@ -23,7 +23,7 @@ function measure(batch: number, rounds: number): number {
   return elapsedUs / (batch * rounds) / names.length;
 }
 
-/** Ticks of an idle follower: what thousands of quiet replicas cost. */
+/** Returns the microseconds per tick and replica in an idle group. */
 function measureTicks(ticks: number): number {
   const group = new ReplicaGroup(names);
   group.tick(25);
@@ -35,13 +35,13 @@ function measureTicks(ticks: number): number {
   return elapsedUs / ticks / names.length;
 }
 
-/** Messages that one follower takes and answers. */
+/** Returns the number of heartbeats per second that one follower can process and answer. */
 function measureSteps(steps: number): number {
   const group = new ReplicaGroup(names);
   group.tick(25);
   const { self, term } = group.leader().status();
   const follower = [...group.members.values()].find(({ name }) => name !== self);
-  if (follower === undefined) throw new Error('nobody follows');
+  if (follower === undefined) throw new Error('the group has no follower');
   const { name, replica } = follower;
   const commit = replica.status().commit;
   const begin = process.hrtime.bigint();

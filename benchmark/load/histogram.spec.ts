@@ -8,7 +8,7 @@ function filled(values: readonly number[]): Histogram {
   return histogram;
 }
 
-describe('a histogram of latencies', () => {
+describe('Histogram', () => {
   it('finds quantiles within 0.8 % of sorting, over six orders of magnitude', () => {
     const random = seededRandom(5);
     const values = Array.from({ length: 20_000 }, () => Math.floor(10 ** (random.fraction() * 6)));
@@ -22,7 +22,7 @@ describe('a histogram of latencies', () => {
     }
   });
 
-  it('keeps small values and the largest one exactly', () => {
+  it('records small values and the maximum exactly', () => {
     const histogram = filled([0, 1, 1, 127, 123_457]);
     expect(histogram.quantile(0.2)).toBe(0);
     expect(histogram.quantile(0.5)).toBe(1);
@@ -30,7 +30,7 @@ describe('a histogram of latencies', () => {
     expect(histogram.quantile(1)).toBe(123_457);
   });
 
-  it('adds up with another', () => {
+  it('merges with another histogram', () => {
     const sum = filled([1, 2]);
     sum.merge(filled([3, 4_000]));
     expect([sum.count, sum.quantile(0.75), sum.summary().max]).toEqual([4, 3, 4_000]);

@@ -1,12 +1,12 @@
 /**
- * Latencies in microseconds, kept in buckets whose width grows with the value: 128 to each
- * doubling, so a quantile is at most 0.8 % off, in a fixed 14 KiB whatever is recorded. (The idea
- * is Gil Tene's HdrHistogram.) Recording costs a few nanoseconds and allocates nothing.
+ * A histogram of latencies in microseconds, modelled on Gil Tene's HdrHistogram. Each power of two
+ * has 128 buckets, so quantiles are accurate to 0.8% and memory use is fixed (28 KiB). Recording
+ * takes a few nanoseconds and allocates nothing.
  */
 const subBucketBits = 7;
 const subBuckets = 1 << subBucketBits;
 const doublings = 27;
-/** Values above this (4.7 hours) count as this. */
+/** Largest recordable latency (4.7 hours). Larger values are clamped to it. */
 const valueMax = 2 ** (subBucketBits + doublings) - 1;
 
 export interface LatencySummary {
@@ -28,7 +28,7 @@ export class Histogram {
     return this.total;
   }
 
-  /** `micros` below 0 (a clock that stepped) counts as 0. */
+  /** Records one latency. A negative value, caused by a clock step, counts as 0. */
   record(micros: number): void {
     const value = micros < 0 ? 0 : micros > valueMax ? valueMax : micros;
     this.counts[bucketOf(value)]! += 1;
@@ -37,7 +37,7 @@ export class Histogram {
     if (value > this.largest) this.largest = value;
   }
 
-  /** The value below or at which the share `quantile` (0 … 1) of the recorded values lies. */
+  /** Returns the latency at the given quantile (0 to 1). */
   quantile(quantile: number): number {
     const rank = Math.max(1, Math.ceil(quantile * this.total));
     let seen = 0;
@@ -76,7 +76,10 @@ export class Histogram {
   }
 }
 
-/** Bucket 0 … 127 hold one microsecond each; every later run of 128 covers the next doubling. */
+/**
+ * Returns the bucket for a latency. Buckets 0 to 127 are one microsecond wide; each later group of
+ * 128 covers the next power of two.
+ */
 function bucketOf(value: number): number {
   const whole = Math.floor(value);
   if (whole < subBuckets) return whole;

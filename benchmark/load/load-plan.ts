@@ -1,28 +1,31 @@
 import type { LatencySummary } from './histogram.js';
 
-/** How requests are offered. */
+/** Determines when the load generator sends requests: in a closed loop or an open loop. */
 export type Arrival =
-  /** As soon as one is answered the next is sent: shows the highest rate, hides waiting. */
+  /**
+   * Closed loop: each reply triggers the next request. Shows peak throughput but hides queueing.
+   */
   | { readonly kind: 'closed'; readonly outstanding: number }
   /**
-   * At fixed times, answered or not; latency counts from the time a request was meant to leave,
-   * so a stalled server is charged for everybody it kept waiting (no coordinated omission).
+   * Open loop: requests are sent on a fixed schedule, regardless of replies. Latency counts from
+   * the scheduled send time, so a server stall affects every delayed request (no coordinated
+   * omission).
    */
   | { readonly kind: 'open'; readonly perSecond: number; readonly outstandingMax: number };
 
 export type Operation = 'insert' | 'put' | 'get';
 
-/** One measured interval, as the harness asks a load process for it. */
+/** Describes one measurement interval that a load process is to run. */
 export interface LoadPlan {
   readonly operation: Operation;
   readonly arrival: Arrival;
-  /** Measured seconds; `insert` ignores it and ends after `records` operations. */
+  /** Duration of the measurement. `insert` ignores it and ends after `records` operations. */
   readonly seconds: number;
   readonly warmupSeconds: number;
-  /** Records 0 … records−1 are addressed at random (`insert`: each once, in order). */
+  /** Number of records. Requests pick one at random; `insert` writes each once, in order. */
   readonly records: number;
   readonly valueBytes: number;
-  /** Processes (with their children) whose CPU is the servers'. */
+  /** Processes whose CPU time, including that of their children, counts as server CPU time. */
   readonly serverPids: readonly number[];
 }
 
@@ -30,12 +33,12 @@ export interface LoadResult {
   readonly perSecond: number;
   readonly completed: number;
   readonly failed: number;
-  /** Open loop: requests whose time came but which were never sent, since too many were out. */
+  /** Number of open-loop requests that were due but never sent, because too many were in flight. */
   readonly unsent: number;
   readonly seconds: number;
-  /** Microseconds. */
+  /** Request latencies in microseconds. */
   readonly latency: LatencySummary;
-  /** Cores in use on average over the interval. `others` is whoever else used the machine. */
+  /** Average number of cores in use. `others` counts unrelated processes on the machine. */
   readonly cores: { readonly load: number; readonly servers: number; readonly others: number };
   readonly firstError: string | null;
 }

@@ -7,7 +7,7 @@ import type { LoadPlan, LoadResult } from './load-plan.js';
 
 type Report = { ready?: true; result?: LoadResult; error?: string };
 
-/** Handle on a load generator in its own process; one plan at a time. */
+/** Controls a load generator in a child process, which runs one plan at a time. */
 export class LoadProcess {
   private constructor(private readonly child: ChildProcess) {}
 

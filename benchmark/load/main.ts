@@ -4,8 +4,9 @@ import type { LoadPlan } from './load-plan.js';
 import { runLoad } from './run-load.js';
 
 /**
- * The load generator's process: told over IPC where its peer is, then one plan at a time. It is a
- * process of its own so that its CPU is seen apart, and so that no side pays for another's client.
+ * Entry point of the load generator. It takes the address of the store as an argument and receives
+ * plans over IPC, one at a time. It is a separate process so that its CPU time is measured
+ * separately and no store is charged for another store's client.
  */
 async function main(): Promise<void> {
   const address = JSON.parse(process.argv[2] ?? '') as PeerAddress;

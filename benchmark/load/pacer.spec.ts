@@ -23,7 +23,7 @@ describe('an open loop', () => {
     expect(late.map((due) => 250 - due)[0]).toBe(140);
   });
 
-  it('ends in time and says what was never sent', () => {
+  it('stops at the end time and counts the requests that were never sent', () => {
     const pacer = new Pacer(10, 0, 1_000);
     takeAll(pacer, 350);
     expect(pacer.left).toBe(6);

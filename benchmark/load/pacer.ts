@@ -1,7 +1,7 @@
 /**
- * When the requests of an open loop are meant to leave: at fixed times from a beginning to an end,
- * whatever became of the ones before. A request that could not leave in time keeps its time, so
- * that its latency contains what it waited. Milliseconds, on the caller's clock.
+ * Schedules the requests of an open loop at fixed intervals, regardless of earlier replies. A
+ * delayed request keeps its scheduled time, so its latency includes the delay. Times are
+ * milliseconds on the caller's clock.
  */
 export class Pacer {
   private readonly gap: number;
@@ -15,7 +15,7 @@ export class Pacer {
     this.gap = 1000 / perSecond;
   }
 
-  /** The intended time of the next request if it is due at `now`, else null. */
+  /** Returns the scheduled time of the next request if it is due at `now`, otherwise null. */
   take(now: number): number | null {
     const due = this.from + this.taken * this.gap;
     if (due > now || due >= this.until) return null;
@@ -23,7 +23,7 @@ export class Pacer {
     return due;
   }
 
-  /** Requests whose time lies before the end and that were never taken. */
+  /** Number of scheduled requests that `take` has not returned yet. */
   get left(): number {
     return Math.max(0, Math.ceil((this.until - this.from) / this.gap) - this.taken);
   }

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
-/** Cumulated CPU seconds at one moment, from /proc (Linux; 10 ms resolution). */
+/** A sample of cumulative CPU seconds, read from /proc (Linux only; 10 ms resolution). */
 interface Sample {
   readonly at: number;
   readonly busy: number;
@@ -10,7 +10,7 @@ interface Sample {
 
 const ticksPerSecond = 100;
 
-/** Measures who used the processors between its creation and `stop()`. */
+/** Measures the cores used by this process, the servers and other processes until `stop()`. */
 export class ProcessorUse {
   private readonly start: Sample;
 
@@ -44,15 +44,15 @@ function machineBusy(): number {
   const [first = ''] = readFileSync('/proc/stat', 'utf8').split('\n');
   const ticks = first.split(/\s+/).slice(1).map(Number);
   const idle = (ticks[3] ?? 0) + (ticks[4] ?? 0);
-  // guest time (8, 9) is already inside user time.
+  // Guest time (fields 8 and 9) is already included in user time.
   return (ticks.slice(0, 8).reduce((sum, value) => sum + value, 0) - idle) / ticksPerSecond;
 }
 
-/** CPU seconds of these processes and all their descendants. */
+/** Returns the total CPU seconds used by the given processes and their descendants. */
 export const processorSecondsOf = (roots: readonly number[]): number =>
   [...familyOf(roots).values()].reduce((sum, seconds) => sum + seconds, 0);
 
-/** These processes and all their descendants, with the CPU seconds that each has used. */
+/** Returns the CPU seconds used by each of the given processes and their descendants, by pid. */
 export function familyOf(roots: readonly number[]): ReadonlyMap<number, number> {
   const parents = new Map<number, number>();
   const used = new Map<number, number>();
@@ -78,13 +78,13 @@ function descends(pid: number, roots: ReadonlySet<number>, parents: Map<number, 
   return false;
 }
 
-/** Fields of /proc/<pid>/stat from the state on, or null when the process is gone. */
+/** Returns the fields of /proc/<pid>/stat starting at `state`, or null if the process is gone. */
 function statOf(pid: number): string[] | null {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
     return text.slice(text.lastIndexOf(')') + 2).split(' ');
   } catch {
-    return null; // It ended while we were looking.
+    return null; // The process exited during the scan.
   }
 }
 

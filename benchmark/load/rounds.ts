@@ -2,11 +2,11 @@ import type { ClientKind } from '../peers/peer.js';
 import type { LoadPlan, LoadResult } from './load-plan.js';
 import type { Side } from './side.js';
 
-/** A kind of load with its name in tables, such as `commands@256`. */
+/** A workload and its name in result tables, such as `commands@256`. */
 export interface Load {
   readonly name: string;
   readonly plan: Omit<LoadPlan, 'serverPids' | 'seconds' | 'warmupSeconds'>;
-  /** Default: lean. */
+  /** The client implementation that sends the requests. Defaults to `lean`. */
   readonly client?: ClientKind;
 }
 
@@ -14,11 +14,14 @@ export interface RoundOptions {
   readonly rounds: number;
   readonly seconds: number;
   readonly warmupSeconds: number;
-  /** A round disturbed by other processes is measured again, this often at most. */
+  /** Maximum number of times to repeat a round that other processes disturbed. */
   readonly repeatsMax: number;
-  /** No round but the first begins that would probably end after this, on `performance.now()`. */
+  /**
+   * Deadline on the `performance.now()` clock. Rounds after the first are skipped if they would
+   * probably end after it.
+   */
   readonly endsAt?: number;
-  /** Awaited before each turn of a side. */
+  /** Hook that is awaited before each measurement of a system. */
   ready?(side: Side): Promise<void>;
 }
 
@@ -29,20 +32,20 @@ export interface Measured {
   readonly p99: number;
   readonly failed: number;
   readonly cores: LoadResult['cores'];
-  /** Processor time of servers and client together for one operation: steadier than rates. */
+  /** Combined server and client CPU time per operation, which varies less than throughput. */
   readonly cpuMicros: number;
   readonly firstError: string | null;
   readonly rounds: readonly LoadResult[];
 }
 
-/** More than this many cores used by strangers makes a round a disturbed one. */
+/** A round counts as disturbed if unrelated processes used more than this many cores. */
 const othersMax = 0.3;
-/** A turn in which leaders changed is measured again, this often at most. */
+/** Maximum number of times to repeat a measurement during which a leader changed. */
 const electionsMax = 2;
 
 /**
- * Measures one load on all sides, round by round, the order turned each time: what drifts on the
- * machine (heat, neighbours, the page cache) meets all sides alike.
+ * Measures one workload on all systems, reversing their order in each round, so that drift on the
+ * machine (heat, other processes, the page cache) affects all systems equally.
  */
 export async function alternate(
   sides: readonly Side[],
@@ -58,7 +61,8 @@ export async function alternate(
     for (const side of order) {
       await options.ready?.(side);
       const result = await oneRound(side, load, options);
-      await side.servers.settled?.(); // What it left to do must not meet the next.
+      // Let background work finish so that it does not affect the next measurement.
+      await side.servers.settled?.();
       results.get(side.label)?.push(result);
       console.log(`  ${load.name} ${side.label} round ${round + 1}: ${oneLine(result)}`);
     }
@@ -79,13 +83,13 @@ async function oneRound(side: Side, load: Load, options: RoundOptions): Promise<
   return best as LoadResult;
 }
 
-/** What is compared is the work, not what elections cost. */
+/** Runs a measurement and repeats it if a leader changed, to keep elections out of the result. */
 async function betweenElections(side: Side, run: () => Promise<LoadResult>): Promise<LoadResult> {
   for (let elections = 0; ; elections += 1) {
     const before = await side.leaders();
     const result = await run();
     if (elections === electionsMax || before === (await side.leaders())) return result;
-    console.log(`  ${side.label} had other leaders after it: once more`);
+    console.log(`  ${side.label}: a leader changed during the round; repeating it`);
   }
 }
 
@@ -116,8 +120,8 @@ export function medians(rounds: readonly LoadResult[]): Measured {
 }
 
 /**
- * How many times `b` is in `a`: the median of the ratios turn by turn, since what others do on the
- * machine meets neighbours alike. 0 when there is nothing to compare.
+ * Returns the throughput of `a` divided by that of `b`, or 0 if there is nothing to compare. Uses
+ * the median of the per-round ratios, because background noise affects adjacent measurements alike.
  */
 export function ratioByTurns(a: Measured | undefined, b: Measured | undefined): number {
   const ratios = (a?.rounds ?? []).flatMap(({ perSecond }, turn) => {
@@ -131,7 +135,7 @@ function cpuMicrosOf({ cores, perSecond }: LoadResult): number {
   return perSecond === 0 ? 0 : ((cores.load + cores.servers) * 1e6) / perSecond;
 }
 
-/** The middle value; the mean of the two in the middle for an even count. 0 for none. */
+/** Returns the median, or 0 for an empty list. For an even count, averages the middle two. */
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   const middle = sorted.length >> 1;

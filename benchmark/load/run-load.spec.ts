@@ -13,7 +13,7 @@ const plan: LoadPlan = {
   serverPids: [],
 };
 
-/** A store that answers as `answer` says. */
+/** Creates a fake store client that passes every request to `answer`. */
 function peer(answer: (record: number, done: Done, value: string) => void): PeerClient {
   return {
     insert: (record, value, done) => answer(record, done, value),
@@ -24,7 +24,7 @@ function peer(answer: (record: number, done: Done, value: string) => void): Peer
 }
 
 describe('a closed loop', () => {
-  it('keeps as many outstanding as it was told', async () => {
+  it('keeps the configured number of requests in flight', async () => {
     let outstanding = 0;
     let most = 0;
     const client = peer((_record, done) => {
@@ -37,7 +37,7 @@ describe('a closed loop', () => {
     expect(result.completed).toBeGreaterThan(0);
   });
 
-  it('counts refusals apart and goes on', async () => {
+  it('counts failures separately and continues', async () => {
     const client = peer((record, done) =>
       setTimeout(done, 1, record % 2 === 0 ? null : new Error('no')),
     );
@@ -47,7 +47,7 @@ describe('a closed loop', () => {
     expect(result.firstError).toBe('no');
   });
 
-  it('never sends the same value twice, of the size asked for', async () => {
+  it('sends unique values of the requested size', async () => {
     const values = new Set<string>();
     let sent = 0;
     const client = peer((_record, done, value) => {
@@ -62,7 +62,7 @@ describe('a closed loop', () => {
 });
 
 describe('an open loop', () => {
-  it('says how many requests were never sent', async () => {
+  it('counts the requests that were never sent', async () => {
     const arrival = { kind: 'open', perSecond: 1_000, outstandingMax: 2 } as const;
     const client = peer((_record, done) => void setTimeout(done, 100, null));
     const result = await runLoad(client, { ...plan, arrival });
@@ -70,7 +70,7 @@ describe('an open loop', () => {
   });
 });
 
-describe('filling', () => {
+describe('the insert operation', () => {
   it('inserts every record once', async () => {
     const seen: number[] = [];
     const client = peer((record, done) => (seen.push(record), setImmediate(done, null)));

@@ -6,10 +6,10 @@ import type { LoadPlan, LoadResult } from './load-plan.js';
 import { Pacer } from './pacer.js';
 import { ProcessorUse } from './processor-use.js';
 
-/** Stragglers are waited for this long after an interval; what is still out then has failed. */
+/** How long to wait for replies after an interval. Requests still pending then count as failed. */
 const drainMsMax = 10_000;
 
-/** Offers one plan's load to a peer and says what came back. */
+/** Runs a load plan against a store and returns the throughput, latency and errors. */
 export async function runLoad(client: PeerClient, plan: LoadPlan): Promise<LoadResult> {
   const run = new LoadRun(client, plan);
   if (plan.operation === 'insert') return run.insertAll();
@@ -47,7 +47,7 @@ class LoadRun {
     return this.result(use, (performance.now() - startedAt) / 1000);
   }
 
-  /** Every record once, in order, as fast as the closed loop allows. */
+  /** Inserts every record once, in order, as fast as the in-flight limit allows. */
   async insertAll(): Promise<LoadResult> {
     const { arrival } = this.plan;
     const outstandingMax = arrival.kind === 'closed' ? arrival.outstanding : arrival.outstandingMax;
@@ -76,9 +76,9 @@ class LoadRun {
   }
 
   /**
-   * Open loop: whatever is due is sent with the time at which it was due. The timer's grain is a
-   * millisecond, and what it adds is counted as latency: spinning instead would take a processor
-   * away from the servers.
+   * Runs an open loop: sends every due request and measures it from its scheduled time. The timer
+   * has a resolution of 1 ms, and its delay counts as latency. Busy-waiting would be more precise
+   * but would take a core away from the servers.
    */
   private async paced(perSecond: number, outstandingMax: number, until: number): Promise<void> {
     const pacer = new Pacer(perSecond, performance.now(), until);
@@ -102,7 +102,7 @@ class LoadRun {
     const done = (error: Error | null): void => this.settle(error, intendedAt);
     if (this.plan.operation === 'get') return this.client.get(record, done);
     this.sequence += 1;
-    // A value that never repeats: a store may not answer from "nothing changed".
+    // Every value is unique, so the store cannot treat a write as a no-op.
     const value = this.sequence.toString(36).padStart(16, '0') + this.filler;
     if (this.plan.operation === 'put') this.client.put(record, value, done);
     else this.client.insert(record, value, done);
@@ -119,7 +119,7 @@ class LoadRun {
     }
     if (!this.active || this.plan.arrival.kind !== 'closed') return;
     if (!error) this.sendNext(now);
-    // A peer that refuses at once would otherwise be asked again within the same turn for ever.
+    // Delay after an error, or a store that fails synchronously would cause an endless loop.
     else setTimeout(() => this.active && this.sendNext(performance.now()), 5);
   }
 

@@ -5,10 +5,13 @@ import { LoadProcess } from './load-process.js';
 import { familyOf } from './processor-use.js';
 import type { ClientKind, PeerServers } from '../peers/peer.js';
 
-/** One of the things compared: its servers and a load process of its own for each client. */
+/** One system in a comparison: its servers, and one load process per client implementation. */
 export class Side {
   private readonly loads = new Map<ClientKind, LoadProcess>();
-  /** PostgreSQL's workers end when they see their server gone: standing still, they never would. */
+  /**
+   * Resumes paused servers on exit, so that PostgreSQL workers can notice that their server is gone
+   * and terminate.
+   */
   private readonly resumeAtExit = (): void => this.resume();
 
   private constructor(
@@ -35,7 +38,7 @@ export class Side {
     return load.run({ ...plan, serverPids: this.servers.pids() });
   }
 
-  /** The servers get no processor time until `resume`. */
+  /** Suspends the server processes until `resume` is called. */
   pause(): void {
     this.signal('SIGSTOP');
   }
@@ -46,7 +49,8 @@ export class Side {
 
   async leaders(): Promise<string | null> {
     if (!this.servers.leaders) return 'nobody is elected';
-    return this.servers.leaders().catch(() => null); // It may not answer while it elects.
+    // The servers may not reply during an election.
+    return this.servers.leaders().catch(() => null);
   }
 
   async stop(): Promise<void> {
@@ -56,7 +60,7 @@ export class Side {
     process.off('exit', this.resumeAtExit);
   }
 
-  /** At once: nobody needs the data any more. */
+  /** Kills the servers without a clean shutdown, for when their data is no longer needed. */
   async kill(): Promise<void> {
     this.signal('SIGKILL');
     await this.stop();
@@ -75,13 +79,13 @@ export class Side {
       try {
         process.kill(pid, signal);
       } catch {
-        // A worker of PostgreSQL that has ended since.
+        // The process has already exited, as PostgreSQL workers may.
       }
     }
   }
 }
 
-/** A folder of this run for one thing's data. */
+/** Creates a subdirectory of the benchmark run's directory and returns its path. */
 export function ensureFolder({ directory }: { readonly directory: string }, name: string): string {
   const folder = join(directory, name);
   mkdirSync(folder, { recursive: true });

@@ -1,7 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { wakeAlone, type Sleeper } from './wake.js';
 
-/** Writes down what happens to it; `found` is what each look at the leaders finds. */
+/**
+ * Creates a fake cluster that logs its calls. `found` lists the successive results of `leaders`.
+ */
 function sleeper(name: string, happened: string[], found: (string | null)[] = []): Sleeper {
   return {
     pause: () => void happened.push(`${name} stands still`),
@@ -15,7 +17,7 @@ function sleeper(name: string, happened: string[], found: (string | null)[] = []
 }
 
 describe('waking one cluster', () => {
-  it('stops all others before it runs', async () => {
+  it('pauses all other clusters first', async () => {
     const happened: string[] = [];
     const [a, b, c] = ['a', 'b', 'c'].map((name) => sleeper(name, happened, ['n1@1']));
     await wakeAlone(b!, [a!, b!, c!]);

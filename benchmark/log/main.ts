@@ -9,8 +9,9 @@ import type { NodeLog } from '@metad/raft';
 import type { Entry, SnapshotMeta } from '@metad/raft';
 import { rawLoop } from './raw-loop.js';
 
-// The node's log beside the raw loop it rests on (preallocated file, write, data sync), alternating
-// in one run; then a restart with a million entries, and memory of idle partitions.
+// Compares the write-ahead log with a raw write loop (preallocated file, write, data sync) in
+// alternating rounds. Also measures the memory of idle partitions and a restart with a million
+// entries.
 // Run: npx nest build && node --expose-gc dist/benchmark/log/main.js
 
 const ENTRY_BYTES = 256;
@@ -39,7 +40,7 @@ const entryAt = (index: number): Entry => ({
   change: null,
 });
 
-/** One batch of `count` entries, spread over the partitions; `next` holds each one's next index. */
+/** Appends a batch of `count` entries across the partitions. `next` holds their next indexes. */
 function appendBatch(log: NodeLog, ids: readonly PartitionId[], next: number[], count: number) {
   const writes = [];
   const each = Math.max(1, Math.floor(count / ids.length));
@@ -57,7 +58,7 @@ function appendBatch(log: NodeLog, ids: readonly PartitionId[], next: number[], 
 const idsUpTo = (count: number): PartitionId[] =>
   Array.from({ length: count }, (_, at) => partitionId(at + 1));
 
-/** As after a snapshot: all but the newest thousand entries of each partition may go. */
+/** Compacts each partition to its newest 1,000 entries, as a node does after a snapshot. */
 function compactAll(log: NodeLog, ids: readonly PartitionId[], next: readonly number[]): void {
   ids.forEach((id, at) => {
     const last = (next[at] as number) - 1;

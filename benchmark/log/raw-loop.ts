@@ -1,11 +1,11 @@
 import { realFileSystem } from '../../libs/raft/src/storage/disk/real-file-system.js';
 
-/** How the raw loop waits for the device. */
+/** Whether the raw write loop syncs on the main thread or in the thread pool. */
 type RawMode = 'blocking' | 'pool';
 
 /**
- * The ceiling: one preallocated file, overwritten batch by batch, a data sync after each. No
- * checksum, no header, no bookkeeping. Returns durable entries a second.
+ * Measures the upper bound for a log: overwrites one preallocated file batch by batch, with a data
+ * sync after each and no checksums, headers or bookkeeping. Returns durable entries per second.
  */
 export async function rawLoop(
   path: string,

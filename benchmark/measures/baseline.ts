@@ -13,7 +13,7 @@ import { closed, commandsIn, QUICK, settle, type VersusOptions } from './versus.
  */
 export async function baseline(options: VersusOptions, program: string): Promise<void> {
   if (!program || !existsSync(program)) {
-    throw new CannotStart("name the other build's dist/src/main.js");
+    throw new CannotStart("pass the path of the other build's dist/src/main.js");
   }
   await assertInstalled(['metad']);
   const builds = { current: undefined, baseline: resolve(program) };

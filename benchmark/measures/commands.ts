@@ -9,14 +9,14 @@ import type { VersusOptions } from './versus.js';
 
 const shape = { records: 10_000, valueBytes: 256 };
 const outstandings = [1, 64, 256, 1_000];
-/** Open loop, as parts of the closed loop's highest rate. */
+/** Open-loop request rates, as fractions of the peak closed-loop throughput. */
 const parts = [0.25, 0.5, 0.75];
 const rounds = { rounds: 3, seconds: 5, warmupSeconds: 2, repeatsMax: 1 };
 const openOutstandingMax = 10_000;
 
 /**
- * One operation by itself: closed loops show the highest rate, open loops what a client waits at
- * a rate that is offered whether or not the service keeps up.
+ * Benchmarks commands or reads on metad alone. Closed loops measure peak throughput. Open loops
+ * measure latency at a fixed request rate, whether or not the service keeps up.
  */
 export async function alone(
   what: 'commands' | 'reads',

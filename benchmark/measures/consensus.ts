@@ -24,7 +24,10 @@ const WITH_LOG: Setting = { partitions: fewPartitions, log: 'file' };
 const WITHOUT_LOG: Setting = { partitions: fewPartitions, log: 'none' };
 const MANY: Setting = { partitions: activePartitions, log: 'file' };
 
-/** Consensus and its log without the service: a map as state machine, load inside the nodes. */
+/**
+ * Benchmarks Raft and its log without the service. The state machine is a map, and the nodes
+ * generate the load themselves.
+ */
 export async function consensus(options: VersusOptions): Promise<FigureReport> {
   const directory = ensureFolder(options, 'broker');
   const broker = await NatsServer.start({ name: 'nats', directory, clientPort: brokerPort });
@@ -82,7 +85,10 @@ async function rateOf(
   }
 }
 
-/** What partitions cost that nobody uses: two clusters differ in their number only. */
+/**
+ * Measures the cost of idle partitions by comparing two clusters that differ only in partition
+ * count.
+ */
 async function atRest(options: VersusOptions, brokerUrl: string): Promise<Figure[]> {
   const few = await restOf(options, brokerUrl, fewPartitions);
   const many = await restOf(options, brokerUrl, idlePartitions);
@@ -114,7 +120,7 @@ async function restOf(options: VersusOptions, brokerUrl: string, partitions: num
 }
 
 async function measure(cluster: BenchCluster): Promise<NodeReport[]> {
-  await cluster.report(); // What was before is not counted.
+  await cluster.report(); // Reset the counters.
   await sleep(seconds * 1_000);
   return cluster.report();
 }

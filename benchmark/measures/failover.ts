@@ -18,8 +18,9 @@ const gapMsMax = 20_000;
 const killsWanted = 20;
 
 /**
- * Time without writes after SIGKILL of a leader: one write every 10 ms to each group that the
- * victim led, and the longest time between two acknowledgements of the same group.
+ * Measures how long writes are unavailable after a leader is killed with SIGKILL. Sends a write
+ * every 10 ms to each group that the killed node led, and reports the longest gap between two
+ * acknowledgements from the same group.
  */
 export async function failover(options: VersusOptions): Promise<FigureReport> {
   const { rounds = killsWanted } = options;
@@ -46,7 +47,7 @@ async function metadGaps(options: VersusOptions, rounds: number): Promise<number
     for (let round = 0; round < rounds; round += 1) {
       const { victim, records } = await chooseVictim(servers, options.partitions);
       const node = servers.nodes[victim];
-      if (!node) throw new Error('no node leads anything');
+      if (!node) throw new Error('no node leads a partition');
       gaps.push(await gapsDuring(client, records, () => node.signal('SIGKILL')));
       await node.end('SIGKILL');
       await node.start();
@@ -60,7 +61,7 @@ async function metadGaps(options: VersusOptions, rounds: number): Promise<number
   return gaps;
 }
 
-/** The node that leads most, and one record in each partition that it leads. */
+/** Returns the node that leads the most partitions, and one record in each of those partitions. */
 async function chooseVictim(servers: MetadServers, partitions: number) {
   const led = await Promise.all(
     servers.nodes.map(async ({ name }) => {
@@ -100,7 +101,7 @@ async function etcdGaps(options: VersusOptions, rounds: number): Promise<number[
   return gaps;
 }
 
-/** Longest time between two acknowledged writes, for each record, around `strike`. */
+/** Calls `strike` while writing. Returns each record's longest gap between acknowledged writes. */
 async function gapsDuring(
   client: PeerClient,
   records: readonly number[],
@@ -117,7 +118,7 @@ async function gapsDuring(
   return writers.map((writer) => writer.stop());
 }
 
-/** One write every 10 ms to one record, answered or not. */
+/** Writes to one record every 10 ms without waiting for replies. */
 class Writer {
   private readonly timer: NodeJS.Timeout;
   private last = performance.now();
@@ -135,7 +136,7 @@ class Writer {
     }, everyMs);
   }
 
-  /** A write that was sent after the strike has been acknowledged. */
+  /** True once a write has been acknowledged more than 50 ms after the leader was killed. */
   get resumed(): boolean {
     return this.since > 0 && this.longest > 0 && this.last > this.since + everyMs * 5;
   }

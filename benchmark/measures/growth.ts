@@ -11,13 +11,13 @@ const fewPartitions = 8;
 const manyPartitions = 1_024;
 const fewRecords = 10_000;
 const manyRecords = 1_000_000;
-/** Each size is measured in so many clusters, in turns: what drifts on the machine meets both. */
+/** Number of clusters measured per size. Sizes alternate so that machine drift affects both. */
 const turns = 2;
 const settleSeconds = 15;
 const rounds = { rounds: 2, seconds: 5, warmupSeconds: 1, repeatsMax: 1 };
 const quickRounds = { rounds: 1, seconds: 3, warmupSeconds: 1, repeatsMax: 0 };
 
-/** What becomes of the command rate when there is more of everything. */
+/** Measures how command throughput changes with more partitions and with more records. */
 export async function growth(options: VersusOptions): Promise<FigureReport> {
   const byPartitions = await overPartitions(options);
   const byRecords = await overRecords(options);

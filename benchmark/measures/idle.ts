@@ -13,7 +13,7 @@ const settleMs = 5_000;
 const records = 100_000;
 const manyPartitions = 1_024;
 
-/** What three nodes cost when nobody asks anything, and what 100,000 records weigh. */
+/** Measures the CPU use of three idle nodes, and a node's memory use with 100,000 records. */
 export async function idle(options: VersusOptions): Promise<FigureReport> {
   const rows: Figure[] = [];
   for (const partitions of [options.partitions, manyPartitions]) {

@@ -9,15 +9,15 @@ import type { VersusOptions } from './versus.js';
 const rounds = 3;
 
 interface Spent extends Rate {
-  /** Microseconds of CPU for one call. */
+  /** CPU microseconds per call in the client process. */
   readonly client: number;
   readonly nodes: number;
   readonly broker: number;
 }
 
 /**
- * Linearizable look-ups by key through the client library, 64 outstanding, against the NATS
- * client's own requests to a process that only echoes: in turns, since machines change their mind.
+ * Compares linearizable look-ups through the client library (64 in flight) with plain NATS requests
+ * to an echo process. The two alternate, because machine speed varies over time.
  */
 export async function lookUps(options: VersusOptions): Promise<FigureReport> {
   const directory = ensureFolder(options, 'metad');

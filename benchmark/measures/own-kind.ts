@@ -11,7 +11,7 @@ const arrival = { kind: 'closed', outstanding: 256 } as const;
 const rounds = { rounds: 5, seconds: 5, warmupSeconds: 1, repeatsMax: 2 };
 const quickRounds = { rounds: 2, seconds: 4, warmupSeconds: 1, repeatsMax: 0 };
 
-/** Commands on an applied kind and on a built-in one with the same fields, in turns. */
+/** Compares command throughput on a dynamic kind and on a built-in kind with the same fields. */
 export async function ownKind(options: VersusOptions): Promise<FigureReport> {
   let servers: MetadServers | null = null;
   const builtIn = await Side.start('resource', options.directory, async (directory) => {

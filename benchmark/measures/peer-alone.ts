@@ -3,7 +3,7 @@ import { startPeer } from '../peers/servers.js';
 import { alternate } from '../load/rounds.js';
 import { Side } from '../load/side.js';
 
-/** A peer by itself, to see that its adapter is sound before it is compared. */
+/** Benchmarks one store alone, to check that its adapter works before using it in a comparison. */
 export async function measurePeer(
   peer: PeerName,
   options: { readonly directory: string },

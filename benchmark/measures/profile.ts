@@ -13,13 +13,13 @@ interface CpuProfile {
     readonly id: number;
     readonly callFrame: { functionName: string; url: string; lineNumber: number };
   }[];
-  /** Microseconds of the machine's monotonic clock, as `process.hrtime` counts. */
+  /** Start of the profile in microseconds, on the same monotonic clock as `process.hrtime`. */
   readonly startTime: number;
   readonly samples: readonly number[];
   readonly timeDeltas: readonly number[];
 }
 
-/** Runs metad's nodes under `--cpu-prof` with one load and says where their time went. */
+/** Runs the metad nodes under load with `--cpu-prof` and prints the most expensive functions. */
 export async function profile(options: VersusOptions, outstanding: number): Promise<void> {
   const folder = join(options.directory, 'profiles');
   mkdirSync(folder);
@@ -35,7 +35,7 @@ export async function profile(options: VersusOptions, outstanding: number): Prom
   const commands = result.completed * (1 + shape.warmupSeconds / shape.seconds);
   for (const [name, seconds] of before) {
     const micros = ((cpuOf(groups[name] ?? []) - seconds) * 1e6) / commands;
-    console.log(`${name}: ${micros.toFixed(1)} µs of CPU a command`);
+    console.log(`${name}: ${micros.toFixed(1)} µs of CPU per command`);
   }
   const until = monotonicMicros();
   console.log(oneLine(result));
@@ -48,7 +48,7 @@ export async function profile(options: VersusOptions, outstanding: number): Prom
 
 const monotonicMicros = (): number => Number(process.hrtime.bigint() / 1_000n);
 
-/** The measured interval: starting and stopping are not what is asked about. */
+/** The part of a CPU profile that is reported. It excludes startup and shutdown. */
 interface Counted {
   readonly from: number;
   readonly until: number;
@@ -58,7 +58,7 @@ interface Counted {
 const readProfile = (path: string): CpuProfile =>
   JSON.parse(readFileSync(path, 'utf8')) as CpuProfile;
 
-/** Self time by function, summed over the nodes, as a share of the time they were not idle. */
+/** Prints each function's self time, summed over the nodes, as a share of their non-idle time. */
 function report(profiles: readonly CpuProfile[], { from, until, commands }: Counted): void {
   const selfMicros = new Map<string, number>();
   for (const { nodes, samples, timeDeltas, startTime } of profiles) {
@@ -76,7 +76,7 @@ function report(profiles: readonly CpuProfile[], { from, until, commands }: Coun
   const busy = [...selfMicros.values()].reduce((sum, value) => sum + value, 0);
   const rows = [...selfMicros].sort(([, a], [, b]) => b - a).slice(0, topMax);
   const each = (busy / commands).toFixed(1);
-  console.log(`${profiles.length} nodes busy ${(busy / 1e6).toFixed(1)} s, ${each} µs a command`);
+  console.log(`${profiles.length} nodes busy ${(busy / 1e6).toFixed(1)} s, ${each} µs per command`);
   for (const [name, micros] of rows) {
     const share = ((micros / busy) * 100).toFixed(1).padStart(5);
     console.log(`${share} % ${(micros / commands).toFixed(2).padStart(6)} µs  ${name}`);

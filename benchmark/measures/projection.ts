@@ -10,13 +10,13 @@ import { Side } from '../load/side.js';
 import type { VersusOptions } from './versus.js';
 
 const loadSeconds = 10;
-/** Between two looks at the lag of every node, milliseconds. */
+/** Interval between samples of the nodes' projection lag, in milliseconds. */
 const lagEveryMs = 20;
 const records = 50_000;
 const listedRecords = 300_000;
 const drainMsMax = 120_000;
 
-/** How far the tables are behind under load, how fast they catch up, how fast lists are then. */
+/** Measures projection lag under load, the time to catch up, and the latency of list queries. */
 export async function projection(options: VersusOptions): Promise<FigureReport> {
   let servers: MetadServers | null = null;
   const side = await Side.start('metad', options.directory, async (directory) => {
@@ -25,7 +25,7 @@ export async function projection(options: VersusOptions): Promise<FigureReport> 
   });
   try {
     const metad = servers as MetadServers | null;
-    if (!metad) throw new Error('three nodes were started');
+    if (!metad) throw new Error('the metad cluster did not start');
     const peak = await underLoad(side, metad);
     const half = Math.round((peak[0] as Figure).value / 2);
     const rows = [
@@ -63,7 +63,7 @@ async function underLoad(side: Side, servers: MetadServers): Promise<Figure[]> {
   ];
 }
 
-/** Commands come at a fixed rate, whatever the answers do; lag as the nodes themselves tell it. */
+/** Samples the projection lag that the nodes report while commands arrive at a fixed rate. */
 async function atHalf(side: Side, servers: MetadServers, perSecond: number): Promise<Figure[]> {
   const arrival = { kind: 'open', perSecond, outstandingMax: 4_096 } as const;
   const plan = { operation: 'put', arrival, records, valueBytes: 256 } as const;
@@ -89,7 +89,7 @@ async function atHalf(side: Side, servers: MetadServers, perSecond: number): Pro
   ];
 }
 
-/** Lists by an index, one after another, while commands go on. */
+/** Measures the latency of sequential indexed list queries while commands are running. */
 async function listing(side: Side, servers: MetadServers, perSecond: number): Promise<Figure[]> {
   const closed = { kind: 'closed', outstanding: 256 } as const;
   const plan = { records: listedRecords, valueBytes: 256, warmupSeconds: 0 };
@@ -100,7 +100,7 @@ async function listing(side: Side, servers: MetadServers, perSecond: number): Pr
   try {
     const arrival = { kind: 'open', perSecond, outstandingMax: 4_096 } as const;
     const load = { ...plan, operation: 'put', arrival } as const;
-    // Once to warm up.
+    // The first run is a warm-up.
     await lists.askWhile(side.run({ ...load, seconds: loadSeconds }));
     const took = await lists.askWhile(side.run({ ...load, seconds: loadSeconds }));
     const name = `list by an index of ${listedRecords} rows, ${perSecond} commands a second`;

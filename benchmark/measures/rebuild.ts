@@ -19,7 +19,7 @@ const nodeRecordsQuick = 50_000;
 const turns = 5;
 const port = 20536;
 
-/** The read side by itself, on a server of its own: rows a second and a rebuild under load. */
+/** Measures projection throughput and a rebuild under load, on a dedicated PostgreSQL server. */
 export async function rebuild(options: VersusOptions): Promise<FigureReport> {
   const { directory } = options;
   const server = await PostgresServer.start({ directory: join(directory, 'pg'), port });
@@ -34,7 +34,7 @@ export async function rebuild(options: VersusOptions): Promise<FigureReport> {
   }
 }
 
-/** A node that replays its log for a rebuild, and the bare loop beside it, in turns. */
+/** Compares a node's rebuild from the log with a plain upsert loop, in alternating rounds. */
 async function inNode(options: VersusOptions): Promise<Figure[]> {
   const count = options.quick ? nodeRecordsQuick : nodeRecords;
   let started: MetadServers | null = null;
@@ -74,7 +74,7 @@ async function answers(url: string): Promise<boolean> {
     await client.connect();
     return true;
   } catch {
-    return false; // It listens already, but is starting still.
+    return false; // The server is listening but still starting up.
   } finally {
     await client.end();
   }

@@ -10,16 +10,18 @@ const records = 10_000;
 const turnSeconds = 5;
 const outstanding = { kind: 'closed', outstanding: 4_096 } as const;
 
-/** What the tenant that behaves asks for: some of what there is, as fast as its answers come. */
+/** The workloads of the well-behaved tenant: a fixed rate, and a small closed loop. */
 const DEMANDS: Readonly<Record<string, Arrival>> = {
   '1,000 a second': { kind: 'open', perSecond: 1_000, outstandingMax: 4_096 },
   '16 outstanding': { kind: 'closed', outstanding: 16 },
 };
 
-/** What an operator allows the one that floods: commands a second on each of three nodes. */
+/** Quota for the flooding tenant, in commands per second on each of the three nodes. */
 const commandsPerSecond = 300;
 
-/** One tenant's commands, alone and while another keeps 4,096 under way on the same nodes. */
+/**
+ * Measures one tenant's commands, alone and while another tenant keeps 4,096 commands in flight.
+ */
 export async function tenants(options: VersusOptions): Promise<FigureReport> {
   const directory = ensureFolder(options, 'metad');
   const servers = await startMetad({ ...options, projections: false, directory });
@@ -49,7 +51,7 @@ export async function tenants(options: VersusOptions): Promise<FigureReport> {
     const reply = (await servers.admin('_any', noun, verb, body)) as { error?: unknown };
     if (reply.error !== undefined) throw new Error(JSON.stringify(reply.error));
   };
-  /** What is left to the one that behaves, of what it had alone. */
+  /** Reports the fraction of its throughput that the well-behaved tenant keeps during a flood. */
   const beside = async (flood: string, name: string, alone: LoadResult): Promise<void> => {
     const flooding = run(bolt, { seconds: turnSeconds + 1 }, outstanding);
     const { perSecond, failed, unsent, latency } = await run(acme, {}, DEMANDS[name] as Arrival);

@@ -12,25 +12,30 @@ import { wakeAlone } from '../load/wake.js';
 
 const valueBytes = 256;
 const outstandings = [1, 64, 256, 1_000];
-/** What `all` stands for. JetStream promises less than the others: the quick form does without. */
+/**
+ * The stores that `versus all` compares. Quick mode omits JetStream, whose guarantees are weaker.
+ */
 const ALL: readonly PeerName[] = ['etcd', 'zookeeper', 'jetstream'];
 const ALL_QUICK: readonly PeerName[] = ['etcd', 'zookeeper'];
 
-/** Nodes that run on the same Node as this, where others run on a newer one. */
+/**
+ * Label of the extra cluster that runs on this process's Node version when the others use a newer
+ * one.
+ */
 const onOwnNode = `metad on Node ${process.versions.node.split('.')[0]}`;
-/** Nodes that publish no event unless somebody watches, as the other stores do. */
+/** Label of the cluster that, like the other stores, publishes events only to watchers. */
 const withoutFeed = 'metad, feed off';
 
 interface Form {
   readonly records: number;
   /**
-   * Before anything is measured each side does so many commands: a program that is compiled while
-   * it runs is slow at first, and nobody runs a control plane for ten seconds.
+   * Number of warm-up commands per system. JIT-compiled programs are slow at first, and a control
+   * plane runs long enough that only its steady state matters.
    */
   readonly settleCommands: number;
-  /** The same for a program that was compiled before. */
+  /** Number of warm-up commands for a system that is compiled ahead of time. */
   readonly settleCompiled: number;
-  /** Sides that are slow settle no longer than until then, on `performance.now()`. */
+  /** Deadline for the warm-up, on the `performance.now()` clock. */
   readonly settledAt: number;
   readonly rounds: RoundOptions;
 }
@@ -42,7 +47,7 @@ const FULL: Form = {
   settledAt: Infinity,
   rounds: { rounds: 3, seconds: 20, warmupSeconds: 2, repeatsMax: 0 },
 };
-/** As many rounds as fit into 100 s, with the start and the end of all servers. */
+/** Settings for `--quick`: as many rounds as fit into 100 s, including startup and shutdown. */
 export const QUICK: Form = {
   records: 2_000,
   settleCommands: 100_000,
@@ -56,14 +61,14 @@ export interface VersusOptions {
   readonly projections: boolean;
   readonly partitions: number;
   readonly directory: string;
-  /** Turns or kills; each measure has its own default. */
+  /** Number of rounds or kills. Each benchmark has its own default. */
   readonly rounds?: number | undefined;
   readonly binary?: string | undefined;
 }
 
 /**
- * The same work on metad without tables, on metad with tables, and on one peer or all of them, in
- * turns: while one cluster is measured, the others stand still.
+ * Runs the same workload on metad without tables, metad with tables, and one or all of the other
+ * stores. The systems alternate: while one is measured, the others are paused.
  */
 export async function versus(options: VersusOptions, what: string): Promise<Report> {
   const form = options.quick ? QUICK : FULL;
@@ -72,10 +77,10 @@ export async function versus(options: VersusOptions, what: string): Promise<Repo
   await assertInstalled(['metad', ...peers]);
   const sides = await startSides(peers, options);
   const since = (): string => `after ${Math.round(performance.now() / 1_000)} s`;
-  console.log(`  all are running ${since()}`);
+  console.log(`  all systems are running ${since()}`);
   try {
     await Promise.all(sides.map((side) => settle(side, form)));
-    console.log(`  all have settled ${since()}`);
+    console.log(`  all systems have warmed up ${since()}`);
     const rounds = { ...form.rounds, rounds: options.rounds ?? form.rounds.rounds };
     const rows: ReportRow[] = [];
     for (const load of options.quick ? [commandsIn(form, 256)] : loadsOf(form)) {
@@ -132,7 +137,7 @@ export async function settle(side: Side, form: Form): Promise<void> {
   const wanted = side.servers.isCompiled === true ? form.settleCompiled : form.settleCommands;
   const arrival = { kind: 'closed', outstanding: 256 } as const;
   const plan = { arrival, records, valueBytes, warmupSeconds: 0 };
-  // What is put must be there, for a peer that cannot make it on the way.
+  // Insert the records first, because some stores cannot create a record on update.
   let { completed } = await side.run({ ...plan, operation: 'insert', seconds: 0 });
   while (completed < wanted && performance.now() < settledAt) {
     completed += (await side.run({ ...plan, operation: 'put', seconds: 2 })).completed;

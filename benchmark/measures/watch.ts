@@ -10,19 +10,19 @@ const watchers = 100;
 const eventsPerSecond = 1_000;
 const quickSeconds = 5;
 const seconds = 20;
-/** Nothing is compiled at first: what a node spends on a change falls by half in the meantime. */
+/** Warm-up time. A node's CPU time per change halves while the JIT compiler optimizes the code. */
 const settleSeconds = 15;
 
-/** One round of events, and what the servers spent on it. */
+/** The result of one round of events, with the CPU time that the nodes and the broker used. */
 interface Round extends Delivery {
   readonly nodesMicros: number;
   readonly brokerMicros: number;
 }
 
 /**
- * How long after the log time of its entry a change arrives at its watchers, and what a delivery
- * costs: the processor time of a round with watchers, less that of the same round without any,
- * for each message delivered. The time without watchers is that of the commands and of the feed.
+ * Measures the latency from an entry's log time to its arrival at watchers, and the CPU time per
+ * delivery. The latter is the difference between a round with watchers and one without, divided by
+ * the messages delivered. The round without watchers covers the commands and the event feed.
  */
 export async function watch(options: VersusOptions): Promise<FigureReport> {
   const directory = ensureFolder(options, 'metad');

@@ -22,7 +22,7 @@ const CONNECT_LIBRARY: Partial<typeof CONNECT> = {
   etcd: connectEtcdLibrary,
 };
 
-/** Peers whose library client the harness has. */
+/** The stores that can also be benchmarked through their client library. */
 export const libraryPeers: readonly PeerName[] = ['metad', 'etcd'];
 
 export function connectPeer(address: PeerAddress): Promise<PeerClient> {

@@ -6,11 +6,11 @@ import { promisify } from 'node:util';
 import { programCache } from '../../tools/dev-cluster/index.js';
 import { runs } from '../../tools/dev-cluster/process/runs.js';
 
-/** How programs come from conda-forge. */
+/** Settings for installing programs from conda-forge. */
 interface CondaForge {
-  /** Programs that install from there; the first that runs is taken. */
+  /** Installer commands to try. The first one that runs is used. */
   readonly installers: readonly string[];
-  /** Where they install, once for all. */
+  /** Cache directory for installed packages, shared by all runs. */
   readonly cache: string;
 }
 
@@ -20,13 +20,14 @@ export function usualCondaForge(): CondaForge {
   return { installers: ['micromamba', 'mamba', 'conda'], cache: programCache() };
 }
 
-/** Where the programs of this package are, or would be. */
+/** Returns the `bin` directory of a cached package, whether or not it is installed. */
 export const binOf = ({ cache }: CondaForge, name: string): string => join(cache, name, 'bin');
 
 /**
- * Installs a package and keeps it. False where nobody can; rejects when it fails. Each process
- * installs into a folder of its own, as what is installed cannot be moved; the first to end names
- * its folder, and the others remove theirs.
+ * Installs a conda-forge package into the cache. Returns false if no installer is available, and
+ * rejects if the installation fails. Installed packages cannot be moved, so each process installs
+ * into its own directory. The first to finish creates a symlink to its directory, and the others
+ * delete theirs.
  */
 export async function installed(
   { installers, cache }: CondaForge,

@@ -9,12 +9,12 @@ interface Pending {
 }
 
 const sweepMs = 250;
-/** Of this process: each has an inbox of its own. */
+/** Number of requesters created in this process, used to give each a unique inbox. */
 let requesters = 0;
 
 /**
- * Request-reply over one wildcard inbox with a map of callbacks and one sweep for all time-outs:
- * a tenth of the cost of the library's request(), which makes a promise and a timer for each.
+ * NATS request-reply with one wildcard inbox, a map of callbacks and one timer for all timeouts. It
+ * costs 10% as much as the library's `request()`, which creates a promise and a timer per call.
  */
 export class InboxRequester {
   private readonly inbox = `_INBOX.bench${process.pid}x${(requesters += 1)}.`;
@@ -46,7 +46,7 @@ export class InboxRequester {
     this.connection.publish(subject, payload, { reply: this.inbox + token });
   }
 
-  /** The same as a promise, for what is not measured. */
+  /** Promise-based version of `request`, for calls where the overhead does not matter. */
   ask(subject: string, payload: string, timeoutMs = 5_000): Promise<Msg> {
     return new Promise((resolve, reject) => {
       this.request(subject, payload, timeoutMs, (error, message) =>
@@ -75,7 +75,7 @@ export class InboxRequester {
   private sweep(): void {
     const now = performance.now();
     for (const [token, { onReply, dueAt }] of this.pending) {
-      if (dueAt > now) break; // Insertion order is nearly due order.
+      if (dueAt > now) break; // Insertion order approximates deadline order.
       this.pending.delete(token);
       onReply(new Error('timed out'), null);
     }

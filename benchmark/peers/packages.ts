@@ -20,10 +20,13 @@ export const zookeeperJar = '/usr/share/java/zookeeper.jar';
 const runs = (program: string, flag: string): boolean =>
   spawnSync(program, [flag], { stdio: 'ignore' }).status === 0;
 
-/** The version that the image has. */
+/** The major version of Node in metad's Docker image. */
 const deployed = 24;
 
-/** The program that runs metad's nodes: this one, or a newer one where that can be had. */
+/**
+ * Returns the `node` binary for metad's nodes. If the current one is older than the Docker image's,
+ * tries to install that version from conda-forge.
+ */
 export async function deployedNode(): Promise<string> {
   if (Number(process.versions.node.split('.')[0]) >= deployed) return process.execPath;
   const places = usualCondaForge();
@@ -33,7 +36,7 @@ export async function deployedNode(): Promise<string> {
   return isThere && runs(program, '--version') ? program : process.execPath;
 }
 
-/** Debian's package of every program that is started, and how to see that it is there. */
+/** Maps each required Debian package to a check that it is installed. */
 const PROGRAMS: Readonly<Record<string, () => boolean | Promise<unknown>>> = {
   'nats-server': () => findNatsServer() !== null,
   postgresql: () => findPostgres().catch(() => false),
@@ -51,13 +54,13 @@ const NEEDED: { readonly [P in PeerName]: readonly string[] } = {
   ceiling: ['nats-server'],
 };
 
-/** Its message says all that one needs to know. */
+/** Thrown when a benchmark cannot start. Its message is printed without a stack trace. */
 export class CannotStart extends Error {}
 
-/** Throws `CannotStart`, which says what to install, when programs of these peers are missing. */
+/** Throws an error with the install command if a program that the given stores need is missing. */
 export async function assertInstalled(peers: readonly PeerName[]): Promise<void> {
   const unknown = peers.find((peer) => !(peer in NEEDED));
-  if (unknown !== undefined) throw new CannotStart(`there is no peer "${unknown}"`);
+  if (unknown !== undefined) throw new CannotStart(`unknown peer "${unknown}"; expected one of: ${Object.keys(NEEDED).join(', ')}`);
   const needed = new Set(peers.flatMap((peer) => NEEDED[peer]));
   const missing: string[] = [];
   for (const name of needed) if (!(await PROGRAMS[name]?.())) missing.push(name);

@@ -1,33 +1,33 @@
 /**
- * What the harness compares: a replicated (or at least durable) store of small values by key.
- * A peer has two sides: its servers, started by the harness, and a client inside a load process.
+ * A peer is a replicated (or at least durable) key-value store that the benchmark compares. Each
+ * peer consists of servers, which the harness starts, and a client that runs in a load process.
  */
 export type PeerName = 'metad' | 'etcd' | 'zookeeper' | 'jetstream' | 'postgres' | 'ceiling';
 
-/** Where a load process finds a peer; plain data, it crosses a process boundary. */
+/** Tells a load process how to connect to a store. Must be serializable as JSON. */
 export interface PeerAddress {
   readonly peer: PeerName;
-  /** Loopback ports or URLs, as the peer's client wants them. */
+  /** Loopback ports or URLs, in the format that the store's client expects. */
   readonly endpoints: readonly string[];
   readonly settings?: Readonly<Record<string, number | string>>;
   readonly client?: ClientKind;
 }
 
 /**
- * `lean`: hand-packed messages, callbacks, as little of the client's own cost as possible, to see
- * what the servers can do. `library`: the package that a Node service would use.
+ * The client implementation. `lean` encodes messages directly and uses callbacks to minimize client
+ * overhead, which shows the servers' limit. `library` is the package that a Node service would use.
  */
 export type ClientKind = 'lean' | 'library';
 
-/** Exactly once per call; an error means "not acknowledged". */
+/** Completion callback, called exactly once per request. An error means "not acknowledged". */
 export type Done = (error: Error | null) => void;
 
-/** Callbacks, not promises: the client's own cost is part of what is measured. */
+/** A store's client. It uses callbacks instead of promises, because client overhead is measured. */
 export interface PeerClient {
-  /** Makes a record that may not exist yet. */
+  /** Writes a record that may not exist yet. */
   insert(record: number, value: string, done: Done): void;
   put(record: number, value: string, done: Done): void;
-  /** The strongest read the peer offers; see `guarantees`. */
+  /** Reads a record with the strongest consistency that the store offers; see `guarantees`. */
   get(record: number, done: Done): void;
   close(): Promise<void>;
 }
@@ -36,17 +36,20 @@ export interface PeerServers {
   readonly name: PeerName;
   readonly address: PeerAddress;
   readonly version: string;
-  /** What an acknowledged put and a get promise, in one sentence each. */
+  /** The store's guarantees for an acknowledged put and for a get, one sentence each. */
   readonly guarantees: { readonly put: string; readonly get: string };
-  /** Its program was compiled before it runs, and is fast at once. */
+  /** True if the server is compiled ahead of time and therefore needs little warm-up. */
   readonly isCompiled?: boolean;
-  /** Root processes, for their CPU and memory. */
+  /** Returns the ids of the top-level server processes, for measuring CPU and memory use. */
   readonly pids: () => readonly number[];
-  /** The same by part, where a peer has parts worth telling apart. */
+  /** Returns the server process ids grouped by component, such as nodes and broker. */
   readonly groups?: () => Readonly<Record<string, readonly number[]>>;
-  /** Who leads, in which term; null while there is no leader. Absent where nobody is elected. */
+  /**
+   * Returns the leaders and their terms, or null if there is no leader. Undefined for stores
+   * without elections.
+   */
   leaders?(): Promise<string | null>;
-  /** Resolves when nothing is left to do for commands that were answered. */
+  /** Resolves when the background work for all acknowledged commands has finished. */
   settled?(): Promise<void>;
   stop(): Promise<void>;
 }

@@ -17,8 +17,8 @@ export interface PlacedRecord {
 }
 
 /**
- * What a rebuild is compared with: rows of resources made the same way and written by the same
- * upsert into a table with the same indexes, and nothing else. Resolves with milliseconds.
+ * The baseline for a rebuild: builds the same resource rows and writes them with the same upsert
+ * into a table with the same indexes, without any other work. Returns the elapsed milliseconds.
  */
 export async function bareLoop(
   database: PgDatabase,

@@ -25,14 +25,15 @@ import { HistoryProjection } from '../../src/projection/history/history.projecti
 import { migrateReadModel } from '../../src/projection/schema/read-model-schema.js';
 
 /**
- * What the tables of one node cost for one command, in processor time: every projection of the
- * application over a log that is made beforehand, at a fixed rate, into a real server. The records
- * are those of the comparisons (10,000 resources with a label of 256 bytes that every change
- * replaces): the dearest case, as every change is one of what the labels' index holds.
+ * Measures the CPU time per command that one node's projections cost. All projections consume a
+ * prepared log at a fixed rate and write to a real PostgreSQL server. The records are 10,000
+ * resources with a 256-byte label that every change replaces. This is the worst case, because every
+ * change updates the label index.
  *
  *     DATABASE_URL=postgres://… node dist/benchmark/projection/change-cost.js [rate] [seconds]
  *
- * The server's part is that of the connections, from /proc (Linux): run it on the server's machine.
+ * The CPU time of the server's backends is read from /proc, so run this on the server's (Linux)
+ * machine.
  */
 const rate = Number(process.argv[2] ?? 3_000);
 const seconds = Number(process.argv[3] ?? 8);
@@ -41,7 +42,7 @@ const partitionCount = 8;
 const stepMs = 5;
 const url = process.env['DATABASE_URL'] ?? '';
 
-/** A log that is there already and becomes visible step by step. */
+/** A log that is generated in advance and revealed to readers in steps. */
 class PreparedLog implements EntrySource {
   readonly partitions: readonly PartitionId[];
   private readonly entries = new Map<PartitionId, AppliedEntry[]>();
@@ -60,7 +61,7 @@ class PreparedLog implements EntrySource {
     }
   }
 
-  /** Lets the next entries be seen. */
+  /** Makes the next `count` entries visible to readers. */
   show(count: number): void {
     const until = Math.min(this.order.length, this.visible + count);
     for (; this.visible < until; this.visible += 1) {
@@ -133,7 +134,7 @@ class PreparedLog implements EntrySource {
   }
 }
 
-/** Processor microseconds of the server's connections of this benchmark so far. */
+/** Returns the CPU microseconds that this benchmark's PostgreSQL backends have used so far. */
 async function serverMicros(client: Client): Promise<number> {
   const { rows } = await client.query<{ pid: number }>(
     `SELECT pid FROM pg_stat_activity WHERE application_name = 'metad change cost'`,
@@ -156,7 +157,7 @@ async function shown(log: PreparedLog, processor: OrderedProcessor, count: numbe
 }
 
 async function main(): Promise<void> {
-  if (url === '') throw new Error('DATABASE_URL names the server to measure on');
+  if (url === 'set DATABASE_URL to the PostgreSQL server to benchmark') throw new Error('DATABASE_URL names the server to measure on');
   const schema = `metad_cost_${process.pid}`;
   const options = { url, schema, connectionsMax: 1, statementTimeoutMs: 60_000 };
   await migrateReadModel(options);

@@ -8,7 +8,7 @@ export interface Listed {
   }[];
 }
 
-/** How many entries the tables of any node still lack. */
+/** Returns the largest projection lag on any node, in log entries. */
 export async function largestLag(servers: MetadServers): Promise<number> {
   const lags = await Promise.all(
     servers.nodes.map(async ({ name }) => {

@@ -2,10 +2,12 @@ import { InboxRequester } from '../peers/inbox-requester.js';
 import { placeOf } from '../peers/metad/client.js';
 import { namespace } from '../peers/metad/records.js';
 
-/** `any`: rows as they are. `linearizable`: with those of all commands before. */
+/**
+ * `any` reads the tables as they are. `linearizable` waits until they include all earlier commands.
+ */
 type Consistency = 'any' | 'linearizable';
 
-/** Asks for the items of one node after another: what an index of the tables finds. */
+/** Sends indexed list queries, each for the items with a different `node` value. */
 export class ListClient {
   private asked = 0;
 
@@ -19,7 +21,10 @@ export class ListClient {
     return this.requester.close();
   }
 
-  /** Until `work` is done, in turns: milliseconds that each took. Throws when one finds nothing. */
+  /**
+   * Alternates between the two consistency levels until `work` settles, and returns the latencies
+   * in milliseconds. Throws if a query returns no items.
+   */
   async askWhile(work: Promise<unknown>): Promise<Readonly<Record<Consistency, number[]>>> {
     const took: Record<Consistency, number[]> = { any: [], linearizable: [] };
     let isOver = false;
@@ -40,7 +45,7 @@ export class ListClient {
     const answer = await this.requester.ask(`metad.v1.query.${namespace}.ListItems`, body);
     const ms = performance.now() - began;
     const { items } = JSON.parse(answer.string()) as { readonly items?: readonly object[] };
-    if (!items?.length) throw new Error(`no list: ${answer.string().slice(0, 200)}`);
+    if (!items?.length) throw new Error(`the list query returned no items: ${answer.string().slice(0, 200)}`);
     return ms;
   }
 }

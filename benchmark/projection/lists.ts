@@ -16,7 +16,7 @@ const fullForm = { records: 100_000, turns: 7 };
 
 type Call = () => Promise<unknown>;
 
-/** Lists by an index through the client library, and the same rows by a bare `pg` select. */
+/** Compares indexed list queries through the client library with a plain `pg` SELECT. */
 export async function lists(options: VersusOptions): Promise<FigureReport> {
   const { records, turns } = options.quick ? quickForm : fullForm;
   let servers: MetadServers | null = null;
@@ -60,7 +60,7 @@ export async function lists(options: VersusOptions): Promise<FigureReport> {
 }
 
 function full(rows: readonly unknown[] = []): void {
-  if (rows.length !== limit) throw new Error(`a list of ${rows.length} rows`);
+  if (rows.length !== limit) throw new Error(`expected ${limit} rows, got ${rows.length}`);
 }
 
 async function inTurns(ask: Readonly<Record<string, Call>>, count: number) {

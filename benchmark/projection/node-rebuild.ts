@@ -15,13 +15,15 @@ interface Job {
 
 const lookMs = 20;
 
-/** Until the tables of resources are built anew from the log; until they are proved and in use. */
+/**
+ * Milliseconds until the resource tables are rebuilt, and until they are verified and activated.
+ */
 interface RebuildTimes {
   readonly builtMs: number;
   readonly provedMs: number;
 }
 
-/** Rebuilds the tables of resources in node n1, which has them in use. */
+/** Rebuilds and activates the `resource` projection on node n1, and returns the timings. */
 export async function rebuildInNode(servers: MetadServers): Promise<RebuildTimes> {
   const startedAt = performance.now();
   const body = { name: 'resource', activate: true };
@@ -37,7 +39,9 @@ export async function rebuildInNode(servers: MetadServers): Promise<RebuildTimes
   }
 }
 
-/** The same rows, written by a bare loop into the same database. Resolves with milliseconds. */
+/**
+ * Writes a rebuild's rows to the node's database in a plain loop. Returns the milliseconds taken.
+ */
 export async function bareLoopBeside(
   { databaseUrl, schema }: MetadServers,
   records: number,
@@ -58,7 +62,9 @@ export async function bareLoopBeside(
   }
 }
 
-/** Records like those that the load makes, partition by partition as a rebuild takes them. */
+/**
+ * Generates records like those of the load generator, in partition order as a rebuild reads them.
+ */
 function* recordsLike(count: number, partitions: number): Iterable<PlacedRecord> {
   const owners = Array.from({ length: tenants }, (_, at) =>
     partitionOfRecord(at, partitions, 'resource'),

@@ -28,21 +28,21 @@ import type { Figure } from '../report/report.js';
 import { migrateReadModel } from '../../src/projection/schema/read-model-schema.js';
 
 /**
- * Rows a second: the ordered processor and a rebuild, against a bare loop that writes the same rows
- * with the same statements into the same server. While the rebuild goes on, the log grows and a
- * client asks for records by key and for their number, and must never be refused or see less.
+ * Compares the rows per second of the ordered processor and of a rebuild with a plain loop that
+ * writes the same rows with the same statements to the same server. During the rebuild the log
+ * keeps growing, and a client reads and counts records. No query may fail or miss a record.
  */
 const partitionCount = 8;
 const batchRows = 2_000;
 const incarnation = 'bench';
-/** Entries that each partition's log grows by while tables are rebuilt, and how often. */
+/** Number of entries appended to each partition every `growthMs` during the rebuild. */
 const grownAtOnce = 5;
 const growthMs = 50;
 
 const partitions: readonly PartitionId[] = Array.from({ length: partitionCount }, (_, at) =>
   partitionId(at + 1),
 );
-/** The `number`-th record of a partition, as an assignment made it. */
+/** Returns the record that the assignment at `index` of a partition creates. */
 function recordAt(partition: PartitionId, index: number): StoredRecord {
   const [tenantId, resourceId] = [`tenant-${index % 97}`, `r-${partition}-${index}`];
   const labels = { app: `a${index % 50}`, zone: `z${index % 3}` };
@@ -82,13 +82,13 @@ function entryAt(partition: PartitionId, index: number): AppliedEntry {
   };
 }
 
-/** A log of assignments, made as it is read: nothing is kept. */
+/** A log of resource assignments whose entries are generated on demand and not stored. */
 class AssignmentLog implements EntrySource, RebuildSource {
   private listener: (partition: PartitionId) => void = () => undefined;
 
   constructor(private perPartition: number) {}
 
-  /** Lets every partition's log grow. */
+  /** Appends `count` entries to every partition. */
   grow(count: number): void {
     this.perPartition += count;
     for (const partition of partitions) this.listener(partition);
@@ -132,7 +132,7 @@ function* recordsUpTo(partition: PartitionId, index: LogIndex): Iterable<StoredR
   for (let at = 1; at <= index; at += 1) yield recordAt(partition, at);
 }
 
-/** All records, partition by partition. */
+/** Yields all records in partition order. */
 function* placedRecords(perPartition: number): Iterable<PlacedRecord> {
   for (const partition of partitions) {
     for (const record of recordsUpTo(partition, logIndex(perPartition)))
@@ -140,7 +140,7 @@ function* placedRecords(perPartition: number): Iterable<PlacedRecord> {
   }
 }
 
-/** Asks for records without a pause until told to stop; throws what a query throws. */
+/** Queries records continuously until stopped. `stop` rethrows the error of a failed query. */
 class Asker {
   asked = 0;
   private isOver = false;
@@ -151,7 +151,7 @@ class Asker {
     private readonly recordsMin: number,
   ) {
     this.asking = this.ask();
-    this.asking.catch(() => undefined); // It is awaited by `stop`.
+    this.asking.catch(() => undefined); // `stop` reports the error.
   }
 
   async stop(): Promise<number> {
@@ -167,7 +167,7 @@ class Asker {
       const key = `namespace = 'prod' AND resource_id = 'r-1-${index}'`;
       const text = `SELECT node FROM resource WHERE ${key}`;
       const found = await this.queries.run({ text });
-      if (found.count !== 1) throw new Error(`record r-1-${index} was not there`);
+      if (found.count !== 1) throw new Error(`record r-1-${index} is missing`);
       if (this.asked % 5_000 === 0) await this.count();
       await new Promise((resolve) => setTimeout(resolve, 1));
     }
@@ -176,7 +176,7 @@ class Asker {
   private async count(): Promise<void> {
     const text = 'SELECT count(*)::integer AS n FROM resource';
     const [row] = (await this.queries.run<{ n: number }>({ text })).rows;
-    if (Number(row?.n) < this.recordsMin) throw new Error(`only ${String(row?.n)} rows`);
+    if (Number(row?.n) < this.recordsMin) throw new Error(`expected at least ${this.recordsMin} rows, found ${String(row?.n)}`);
   }
 }
 
@@ -235,7 +235,7 @@ async function rebuild(
 
 const mebibytes = (bytes: number): number => Math.round(bytes / 1_048_576);
 
-/** Figures of `records` rows on the server at `url`. Throws when a query failed meanwhile. */
+/** Runs the benchmark with `records` rows on the server at `url`. Throws if a query fails. */
 export async function projectionRate(url: string, records: number): Promise<Figure[]> {
   const schema = `metad_bench_${process.pid}`;
   const options = { url, schema, connectionsMax: 4, statementTimeoutMs: 60_000 };

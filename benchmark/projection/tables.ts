@@ -10,10 +10,10 @@ const arrival = { kind: 'closed', outstanding: 256 } as const;
 const shape = { operation: 'put', arrival, records: 10_000, valueBytes: 256 } as const;
 const turns = { rounds: 8, seconds: 4, warmupSeconds: 1, repeatsMax: 0 };
 const quickTurns = { ...turns, rounds: 3, seconds: 3 };
-/** By then the compiler has done its work, of which tables need more. */
+/** Number of warm-up commands for JIT compilation, which takes longer with projections enabled. */
 const settleCommands = { quick: 40_000, full: 100_000 };
 
-/** What it costs commands that tables are written: none, one set for the cluster, one a node. */
+/** Compares command throughput with no tables, with shared tables and with per-node tables. */
 export async function tables(options: VersusOptions): Promise<FigureReport> {
   const sides: Side[] = [];
   const start = async (label: string, place: number, written?: 'own' | 'shared') => {

@@ -13,7 +13,7 @@ import type { VersusOptions } from '../measures/versus.js';
 
 const namespace = 'bench';
 const everyMs = 20;
-/** Tables that are further behind than this are late. */
+/** The tables count as late when their lag exceeds this many milliseconds. */
 const lateMs = 250;
 const roundMsMax = 20_000;
 const settleMs = 3_000;
@@ -22,8 +22,9 @@ const lists = 200;
 const killsWanted = 20;
 
 /**
- * Tables that three nodes write together, as seen from the nodes that do not write them: a list
- * right after its command, and how long the tables are late when their writer gets a SIGKILL.
+ * Benchmarks tables shared by three nodes. Measures the latency of a list query right after a
+ * command, on the writing node and on the others, and how long the tables lag after the writing
+ * node is killed with SIGKILL.
  */
 export async function takeOver(options: VersusOptions): Promise<FigureReport> {
   const { rounds = killsWanted } = options;
@@ -115,13 +116,13 @@ async function listsAfterCommands(servers: MetadServers, client: MetadClient) {
   return waits;
 }
 
-/** Of one partition, from the SIGKILL on. */
+/** Recovery times of one partition, measured from the SIGKILL. */
 interface Round {
-  /** Until a command was acknowledged that was sent after it. */
+  /** Time until the first acknowledgement of a command sent after the kill. */
   readonly ledMs: number;
-  /** Until the tables held that command. */
+  /** Time until the tables contained the first command acknowledged after the kill. */
   readonly writtenMs: number;
-  /** How long, until then, they lacked something that was acknowledged `lateMs` before. */
+  /** Total time during recovery in which the tables lagged by more than `lateMs`. */
   readonly lateForMs: number;
 }
 
@@ -134,7 +135,7 @@ async function killWriter(
   const leaders = [...(await leadersOf(servers, 'n1'))].filter(([partition]) => partition > 0);
   const led = (name: string) => leaders.filter(([, leader]) => leader === name).length;
   const victim = [...servers.nodes].sort((a, b) => led(b.name) - led(a.name))[0];
-  if (!victim) throw new Error('there is no node');
+  if (!victim) throw new Error('the cluster has no nodes');
   const wanted = leaders.filter(([, leader]) => leader === victim.name).map(([one]) => one);
   const writers = wanted.map((partition) => new Writer(client, partition, partitions));
   await sleep(1_000);
@@ -161,7 +162,7 @@ interface Acknowledged {
   readonly at: number;
 }
 
-/** A command every 20 ms to one partition, and how far the tables are behind it. */
+/** Sends a command to one partition every 20 ms and tracks how far the tables lag behind. */
 class Writer {
   killedAt = Infinity;
   private unseen: Acknowledged[] = [];
@@ -187,7 +188,7 @@ class Writer {
     }, everyMs);
   }
 
-  /** The tables have gone on with the new leader's commands for a second. */
+  /** True one second after the new leader's first command reached the tables. */
   get isOver(): boolean {
     return performance.now() > this.writtenAt + 1_000;
   }
@@ -209,7 +210,7 @@ class Writer {
 
   round(): Round {
     const { first, writtenAt, killedAt, lateForMs } = this;
-    if (!first) throw new Error(`nobody led partition ${this.partition} any more`);
+    if (!first) throw new Error(`partition ${this.partition} acknowledged no command after the kill`);
     return { ledMs: first.at - killedAt, writtenMs: writtenAt - killedAt, lateForMs };
   }
 

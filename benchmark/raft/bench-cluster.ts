@@ -7,7 +7,7 @@ import type { NodeReport, Order, Plan, Recovered } from './plan.js';
 const answer = (node: ChildProcess): Promise<unknown> =>
   new Promise((resolve) => node.once('message', resolve));
 
-/** The three node processes of a run. */
+/** Controls the three node processes of the consensus benchmark. */
 export class BenchCluster {
   private constructor(
     private readonly plan: Plan,
@@ -25,7 +25,8 @@ export class BenchCluster {
     const { plan, profile } = this;
     const profiling = profile ? ['--cpu-prof', `--cpu-prof-dir=${profile}`] : [];
     const flags = ['--max-semi-space-size=32', '--min-semi-space-size=16', '--expose-gc'];
-    const execArgv = [...flags, ...profiling]; // Young objects as in the service; `gc` to weigh.
+    // Use the service's young generation size, and expose `gc` for measuring memory.
+    const execArgv = [...flags, ...profiling];
     const node = fork(join(import.meta.dirname, 'node-process.js'), [], {
       env: { ...process.env, BENCH_PLAN: JSON.stringify(plan), BENCH_NODE: String(at) },
       serialization: 'advanced',
@@ -44,7 +45,7 @@ export class BenchCluster {
     }
   }
 
-  /** Kills a node and resolves with how long each of its partitions took no writes, in ms. */
+  /** Kills a node and returns how long each partition it led was unavailable for writes, in ms. */
   async killAndWatch(at: number): Promise<number[]> {
     const lost = this.plan.partitions / 3;
     const victim = this.nodes[at] as ChildProcess;

@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { BenchCluster } from './bench-cluster.js';
 import type { Plan } from './plan.js';
 
-// Leaders killed with SIGKILL under load: how long their partitions take no writes.
+// Kills leaders with SIGKILL under load and measures how long their partitions accept no writes.
 // node dist/benchmark/raft/failover.js [--kills 20] [--partitions 9] [--outstanding 64]
 
 const { values } = parseArgs({

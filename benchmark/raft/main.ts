@@ -7,7 +7,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { BenchCluster } from './bench-cluster.js';
 import type { NodeReport, Plan } from './plan.js';
 
-// Consensus by itself: three processes, a real broker, a map as state machine, load from inside.
+// Benchmarks Raft alone, with three processes, a real broker and a map as the state machine.
+// The nodes generate the load themselves.
 // node dist/benchmark/raft/main.js [--partitions 8] [--outstanding 256] [--log file|none]
 //   [--seconds 5] [--repeat 3] [--idle] [--broker nats://…] [--profile DIR]
 

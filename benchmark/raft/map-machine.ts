@@ -2,10 +2,10 @@ import { logIndex } from '@metad/foundation';
 import type { LogIndex } from '@metad/foundation';
 import type { Entry, SnapshotStore, StateImage, StateMachine } from '@metad/raft';
 
-/** Keys of all partitions of a node: as much state with a thousand partitions as with eight. */
+/** Total number of keys per node, so that the state size does not depend on the partition count. */
 const KEYS = 65_536;
 
-/** The least a state machine can do: remember the bytes under a key. */
+/** A minimal state machine that stores each entry's bytes in a map. */
 export class MapMachine implements StateMachine {
   private readonly keys: number;
   private readonly byKey = new Map<number, Uint8Array>();

@@ -21,7 +21,7 @@ import { connect } from '@nats-io/transport-node';
 import { MapMachine, noSnapshots } from './map-machine.js';
 import type { NodeReport, Order, Plan } from './plan.js';
 
-// One of the three processes: a node with its log, and the load that it puts on itself.
+// One process of the consensus benchmark: a Raft node with its log and its own load generator.
 
 const plan = JSON.parse(process.env['BENCH_PLAN'] ?? '{}') as Plan;
 const at = Number(process.env['BENCH_NODE']);
@@ -70,7 +70,7 @@ async function startNode(): Promise<{ node: RaftNode; transport: NatsTransport }
   return { node, transport };
 }
 
-/** Keeps so many proposals on their way, over the partitions that this node leads. */
+/** Keeps a fixed number of proposals in flight across the partitions that this node leads. */
 class Load {
   commits = 0;
   latencies: number[] = [];
@@ -129,9 +129,9 @@ function takeOver(node: RaftNode): void {
   });
 }
 
-/** Heap and buffers that something refers to. */
+/** Runs garbage collection and returns the bytes still used by the heap and buffers. */
 function heldBytes(): number {
-  if (globalThis.gc === undefined) throw new Error('the bench exposes the collector');
+  if (globalThis.gc === undefined) throw new Error('run node with --expose-gc to measure memory');
   globalThis.gc();
   const { heapUsed, arrayBuffers } = process.memoryUsage();
   return heapUsed + arrayBuffers;

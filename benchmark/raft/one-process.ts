@@ -21,11 +21,11 @@ import {
 import { MemoryHub, MemoryNodeLog } from '@metad/raft/testing';
 import { MapMachine, noSnapshots } from './map-machine.js';
 
-// Three nodes in one process, frames handed over in memory: processor time of a commit without the
-// network and, on a memory disk, without waiting. Steadier than any rate on a machine in use: even
-// its ticks come by processor time.
+// Measures the CPU time per commit with three nodes in one process. Frames are passed in memory,
+// and a RAM disk removes I/O waits. Even the timers run on CPU time, so the result is stable on a
+// busy machine.
 // node dist/benchmark/raft/one-process.js [--partitions 8] [--outstanding 256] [--commits 200000]
-//   [--log file|none] [--directory /dev/shm]
+// [--log file|none] [--directory /dev/shm]
 
 const { values } = parseArgs({
   options: {
@@ -45,7 +45,7 @@ const cpuMs = (): number => {
   return (user + system) / 1000;
 };
 
-/** Timers by the processor time of this process: others on the machine change nothing. */
+/** Timers run on this process's CPU time, so other processes on the machine do not affect them. */
 let nowMs = cpuMs();
 const timers = new Set<{ readonly at: number; readonly callback: () => void }>();
 const clock: Clock = {
@@ -106,7 +106,7 @@ async function startNode(hub: MemoryHub, root: string, self: NodeName): Promise<
   return node;
 }
 
-/** So many commits, that many of them on their way at any time. */
+/** Commits `commits` entries, with `--outstanding` proposals in flight at a time. */
 function load(leaders: ReadonlyMap<PartitionId, RaftNode>, commits: number): Promise<void> {
   const led = [...leaders];
   let started = 0;

@@ -1,37 +1,39 @@
 /** One configuration of the consensus benchmark. */
 export interface Plan {
   readonly partitions: number;
-  /** Proposals without an outcome, over all nodes. */
+  /** Number of proposals in flight, across all nodes. */
   readonly outstanding: number;
   readonly seconds: number;
-  /** `none`: the log write is replaced by nothing, which shows what durability costs. */
+  /** `none` keeps the log in memory, which shows the cost of durability. */
   readonly log: 'file' | 'none';
   readonly payloadBytes: number;
   readonly brokerUrl: string;
   readonly directory: string;
 }
 
-/** What a node process is told. */
+/** A command from the benchmark driver to a node process. */
 export type Order =
   | { readonly do: 'lead' }
   | { readonly do: 'load'; readonly outstanding: number }
   | { readonly do: 'report' }
-  /** Collect garbage, and say how many bytes are left. */
+  /** Runs garbage collection and reports the bytes still in use. */
   | { readonly do: 'weigh' }
-  /** Write to every partition as soon as this node leads it, and say when that succeeded. */
+  /**
+   * Writes to each partition as soon as this node leads it, and reports when the write succeeds.
+   */
   | { readonly do: 'takeOver' }
   | { readonly do: 'quit' };
 
-/** A partition took a write again, at this wall clock time in milliseconds. */
+/** Reports that partition `recovered` accepted a write again at wall-clock time `at` (ms). */
 export interface Recovered {
   readonly recovered: number;
   readonly at: number;
 }
 
-/** What it answers. */
+/** A node process's statistics, sent in reply to `report`. */
 export interface NodeReport {
   readonly commits: number;
-  /** Microseconds, a sample. */
+  /** A sample of commit latencies in microseconds. */
   readonly latencies: readonly number[];
   readonly leaders: number;
   readonly quiet: number;

@@ -12,7 +12,10 @@ const recordsWanted = 1_000_000;
 const recordsWantedQuick = 100_000;
 const arrival = { kind: 'closed', outstanding: 256 } as const;
 const turnSeconds = 5;
-/** Then it goes on alone: to the end it would take as long as the load lasts. */
+/**
+ * Maximum number of load rounds during the backup. The backup then finishes without load, because
+ * under load it might never finish.
+ */
 const turnsDuring = 12;
 const startMsMax = 600_000;
 const run = promisify(execFile);
@@ -20,8 +23,8 @@ const programOf = (name: string): string =>
   fileURLToPath(new URL(`../../../src/${name}`, import.meta.url));
 
 /**
- * What a backup of a million records costs the commands that go on meanwhile, and how long it takes
- * from that backup to a node that serves it.
+ * Measures command throughput during a backup of a million records, and the time to restore that
+ * backup to a ready node.
  */
 export async function backup(options: VersusOptions): Promise<FigureReport> {
   const records = options.quick ? recordsWantedQuick : recordsWanted;
@@ -31,7 +34,7 @@ export async function backup(options: VersusOptions): Promise<FigureReport> {
     return metad;
   });
   const servers = metad as MetadServers | null;
-  if (servers === null) throw new Error('three nodes were started');
+  if (servers === null) throw new Error('the metad cluster did not start');
   const plan = { arrival, records, valueBytes: 256, warmupSeconds: 0 } as const;
   const rate = async (): Promise<number> =>
     (await side.run({ ...plan, operation: 'put', seconds: turnSeconds })).perSecond;
@@ -68,7 +71,9 @@ export async function backup(options: VersusOptions): Promise<FigureReport> {
   }
 }
 
-/** From `metad restore` to the node's word that it is ready, while nobody else runs. */
+/**
+ * Returns the milliseconds from `metad restore` until the node is ready, with all others stopped.
+ */
 async function restored(servers: MetadServers, place: string): Promise<number> {
   await Promise.all(servers.nodes.map((node) => node.stop()));
   const node = servers.another('r1');

@@ -12,8 +12,9 @@ const steadyMs = 5_000;
 const changeMsMax = 120_000;
 
 /**
- * Three nodes become five, then three others, while clients that repeat their commands go on, and a
- * leader gets a SIGKILL in each state: how long the longest command took.
+ * Measures the longest command latency, including client retries, while the cluster grows from
+ * three nodes to five and shrinks to a different three. A node is killed with SIGKILL after each
+ * change.
  */
 export async function members(options: VersusOptions): Promise<FigureReport> {
   const directory = ensureFolder(options, 'metad');
@@ -51,7 +52,7 @@ export async function members(options: VersusOptions): Promise<FigureReport> {
   }
 }
 
-/** Clients that move resources, one command after the other. */
+/** Concurrent clients that each send `AssignResource` commands sequentially. */
 class Load {
   private longest = 0;
   private sent = 0;
@@ -62,7 +63,7 @@ class Load {
     this.all = Promise.all(Array.from({ length: clients }, (_, at) => this.go(at)));
   }
 
-  /** The longest command that ended meanwhile. */
+  /** Runs `work` and returns the longest latency of the commands that completed during it. */
   async during(work: () => Promise<unknown>): Promise<number> {
     this.longest = 0;
     const startedAt = performance.now();
@@ -102,7 +103,9 @@ async function change(servers: MetadServers, verb: string, node: string): Promis
   });
 }
 
-/** Each of so many nodes votes everywhere. */
+/**
+ * Returns true if the cluster has `count` members and all vote in the same number of partitions.
+ */
 async function haveVoters(servers: MetadServers, count: number): Promise<true | null> {
   const reply = (await servers.admin('_any', 'member', 'list')) as { items?: readonly Member[] };
   const { items = [] } = reply;

@@ -6,17 +6,17 @@ import { eventually } from '../../../test/cluster/process/child.js';
 import { Side } from '../../load/side.js';
 import type { VersusOptions } from '../versus.js';
 
-/** Commands after the last snapshot, over all partitions. */
+/** Number of log entries to write after the last snapshot, across all partitions. */
 const entriesWanted = 1_000_000;
 const entriesWantedQuick = 100_000;
-/** Records that they change: the state is small, so that replaying is what takes the time. */
+/** Number of distinct records. The state is kept small so that log replay dominates the time. */
 const records = 20_000;
 const startMsMax = 600_000;
 
 /**
- * How long nodes take from their start to serving when a million commands lie behind the last
- * snapshot: one node of three that was killed, and all three at once. Snapshots are switched off
- * while the commands are written, which takes minutes.
+ * Measures the time from start to serving when nodes must replay a million commands: first for one
+ * killed node out of three, then for all three at once. Snapshots are disabled while the commands
+ * are written, which takes minutes.
  */
 export async function recovery(options: VersusOptions): Promise<FigureReport> {
   const wanted = options.quick ? entriesWantedQuick : entriesWanted;
@@ -28,7 +28,7 @@ export async function recovery(options: VersusOptions): Promise<FigureReport> {
   });
   try {
     const metad = servers as MetadServers | null;
-    if (!metad) throw new Error('three nodes were started');
+    if (!metad) throw new Error('the metad cluster did not start');
     const entries = await write(side, metad, wanted);
     const rows = [
       ...(await restarted(metad, metad.nodes.slice(2), 'one node')),
@@ -41,7 +41,7 @@ export async function recovery(options: VersusOptions): Promise<FigureReport> {
   }
 }
 
-/** Changes records until the log holds as many entries as wanted; returns how many it holds. */
+/** Updates records until the log has at least `wanted` entries. Returns the number of entries. */
 async function write(side: Side, metad: MetadServers, wanted: number): Promise<number> {
   const arrival = { kind: 'closed', outstanding: 1_000 } as const;
   const plan = { arrival, records, valueBytes: 256, warmupSeconds: 0 } as const;
@@ -53,7 +53,9 @@ async function write(side: Side, metad: MetadServers, wanted: number): Promise<n
   }
 }
 
-/** Kills and starts; milliseconds until all say that they are ready, and have applied the log. */
+/**
+ * Kills and restarts nodes. Returns the time until they are ready and until they applied the log.
+ */
 async function restarted(
   metad: MetadServers,
   nodes: MetadServers['nodes'],
@@ -81,7 +83,7 @@ interface Described {
 
 type Applied = ReadonlyMap<number, number>;
 
-/** The applied index of every partition, as one node has it. */
+/** Returns the applied index of every partition on one node. */
 async function appliedBy(metad: MetadServers, node: string): Promise<Applied> {
   const { items } = (await metad.admin(node, 'partition', 'describe')) as Described;
   return new Map(items.map(({ partition, appliedIndex }) => [partition, appliedIndex]));

@@ -7,8 +7,8 @@ const RANGE = '/etcdserverpb.KV/Range';
 const STATUS = '/etcdserverpb.Maintenance/Status';
 
 /**
- * etcd over gRPC, calls pipelined on one session per server and spread over the three in turn, as
- * etcd's own 3.4 clients do. A server that is away is passed over.
+ * Connects to etcd over gRPC. Calls are pipelined on one session per server and distributed
+ * round-robin, as etcd's 3.4 clients do. Unreachable servers are skipped.
  */
 export async function connectEtcd(address: PeerAddress): Promise<PeerClient> {
   const sessions = address.endpoints.map((url) => new GrpcSession(url));
@@ -39,7 +39,7 @@ export async function connectEtcd(address: PeerAddress): Promise<PeerClient> {
   };
 }
 
-/** The term in which the session's server leads; 0 when it does not. */
+/** Returns the current term if the session's server is the leader, otherwise 0. */
 export function termLedBy(session: GrpcSession): Promise<number> {
   return new Promise((resolve, reject) => {
     session.call(STATUS, grpcFrame(), (error, body) => {

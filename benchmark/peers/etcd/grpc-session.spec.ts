@@ -7,7 +7,7 @@ import { GrpcSession } from './grpc-session.js';
 let server: Http2Server | null = null;
 let session: GrpcSession | null = null;
 
-/** A server of Node's own that answers with what it was sent, and refuses `/refused`. */
+/** Connects to a `node:http2` echo server, which returns no data for the path `/refused`. */
 async function connected(seen: IncomingHttpHeaders[] = []): Promise<GrpcSession> {
   const echo = createServer().on('stream', (stream, headers) => {
     seen.push(headers);
@@ -35,7 +35,7 @@ afterEach(() => {
   server?.close();
 });
 
-describe('hand-packed calls', () => {
+describe('GrpcSession calls', () => {
   it('are understood by an HTTP/2 server', async () => {
     const seen: IncomingHttpHeaders[] = [];
     await connected(seen);
@@ -49,14 +49,14 @@ describe('hand-packed calls', () => {
     });
   });
 
-  it('wait for the window of the server, and get their own answers', async () => {
+  it("respect the server's flow-control window and receive the matching replies", async () => {
     await connected();
     const messages = Array.from({ length: 200 }, (_, at) => Buffer.alloc(2_000, at));
     const answers = await Promise.all(messages.map((message) => ask('/a', message)));
     expect(answers.every((answer, at) => answer.equals(messages[at] as Buffer))).toBe(true);
   });
 
-  it('fail when there is no data, or no server any more', async () => {
+  it('fail if the reply has no data or the connection is lost', async () => {
     await connected();
     await expect(ask('/refused', Buffer.from('a'))).rejects.toThrow('without data');
     session?.close();

@@ -11,7 +11,7 @@ const END_STREAM = 1;
 const ACK = 1;
 const END_HEADERS = 4;
 const headBytes = 9;
-/** What a server may send before it hears that we have read something. */
+/** HTTP/2 flow-control window: bytes that the server may send before it needs a window update. */
 const receiveWindow = 2 ** 30;
 const firstSendWindow = 65_535;
 
@@ -25,9 +25,10 @@ interface Call {
 }
 
 /**
- * Unary gRPC calls over hand-packed HTTP/2 frames on one socket, which is dialled again when it
- * breaks. `node:http2` takes five times the processor time for a call, nearly what servers take.
- * An answer without data is an error: the headers that would say which one are not unpacked.
+ * Makes unary gRPC calls by writing HTTP/2 frames directly to one socket, and reconnects if the
+ * socket breaks. `node:http2` needs five times the CPU time per call, almost as much as the
+ * servers. A reply without data is reported as a generic error, because response headers are not
+ * decoded.
  */
 export class GrpcSession {
   private readonly calls = new Map<number, Call>();
@@ -77,7 +78,7 @@ export class GrpcSession {
     return socket;
   }
 
-  /** What is sent within one turn of the loop leaves in one system call. */
+  /** Sends queued calls. All writes of one event loop iteration go out in one system call. */
   private sendWaiting(): void {
     if (this.socket.writableCorked === 0) {
       this.socket.cork();
@@ -94,7 +95,7 @@ export class GrpcSession {
     }
   }
 
-  /** Names by their place in HPACK's fixed table, texts as they are. */
+  /** Encodes the request headers with HPACK, using static table indexes and literal values. */
   private headersOf(path: string): Buffer {
     const known = this.blocks.get(path);
     if (known) return known;

@@ -7,8 +7,8 @@ const RANGE = '/etcdserverpb.KV/Range';
 const asIs = (bytes: Buffer): Buffer => bytes;
 
 /**
- * As a Node service uses etcd: `@grpc/grpc-js`, which the etcd packages for Node are built on, one
- * channel to each server, calls spread over the three in turn.
+ * Connects to etcd as a Node service would, through `@grpc/grpc-js`, on which the etcd packages for
+ * Node are built. Uses one channel per server and distributes calls round-robin.
  */
 export async function connectEtcdLibrary(address: PeerAddress): Promise<PeerClient> {
   const clients = address.endpoints.map(

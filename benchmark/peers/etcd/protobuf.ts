@@ -1,4 +1,4 @@
-/** The little of protobuf's wire format that etcd's requests and replies need. */
+/** The subset of the protobuf wire format that etcd's requests and replies need. */
 
 export function bytesField(field: number, value: Buffer | string): Buffer {
   const content = typeof value === 'string' ? Buffer.from(value) : value;
@@ -8,7 +8,7 @@ export function bytesField(field: number, value: Buffer | string): Buffer {
   return Buffer.concat([Buffer.from(head), content]);
 }
 
-/** A gRPC message: one flag byte (not compressed), four bytes of length, the content. */
+/** Builds a gRPC message: a flag byte (uncompressed), a four-byte length and the content. */
 export function grpcFrame(...fields: readonly Buffer[]): Buffer {
   const length = fields.reduce((sum, field) => sum + field.length, 0);
   const head = Buffer.alloc(5);
@@ -16,7 +16,7 @@ export function grpcFrame(...fields: readonly Buffer[]): Buffer {
   return Buffer.concat([head, ...fields], length + 5);
 }
 
-/** Values of the varint fields and contents of the byte fields of one message, by field number. */
+/** Parses the varint and length-delimited fields of a protobuf message, keyed by field number. */
 export function parseFields(message: Buffer): Map<number, bigint | Buffer> {
   const fields = new Map<number, bigint | Buffer>();
   let at = 0;
@@ -39,7 +39,7 @@ export function parseFields(message: Buffer): Map<number, bigint | Buffer> {
       fields.set(tag >> 3, message.subarray(at, at + length));
       at += length;
     } else {
-      break; // Fixed-width fields do not occur in what we read.
+      break; // The etcd replies parsed here have no fixed-width fields.
     }
   }
   return fields;

@@ -9,7 +9,7 @@ const clientPorts = [20500, 20501, 20502];
 const peerPorts = [20503, 20504, 20505];
 const nameOf = (at: number): string => `e${at + 1}`;
 
-/** Three etcd nodes with their defaults, but for a quota that a benchmark does not reach. */
+/** Starts three etcd nodes with default settings, except for a larger storage quota. */
 export async function startEtcd(options: PeerOptions): Promise<EtcdServers> {
   const servers = clientPorts.map((_, at) => launch(at, options.directory));
   await Promise.all(servers.map((server, at) => listening(clientPorts[at] as number, server)));
@@ -44,7 +44,7 @@ export async function startEtcd(options: PeerOptions): Promise<EtcdServers> {
 }
 
 export interface EtcdServers extends PeerServers {
-  /** 1 … 3. */
+  /** Returns the number of the leading node, from 1 to 3. */
   leader(): Promise<number>;
   kill(at: number): Promise<void>;
   revive(at: number): Promise<void>;

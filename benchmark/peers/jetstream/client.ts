@@ -5,8 +5,9 @@ export const bucket = 'bench';
 const requestMsMax = 5_000;
 
 /**
- * JetStream's key-value bucket over its plain protocol: a put is a publish to the key's subject,
- * acknowledged by the stream's leader; a get asks the leader for the subject's last message.
+ * Connects to a JetStream key-value bucket using the raw protocol. A put publishes to the key's
+ * subject and is acknowledged by the stream leader. A get asks the leader for the subject's last
+ * message.
  */
 export async function connectJetstream(address: PeerAddress): Promise<PeerClient> {
   const requester = await InboxRequester.connect(address.endpoints);

@@ -8,7 +8,9 @@ import { installedVersion } from '../packages.js';
 const clientPorts = [20520, 20521, 20522];
 const routePorts = [20523, 20524, 20525];
 
-/** Three clustered nats-servers with a key-value bucket of three replicas, default sync. */
+/**
+ * Starts three clustered nats-servers (default sync) and a key-value bucket with three replicas.
+ */
 export async function startJetstream(options: PeerOptions): Promise<PeerServers> {
   const servers = await Promise.all(
     clientPorts.map((clientPort, at) =>
@@ -68,7 +70,7 @@ interface StreamInfo {
   };
 }
 
-/** The server that leads the stream's own Raft group, when both others follow it. */
+/** Returns the leader of the stream's Raft group, or null unless both followers are up to date. */
 async function findLeader(requester: InboxRequester): Promise<string | null> {
   const reply = await requester.ask(`$JS.API.STREAM.INFO.KV_${bucket}`, '');
   const { leader, replicas = [] } = (JSON.parse(reply.string()) as StreamInfo).cluster ?? {};

@@ -12,18 +12,18 @@ import type { Done, PeerAddress, PeerClient } from '../peer.js';
 import { benchRecords, namespace, type BenchKind, type BenchRecord } from './records.js';
 
 const requestMsMax = 10_000;
-/** Records share a partition by tenant; this many tenants spread over all partitions. */
+/** Number of tenants. A tenant's records share a partition, so many are needed to use them all. */
 export const tenants = 1_024;
 
 export const tenantOf = (record: number): string => `t${record % tenants}`;
 
-/** Lists by an index find what is on one of so many nodes. */
+/** Number of distinct values of the records' `node` field, by which list queries filter. */
 const placesCount = 1_000;
 export const placeOf = (record: number): string => `node-${record % placesCount}`;
 
 /**
- * The public contract over NATS, as the client library speaks it: the partition is computed here,
- * and the leader is asked directly. A get is linearizable.
+ * Connects to metad using the public NATS protocol. Like the client library, it computes the
+ * partition locally and sends each request directly to the leader. Reads are linearizable.
  */
 export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
   await loadHasher();
@@ -53,7 +53,10 @@ export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
   };
 }
 
-/** One leader's subject: what is asked in one turn leaves in one message, as in the library. */
+/**
+ * Sends requests to one partition leader. Like the client library, it batches the requests of one
+ * event loop iteration into one message.
+ */
 class Leader {
   private bodies: string[] = [];
   private asked: Done[] = [];
@@ -72,7 +75,7 @@ class Leader {
 
   private send(): void {
     const { bodies, asked } = this;
-    if (bodies.length === 0) return; // They were as many as a list may have.
+    if (bodies.length === 0) return; // A full batch was already sent.
     this.bodies = [];
     this.asked = [];
     const text = bodies.length === 1 ? (bodies[0] as string) : `[${bodies.join(',')}]`;
@@ -83,7 +86,9 @@ class Leader {
   }
 }
 
-/** By place in the list. Parsing answers without an error would only burden the client. */
+/**
+ * Returns the errors in a batch reply by position. Skips parsing if there are none, to save CPU.
+ */
 function errorsIn(message: Msg, length: number): (Error | null)[] {
   if (message.headers) return Array.from({ length }, () => new Error(message.string()));
   const text = length === 1 ? '' : message.string();
@@ -92,7 +97,7 @@ function errorsIn(message: Msg, length: number): (Error | null)[] {
   return answers.map(({ error }) => (error ? new Error(JSON.stringify(error)) : null));
 }
 
-/** By tenant number, so that nothing is hashed while measuring. */
+/** Precomputes each tenant's leader, so that no hashing happens during the measurement. */
 function leadersOf(
   requester: InboxRequester,
   partitionOf: (tenant: string) => number,
@@ -106,7 +111,7 @@ function leadersOf(
   return { command: leaders(subjects.leaderCommand), query: leaders(subjects.leaderQuery) };
 }
 
-/** Needs `loadHasher()` before, which connecting does. */
+/** Returns the partition of a record. Requires `loadHasher()`, which `connectMetad` calls. */
 export function partitionOfRecord(
   record: number,
   partitions: number,
@@ -115,7 +120,7 @@ export function partitionOfRecord(
   return owners(partitions, kind, namespace)(tenantOf(record));
 }
 
-/** Which partition has a tenant's records. */
+/** Returns a function that maps a tenant to the partition that stores its records. */
 function owners(
   partitions: number,
   kind: BenchKind,
@@ -126,7 +131,7 @@ function owners(
   return (tenant) => map.ownerOf(getPrefixPartitionKey(place(tenant, namespace)));
 }
 
-/** UUIDs of version 7: 48 bits of time, a counter, 62 random bits drawn once. */
+/** Returns a generator of version 7 UUIDs: 48 bits of time, a counter and a fixed random suffix. */
 function commandIds(): () => string {
   const random = randomBytes(8).toString('hex');
   const tail = `8${random.slice(1, 4)}-${random.slice(4, 16)}`;

@@ -4,7 +4,7 @@ import type { Done, PeerAddress, PeerClient } from '../peer.js';
 import { placeOf, tenantOf } from './client.js';
 import { benchRecords, declarations, namespace } from './records.js';
 
-/** As a service uses metad: `@metad/client` with its types, retries, positions and promises. */
+/** Connects to metad as a service would, through `@metad/client` with its retries and promises. */
 export async function connectMetadLibrary(address: PeerAddress): Promise<PeerClient> {
   const kinds = [readKind(declarations.item, [])];
   const client = await MetadClient.connect({

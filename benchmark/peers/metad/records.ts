@@ -1,22 +1,22 @@
 /**
- * What a put writes: a value of some 256 bytes under a key of two parts, indexed by its node. As in
- * other stores the value is in no index, unless `labels` hold it.
+ * Describes a benchmark record: a value of about 256 bytes under a two-part key, indexed by `node`.
+ * As in the other stores, the value is not indexed, unless the kind stores it in `labels`.
  */
 export interface BenchRecord {
   readonly put: string;
   readonly get: string;
-  /** What is hashed to find a record's partition. */
+  /** Returns the string that is hashed to find the record's partition. */
   readonly place: (tenant: string, namespace: string) => string;
-  /** The data of a put, which is no `noop` as long as the value changes. */
+  /** Returns the data of a put command. The command is not a no-op as long as `value` changes. */
   data(tenantId: string, resourceId: string, node: string, value: string): object;
 }
 
-/** Unless an address names another. */
+/** The default namespace, used unless the peer address specifies another. */
 export const namespace = 'bench';
 
 const key = ['tenantId', 'resourceId'];
 
-/** As an application would declare them: `metactl kind apply`. */
+/** The benchmark's dynamic kinds, in the format that `metactl kind apply` takes. */
 export const declarations = {
   item: {
     kind: 'item',

@@ -11,7 +11,7 @@ import { deployedNode } from '../packages.js';
 import type { PeerOptions, PeerServers } from '../peer.js';
 import { declarations, type BenchKind } from './records.js';
 
-/** Clusters beside each other are this many ports apart. */
+/** Port offset between clusters that run at the same time. */
 const portsEach = 20;
 const brokerPort = 20540;
 const databasePort = 20535;
@@ -21,34 +21,34 @@ const pidsOf = (nodes: readonly MetadNode[]): number[] => nodes.map((node) => no
 
 export interface MetadOptions extends PeerOptions {
   readonly partitions: number;
-  /** With them, all nodes project into one PostgreSQL. */
+  /** If true, all nodes write projections to one PostgreSQL server. */
   readonly projections: boolean;
-  /** Whether each node writes a schema of its own, or all one together; default: together. */
+  /** Whether each node writes its own schema or all share one. Defaults to `shared`. */
   readonly tables?: 'own' | 'shared';
-  /** What the load puts; default `item`. */
+  /** The record kind that the load writes. Defaults to `item`. */
   readonly kind?: BenchKind;
-  /** 1, 2, … for further clusters that run at the same time. */
+  /** Index of the cluster's port range, for running several clusters at once. Defaults to 0. */
   readonly place?: number;
-  /** Nodes; default 3. */
+  /** Number of nodes. Defaults to 3. */
   readonly members?: number;
   readonly environment?: Readonly<Record<string, string>>;
   /** The script that the nodes run; the default is this build's `dist/src/main.js`. */
   readonly program?: string | undefined;
   readonly nodeFlags?: readonly string[];
-  /** The program `node` that runs the nodes; default: `deployedNode()`. */
+  /** The `node` binary that runs the nodes. Defaults to `deployedNode()`. */
   readonly binary?: string | undefined;
 }
 
 export interface MetadServers extends PeerServers {
   readonly nodes: readonly MetadNode[];
-  /** One more, which is to be started, and to be accepted. */
+  /** Creates an additional node. The caller must start it and add it to the cluster. */
   readonly another: (name: string) => MetadNode;
   readonly natsUrl: string;
   readonly databaseUrl: string | null;
-  /** Where node n1 has its tables. */
+  /** The PostgreSQL schema that contains the tables of node n1. */
   readonly schema: string;
   readonly nodePids: () => readonly number[];
-  /** Asks a node's administration; the body's shape is the contract's. */
+  /** Sends an admin request to a node and returns the parsed reply. */
   admin(node: string, noun: string, verb: string, body?: object): Promise<unknown>;
 }
 

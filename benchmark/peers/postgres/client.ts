@@ -3,7 +3,7 @@ import type { Done, PeerAddress, PeerClient } from '../peer.js';
 
 const connections = 32;
 
-/** Single-row upserts by key, prepared once per connection. */
+/** Connects to PostgreSQL. A put is a single-row upsert, prepared once per connection. */
 export async function connectPostgres(address: PeerAddress): Promise<PeerClient> {
   const pool = new pg.Pool({ connectionString: address.endpoints[0] ?? '', max: connections });
   const text =

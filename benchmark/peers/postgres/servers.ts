@@ -6,7 +6,7 @@ import { installedVersion } from '../packages.js';
 
 const port = 20530;
 
-/** One PostgreSQL with its default durability; no replica. */
+/** Starts one PostgreSQL server with default durability and no replica. */
 export async function startPostgres(options: PeerOptions): Promise<PeerServers> {
   const directory = join(options.directory, 'postgres');
   const server = await PostgresServer.start({ directory, port });

@@ -9,12 +9,12 @@ const SYNC = 9;
 const PING = 11;
 const CLOSE = -11;
 const pingXid = -2;
-/** A session survives that its servers stand still while others are measured. */
+/** Session timeout, long enough to survive the pauses while other stores are measured. */
 export const sessionMs = 1_800_000;
 const anyVersion = -1;
 const nodeExists = -110;
 
-/** ZooKeeper's wire format: big-endian numbers, strings and buffers with four bytes of length. */
+/** Builds a ZooKeeper packet: big-endian numbers, and strings and buffers with a 4-byte length. */
 class Packet {
   private readonly parts: Buffer[] = [];
   private length = 0;
@@ -46,7 +46,7 @@ class Packet {
   }
 }
 
-/** One session: requests are pipelined, and answered in the order in which they were sent. */
+/** A ZooKeeper session. Requests are pipelined and answered in the order they were sent. */
 class ZookeeperSession {
   private readonly waiting = new Map<number, Done>();
   private rest: Buffer | null = null;
@@ -86,7 +86,7 @@ class ZookeeperSession {
     });
   }
 
-  /** What is sent within one turn of the loop leaves in one system call. */
+  /** Writes a packet. All writes of one event loop iteration go out in one system call. */
   private write(packet: Buffer): void {
     if (this.socket.writableCorked === 0) {
       this.socket.cork();
@@ -116,7 +116,7 @@ class ZookeeperSession {
       return;
     }
     const done = this.waiting.get(packet.readInt32BE(0));
-    if (!done) return; // A ping's answer.
+    if (!done) return; // Replies to pings have no callback.
     this.waiting.delete(packet.readInt32BE(0));
     const code = packet.readInt32BE(12);
     done(code === 0 || code === nodeExists ? null : new Error(`ZooKeeper error ${code}`));
@@ -130,7 +130,10 @@ class ZookeeperSession {
   }
 }
 
-/** One session per server, used in turn. A get is preceded by `sync`: without it, it may be old. */
+/**
+ * Connects to ZooKeeper with one session per server. Each get is preceded by `sync`, because it
+ * could otherwise return stale data.
+ */
 export async function connectZookeeper(address: PeerAddress): Promise<PeerClient> {
   const ports = address.endpoints.map(Number);
   const sessions = await Promise.all(ports.map((port) => ZookeeperSession.open(port)));
@@ -163,5 +166,5 @@ export async function connectZookeeper(address: PeerAddress): Promise<PeerClient
   };
 }
 
-/** The get behind it is answered after it, or fails with it. */
+/** Callback for `sync`. The get that follows it completes later and reports any failure. */
 const ignored: Done = () => undefined;

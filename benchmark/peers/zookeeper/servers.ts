@@ -12,9 +12,8 @@ const quorumPorts = [20513, 20514, 20515];
 const electionPorts = [20516, 20517, 20518];
 
 /**
- * Three ZooKeeper servers with the defaults of Debian's package and 1 GiB of heap each, but that
- * followers and sessions wait half an hour for an answer: a cluster that stands still while others
- * are measured keeps its leader.
+ * Starts three ZooKeeper servers with Debian's defaults and 1 GiB of heap each. Follower and
+ * session timeouts are raised to 30 minutes, so the cluster keeps its leader while it is paused.
  */
 export async function startZookeeper(options: PeerOptions): Promise<PeerServers> {
   const servers = clientPorts.map((_, at) => launch(at, options.directory));
@@ -34,12 +33,12 @@ export async function startZookeeper(options: PeerOptions): Promise<PeerServers>
   };
 }
 
-/** Null as long as one of them does not serve: they open the client port before that. */
+/** Returns the leader and its epoch, or null until all servers serve (their ports open earlier). */
 async function findLeader(): Promise<string | null> {
   const told = await Promise.all(clientPorts.map(statusOf));
   if (!told.every((status) => /^Mode: /m.test(status))) return null;
   const at = told.findIndex((status) => status.includes('Mode: leader'));
-  // Above the lower half of a transaction's number stands the leader's epoch.
+  // The upper 32 bits of a zxid are the leader's epoch.
   const number = /^Zxid: 0x([0-9a-f]+)/m.exec(told[at] ?? '')?.[1] ?? '';
   return at < 0 ? null : `z${at + 1}@${number.slice(0, -8)}`;
 }
