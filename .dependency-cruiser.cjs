@@ -59,42 +59,42 @@ module.exports = {
     ...layerRules('libs', LIBRARY_LAYERS),
     {
       name: 'the-product-knows-no-tools',
-      comment: 'The development cluster starts the product, not the other way round.',
+      comment: 'Product code must not import the development cluster.',
       severity: 'error',
       from: { path: '^(src|libs)/', pathNot: '^libs/client/build\\.mjs$' },
       to: { path: '^tools/' },
     },
     {
       name: 'no-cycles',
-      comment: 'A cycle means that two files are one concept, or that a port is missing.',
+      comment: 'Imports must not form a cycle. Merge the files or introduce an interface.',
       severity: 'error',
       from: { pathNot: 'node_modules' },
       to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
     },
     {
       name: 'foundation-imports-nothing',
-      comment: 'Everything rests on foundation; it rests on nothing.',
+      comment: 'The foundation library must not import other libraries.',
       severity: 'error',
       from: { path: lib('foundation'), pathNot: SPEC },
       to: { pathNot: lib('foundation') },
     },
     {
       name: 'core-is-pure',
-      comment: 'The consensus core sees foundation alone: no Node, Nest, NATS, storage or driver.',
+      comment: 'The Raft core imports only foundation: no Node, Nest, NATS, storage or driver.',
       severity: 'error',
       from: { path: '^libs/raft/src/core/', pathNot: SPEC },
       to: { pathNot: ['^libs/raft/src/core/', lib('foundation')] },
     },
     {
       name: 'codec-is-pure',
-      comment: 'Bytes of log records and frames: knows what it packs, not where it goes.',
+      comment: 'The codec for log records and frames must not depend on storage or transport.',
       severity: 'error',
       from: { path: '^libs/raft/src/codec/', pathNot: SPEC },
       to: { pathNot: ['^libs/raft/src/(codec|core)/', lib('foundation')] },
     },
     {
       name: 'pure-libs-have-no-io',
-      comment: 'Data, rules and memory; hashing is their only dependency.',
+      comment: 'These libraries are pure logic. Their only external dependency is hashing.',
       severity: 'error',
       from: {
         path: '^libs/(contract|eventsourcing|state-machine/src/off-heap)/',
@@ -110,7 +110,7 @@ module.exports = {
     },
     {
       name: 'driver-sees-ports-only',
-      comment: 'The node driver knows the storage and transport ports, not their adapters.',
+      comment: 'The node driver imports the storage and transport interfaces, not their adapters.',
       severity: 'error',
       from: { path: '^libs/raft/src/node/', pathNot: SPEC },
       to: {
@@ -127,14 +127,14 @@ module.exports = {
     },
     {
       name: 'libs-never-import-src',
-      comment: 'libs are the dictionary, src is the sentence.',
+      comment: 'Libraries must not import application code.',
       severity: 'error',
       from: { path: '^libs/' },
       to: { path: '^src/' },
     },
     {
       name: 'client-knows-the-wire-only',
-      comment: 'The client is published by itself: no server code in it, but for its double.',
+      comment: 'The client is published separately. Only its test double may import server code.',
       severity: 'error',
       from: { path: lib('client'), pathNot: '^libs/client/src/testing/' },
       to: {
@@ -143,14 +143,14 @@ module.exports = {
     },
     {
       name: 'the-double-only-decides',
-      comment: 'It has the rules of the service in it, not its log, its network or its tables.',
+      comment: 'The test double may import the service rules, but no log, network or table code.',
       severity: 'error',
       from: { path: lib('client') },
       to: { path: ['^libs/(raft|projection|kinds/src/(projections|custom))/', '^src/'] },
     },
     {
       name: 'libs-through-their-index',
-      comment: 'No deep path into another lib.',
+      comment: 'A library imports another library only through its entry points.',
       severity: 'error',
       from: { path: '^libs/([^/]+)/' },
       to: {
@@ -160,7 +160,7 @@ module.exports = {
     },
     {
       name: 'src-uses-libs-through-their-index',
-      comment: 'No deep path into a lib; a kit is for specs, as the rule on testing/ says.',
+      comment: 'Import a library only through its entry points. Test kits are for tests only.',
       severity: 'error',
       from: { path: '^(src|migrations)/' },
       to: {
@@ -170,14 +170,14 @@ module.exports = {
     },
     {
       name: 'kinds-stand-alone',
-      comment: 'A kind never imports another kind: adding one changes nothing else.',
+      comment: 'A kind must not import another kind, so that kinds stay independent.',
       severity: 'error',
       from: { path: '^libs/kinds/src/rules/([^/]+)/' },
       to: { path: '^libs/kinds/src/rules/([^/]+)/', pathNot: '^libs/kinds/src/rules/$1/' },
     },
     {
       name: 'what-pages-load-stands-alone',
-      comment: 'Browsers get these files as they are, and no other lib (page-files.ts).',
+      comment: 'Browsers load these files unbundled (page-files.ts), so they import no other lib.',
       severity: 'error',
       from: { path: '^libs/kinds/src/(presentation/)?[^/]+\\.ts$', pathNot: SPEC },
       to: { path: '^libs/', pathNot: lib('kinds'), dependencyTypesNot: ['type-only'] },
@@ -191,7 +191,7 @@ module.exports = {
     },
     {
       name: 'deciders-are-pure',
-      comment: 'Deciders run on every replica and must agree.',
+      comment: 'Deciders must be deterministic, because every replica runs them.',
       severity: 'error',
       from: {
         path: '(^libs/state-machine/src/|\\.decider\\.ts$)',
@@ -201,14 +201,14 @@ module.exports = {
     },
     {
       name: 'write-side-never-asks-the-read-side',
-      comment: 'The write side pushes, the read side pulls; both meet in consensus.',
+      comment: 'The write side and the read side communicate only through the consensus module.',
       severity: 'error',
       from: { path: '^(src/(consensus|events|projection)|libs/state-machine)/' },
       to: { path: '^src/(command|query|watch)/' },
     },
     {
       name: 'testing-only-from-tests',
-      comment: 'Simulation and kits never reach production code.',
+      comment: 'Production code must not import the simulation or test kits.',
       severity: 'error',
       from: { path: '^(src|libs)/', pathNot: '(\\.spec\\.ts$|/testing/)' },
       to: { path: '/testing/' },

@@ -1,4 +1,4 @@
-# One node of metad (`metad serve`), or metactl: a small image, no root, nothing written but /data.
+# Image for a metad node (`metad serve`) and metactl. Runs as non-root and writes only to /data.
 FROM node:24-bookworm-slim AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
@@ -21,13 +21,14 @@ RUN mkdir /data && chown node:node /data \
  && ln -s /metad/src/cli/bin/metactl.mjs /usr/local/bin/metactl
 COPY --from=build /build/node_modules node_modules
 COPY --from=build /build/dist dist
-# What it is made of, in /metad/sbom.cdx.json.
+# The software bill of materials is stored in /metad/sbom.cdx.json.
 COPY --from=build /build/package.json /build/sbom.cdx.json ./
 COPY --from=build /build/src/cli/bin src/cli/bin
 USER node
 VOLUME /data
 EXPOSE 8080 9080
-# Drains on SIGTERM: give it the time (stop_grace_period, terminationGracePeriodSeconds).
+# The node drains on SIGTERM. Allow time for that with stop_grace_period (Compose) or
+# terminationGracePeriodSeconds (Kubernetes).
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s \
   CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.METAD_PROBE_PORT || Number(process.env.METAD_HTTP_PORT || 8080) + 1000}/livez`).then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]

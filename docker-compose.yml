@@ -2,8 +2,8 @@
 #   docker compose up --build
 #   docker compose exec n1 metactl cluster status
 # Nodes: http://127.0.0.1:8081 … 8083 (token: deploy/compose/tokens.yml) · Prometheus: 9090 ·
-# Grafana: 3000. For production: secrets instead of the defaults below, users and TLS on the brokers
-# (deploy/nats/metad.conf), and each node on a machine of its own.
+# Grafana: 3000. In production, replace the default secrets below, configure users and TLS on the
+# brokers (deploy/nats/metad.conf), and run each node on a separate machine.
 name: metad
 
 x-node: &node
@@ -14,7 +14,7 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: ['no-new-privileges:true']
   tmpfs: [/tmp]
-  # Longer than a drain takes: leadership moves away, work in flight ends, projections are flushed.
+  # Gives a node time to transfer leadership, finish requests and flush projections on shutdown.
   stop_grace_period: 30s
   depends_on:
     nats-1: { condition: service_started }
@@ -30,7 +30,7 @@ x-environment: &environment
   METAD_HTTP_HOST: 0.0.0.0
   METAD_HTTP_PORT: '8080'
   METAD_HTTP_TOKENS_FILE: /etc/metad/tokens.yml
-  # By hand: nats --inbox-prefix _INBOX.prod req metad.v1.query.prod.GetTenant …
+  # Example request: nats --inbox-prefix _INBOX.prod req metad.v1.query.prod.GetTenant …
   METAD_INBOX_PREFIX: '_INBOX.{namespace}'
   METAD_NODE_SECRET: ${METAD_NODE_SECRET:-development-secret-of-the-compose-file}
   NATS_URL: nats://nats-1:4222,nats://nats-2:4222,nats://nats-3:4222

@@ -7,8 +7,8 @@ import type { RunOptions } from './run-options.js';
 import { runCluster } from './run.js';
 
 /**
- * `npm run test:cluster`: real processes, faults drawn from a seed, and a verdict. Exit code 0 is
- * a pass, 1 a broken promise, 2 neither.
+ * Entry point of `npm run test:cluster`, which runs real processes under faults generated from a
+ * seed and checks the results. Exits with 0 for a pass, 1 for a violated guarantee and 2 otherwise.
  */
 const EXIT = { PASS: 0, FAIL: 1, 'NO PASS': 2 } as const;
 const shownMax = 12;
@@ -43,7 +43,9 @@ async function runOnce(options: RunOptions): Promise<keyof typeof EXIT> {
   return verdict;
 }
 
-/** Each planted fault must be found: a harness that has never failed proves nothing. */
+/**
+ * Tests the harness itself: runs once with each planted bug and returns true if all are detected.
+ */
 async function hasTeeth(options: RunOptions): Promise<boolean> {
   const missed: string[] = [];
   for (const plant of PLANTS.filter((name) => name !== 'none')) {

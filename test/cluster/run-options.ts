@@ -10,29 +10,29 @@ export interface RunOptions {
   readonly nodes: 3 | 5;
   readonly partitions: number;
   readonly plant: Plant;
-  /** Instead of one run: one with each plant, which must fail. */
+  /** If true, runs once with each planted bug and expects every run to fail. */
   readonly teeth: boolean;
-  /** Only these faults; all that the machine can do when empty. */
+  /** The kinds of fault to inject. If empty, all supported kinds are used. */
   readonly faults: readonly string[];
 }
 
-/** `ci` is short enough for every change; `nightly` has pauses of a whole minute. */
+/** Run profiles. `ci` is short enough for every change; `nightly` has pauses of up to a minute. */
 const PROFILES = {
   ci: { minutes: 1.5, faultMsMax: 8_000 },
   nightly: { minutes: 30, faultMsMax: 60_000 },
 } as const;
 
 export const usage = `usage: npm run test:cluster -- [options]
-  --seed N             the same seed draws the same faults and operations (default: random)
+  --seed N             the same seed generates the same faults and operations (default: random)
   --profile ci|nightly 1.5 minutes and faults up to 8 s, or 30 minutes and up to 60 s
-  --minutes N          another length
+  --minutes N          override the profile's duration
   --nodes 3|5          --partitions N (8)
-  --faults a,b         only these kinds of fault
-  --teeth              three short runs with planted faults, each of which must be found
+  --faults a,b         inject only these kinds of fault
+  --teeth              three short runs with planted bugs, each of which must be detected
   --plant ${PLANTS.join('|')}
-                       a fault planted into the product: the run must find it`;
+                       plant a bug in the product, which the run must detect`;
 
-/** Throws an error with what to correct. */
+/** Parses the cluster test's command line. Throws an explanatory error for invalid options. */
 export function readRunOptions(args: readonly string[]): RunOptions {
   const { values } = parseArgs({
     args: [...args],
@@ -48,8 +48,8 @@ export function readRunOptions(args: readonly string[]): RunOptions {
     },
   });
   const profile = PROFILES[values.profile as keyof typeof PROFILES];
-  if (!profile) throw new Error('--profile is ci or nightly');
-  if (!PLANTS.includes(values.plant as Plant)) throw new Error(`--plant: ${PLANTS.join(', ')}`);
+  if (!profile) throw new Error('--profile must be ci or nightly');
+  if (!PLANTS.includes(values.plant as Plant)) throw new Error(`--plant must be one of: ${PLANTS.join(', ')}`);
   return {
     seed: Number(values.seed ?? Math.floor(Math.random() * 2 ** 31)),
     minutes: Number(values.minutes ?? profile.minutes),

@@ -29,7 +29,7 @@ const pauseMsMax = 40;
 const timeoutMs = 4_000;
 const leaseEndMs = 2_000;
 
-/** One run: a cluster, clients, faults, then the questions. Returns everything that was found. */
+/** Starts a cluster, runs the workload under faults, and returns the results of all checks. */
 export async function runCluster(
   options: RunOptions,
   directory: string,
@@ -41,7 +41,7 @@ export async function runCluster(
     partitions: options.partitions,
     directory,
     imports: ['power-loss', 'mutate'].map(plantModule),
-    // A plant rewrites single modules, which it cannot find inside the bundle.
+    // Mutations rewrite individual modules, so they need the unbundled program.
     program:
       options.plant in MUTATIONS
         ? join(packageRoot(), 'test/fixtures/unbundled-node.mjs')
@@ -89,7 +89,7 @@ async function exercise(
   try {
     await cluster.heal();
     await Promise.all([workload.stop(), leases.stop()]);
-    // Leases that nobody renews end by entries of their own, after a new leader's full time.
+    // Wait for leases to expire. Expiry writes log entries, and a new leader restarts each TTL.
     await sleep(2 * leaseTtlMs + leaseEndMs);
     violations.push(
       ...(await settle(administration, options.nodes, workload.history.acknowledged)),
@@ -102,14 +102,14 @@ async function exercise(
   violations.push(...checkLeases(leases.grants, leaseTtlMs));
   say(`leases granted or renewed ${leases.grants.length}`);
   const { internalFaults } = workload.history;
-  if (internalFaults > 0) violations.push(`${internalFaults} answers told of an internal fault`);
+  if (internalFaults > 0) violations.push(`${internalFaults} replies reported an internal error`);
   const histories = checkHistory(workload.history);
   const folded = checkLogs(workload.history, logs, partitions);
   if (violations.length === 0) {
     violations.push(...(await checkProjections(cluster, administration, options, folded.records)));
   }
   if (violations.length === 0) {
-    say('all lose power, and one its disk');
+    say('cutting power to all nodes and erasing one disk');
     violations.push(...(await loseADisk(cluster, administration, workload.history.acknowledged)));
   }
   say(`log entries ${folded.entries}, repeated commands in the log ${folded.repeated}`);
@@ -130,7 +130,7 @@ async function checkProjections(
     await projectionsCaughtUp(administration, nodes);
     const faults = await checkTables(cluster.database.url, nodes, records);
     if (faults.length > 0) return faults;
-    // What was kept up to date under fire must be what the log alone gives.
+    // Tables maintained during the faults must equal tables rebuilt from the log.
     const rebuilt = await rebuildAll(administration, 0);
     return [...rebuilt, ...(await checkTables(cluster.database.url, nodes, records))];
   } catch (error) {
@@ -140,7 +140,7 @@ async function checkProjections(
 
 function plan(cluster: Cluster, options: RunOptions, say: (line: string) => void) {
   const { kinds, missing } = availableFaults(cluster);
-  for (const line of missing) say(`cannot do ${line}`);
+  for (const line of missing) say(`skipping unsupported fault ${line}`);
   const wanted = options.faults.length === 0 ? kinds : kinds.filter((kind) => wants(options, kind));
   const durationMs = options.minutes * 60_000;
   const { nodes, faultMsMax } = options;

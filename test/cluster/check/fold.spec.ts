@@ -33,8 +33,8 @@ const two = new Map([
   sent('b', 'AssignResource', { node: 'n2' }, 3, 2),
 ]);
 
-describe('folding a log', () => {
-  it('finds nothing wrong where every answer agrees, and keeps the last records', () => {
+describe('foldLog', () => {
+  it('reports no violation if all replies match the model, and returns the final records', () => {
     const result = foldLog(1, log(null, 'a', 'b'), two, 'chaos');
     expect(result.faults).toEqual([]);
     expect(result.records.get('resource/acme/db-1')).toMatchObject({ version: 2 });
@@ -47,23 +47,23 @@ describe('folding a log', () => {
     expect(result.records.get('resource/acme/db-1')?.value).toMatchObject({ node: 'n2' });
   });
 
-  it('misses an acknowledged command', () => {
+  it('detects an acknowledged command that is missing from the log', () => {
     expect(foldLog(1, log(null, 'a'), two, 'chaos').faults).toEqual([
       'partition 1: acknowledged command b on resource/acme/db-1 (index 3) is not in the log',
     ]);
   });
 
-  it('does not miss one that was never acknowledged', () => {
+  it('allows an unacknowledged command to be present or missing', () => {
     const unknown = new Map([sent('a', 'AssignResource', { node: 'n1' }, null)]);
     expect(foldLog(1, log(null), unknown, 'chaos').faults).toEqual([]);
     expect(foldLog(1, log(null, 'a'), unknown, 'chaos').faults).toEqual([]);
   });
 
-  it('sees an acknowledgement for another place', () => {
+  it('detects an acknowledgement with the wrong log index', () => {
     expect(foldLog(1, log(null, null, 'a', 'b'), two, 'chaos').faults).toHaveLength(2);
   });
 
-  it('sees a version that came again in the partition', () => {
+  it('detects a version that is reused within the partition', () => {
     const twice = new Map([
       sent('a', 'AssignResource', { node: 'n1' }, 1, 5),
       sent('b', 'AssignResource', { node: 'n2' }, 2, 5),
@@ -75,7 +75,7 @@ describe('folding a log', () => {
     ]);
   });
 
-  it('sees a hole, and a command that nobody sent', () => {
+  it('detects a gap in the log and a command that no client sent', () => {
     const hole = log(null, 'a').filter(({ index }) => index !== 1);
     const late = { index: 4, term: 1, kind: 'command', commandId: 'z' };
     const one = new Map([...two].slice(0, 1));
@@ -85,7 +85,7 @@ describe('folding a log', () => {
     ]);
   });
 
-  it('believes who expects a version that only a read can have told', () => {
+  it('accepts an expected version that the client can only have learned from a read', () => {
     const [, lost] = sent('b', 'AssignResource', { node: 'n2' }, null);
     const [, next] = sent('c', 'AssignResource', { node: 'n3' }, 4, 9);
     const expecting = { ...next, input: { ...next.input, expect: { version: 7 } } };

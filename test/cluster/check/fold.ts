@@ -1,7 +1,7 @@
 import { afterAnswer, effectOf, recordModel } from './record-model.js';
 import type { RecordInput, RecordOutput, RecordState } from './record-model.js';
 
-/** One entry of a partition's log, as `log.read` shows it. */
+/** One entry of a partition's log, as returned by the `log.read` admin request. */
 export interface LoggedEntry {
   readonly index: number;
   readonly term: number;
@@ -10,7 +10,7 @@ export interface LoggedEntry {
   readonly namespace?: string;
 }
 
-/** A command as its client knows it; `key` names the record that it is about. */
+/** A command and its reply as recorded by the client. `key` identifies the target record. */
 export interface SentCommand {
   readonly key: string;
   readonly input: Extract<RecordInput, { kind: 'command' }>;
@@ -18,21 +18,21 @@ export interface SentCommand {
   readonly index: number | null;
 }
 
-/** A record of which nobody can say any more what became of it: no answer tells. */
+/** Marks a record whose state cannot be determined from the replies that clients received. */
 export const UNTOLD: RecordState = { ...recordModel.initial, version: -1 };
 
 export interface FoldResult {
   readonly faults: readonly string[];
-  /** Records as they are in the end, by key; those that are gone have no value. */
+  /** The final state of each record, by key. Deleted records have a null value. */
   readonly records: ReadonlyMap<string, RecordState>;
-  /** Entries of commands that were in the log already: what deduplication had to catch. */
+  /** Number of log entries that repeated an earlier command and had to be deduplicated. */
   readonly repeated: number;
 }
 
 /**
- * Takes one partition's log in its order through the model, and compares every answer a client
- * was given with what the model says at that place: an acknowledged command is in the log, at the
- * index it was given, with the outcome it was given, once.
+ * Replays one partition's log through the record model and compares every client reply with the
+ * model. Each acknowledged command must be in the log at the acknowledged index, have the
+ * acknowledged outcome, and take effect once.
  */
 export function foldLog(
   partition: number,
@@ -52,7 +52,7 @@ class Fold implements FoldResult {
   repeated = 0;
   private readonly seen = new Map<string, number>();
   private lastIndex = 0;
-  /** Of the newest change whose answer was seen: all changes of a partition are counted. */
+  /** Version of the latest acknowledged change. Versions increase across the whole partition. */
   private lastVersion = 0;
 
   constructor(
@@ -66,7 +66,7 @@ class Fold implements FoldResult {
       this.fault(`the log jumps from ${this.lastIndex} to ${index}`);
     }
     this.lastIndex = index;
-    // Other namespaces have clients of their own, which are checked elsewhere.
+    // Commands in other namespaces come from other workloads, which are checked separately.
     if (commandId === undefined || (namespace ?? this.namespace) !== this.namespace) return;
     if (this.seen.has(commandId)) {
       this.repeated += 1;
@@ -131,8 +131,8 @@ class Fold implements FoldResult {
 }
 
 /**
- * Who expects a version has seen it, perhaps by a read after a change whose answer was lost: the
- * log does not tell of reads.
+ * Infers a record's unknown version from a command's precondition. The client may have learned the
+ * version from a read after a change whose reply was lost, and reads do not appear in the log.
  */
 function withReadVersion(state: RecordState, { input, output }: SentCommand): RecordState {
   const version = input.expect?.['version'];

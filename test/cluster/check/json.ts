@@ -1,6 +1,6 @@
 export type Json = Readonly<Record<string, unknown>>;
 
-/** JSON with sorted names, so that equal values are equal texts. */
+/** Serializes a value as JSON with sorted keys, so that equal values produce equal strings. */
 export function canonical(value: unknown): string {
   if (value === undefined) return 'null';
   if (value === null || typeof value !== 'object') return JSON.stringify(value);

@@ -1,17 +1,17 @@
-/** A claim with a time to live that its owner saw granted, or granted again. */
+/** A successful lease claim or renewal, as observed by the client. */
 export interface SeenGrant {
   readonly resource: string;
   readonly owner: string;
   readonly fence: number;
-  /** Milliseconds on one monotonic clock. */
+  /** Time of the request in milliseconds, on a monotonic clock shared by all clients. */
   readonly calledAt: number;
   readonly returnedAt: number;
 }
 
 /**
- * A lease never ends early: nobody else is granted a resource before the time to live is over,
- * counted from the call of the owner's last renewal (its log time cannot be before that). And a
- * later grant has a higher fence. Nobody gives up a lease in this workload.
+ * Checks that no lease ends early and that later grants have higher fences. A resource must not go
+ * to another owner until the TTL has passed since the last renewal was sent, which is a lower bound
+ * for the renewal's log time. The workload never releases a lease explicitly.
  */
 export function checkLeases(grants: readonly SeenGrant[], ttlMs: number): string[] {
   const faults: string[] = [];
@@ -45,7 +45,7 @@ function byResource(grants: readonly SeenGrant[]): Map<string, SeenGrant[]> {
   return groups;
 }
 
-/** Grants of one fence belong together: the first claim and its renewals. */
+/** Groups grants by fence, in ascending order. Each group is one claim and its renewals. */
 function inOrderOfFences(grants: readonly SeenGrant[]): SeenGrant[][] {
   const tenures = new Map<number, SeenGrant[]>();
   for (const grant of grants) {

@@ -3,7 +3,7 @@ import { seededRandom } from '@metad/foundation';
 import { checkLinearizable } from './linearizability.js';
 import type { Model, Operation } from './linearizability.js';
 
-/** A register with compare-and-set: small enough to see what the checker should say. */
+/** The test model is a compare-and-set register, simple enough to verify the results by hand. */
 type Input = { read: true } | { write: number } | { from: number; to: number };
 type Output = number | boolean;
 type Op = Operation<Input, Output>;
@@ -42,7 +42,7 @@ describe('a history is linearizable when', () => {
     );
   });
 
-  it('a read beside a write sees the old or the new value', () => {
+  it('a read concurrent with a write sees the old or the new value', () => {
     expect(verdict(write(0, 10, 1), read(2, 3, 0))).toBe('linearizable');
     expect(verdict(write(0, 10, 1), read(2, 3, 1))).toBe('linearizable');
   });
@@ -60,7 +60,7 @@ describe('a history is linearizable when', () => {
 });
 
 describe('a history is a violation when', () => {
-  it('a read returns the past', () => {
+  it('a read returns a stale value', () => {
     expect(verdict(write(0, 1, 1), write(2, 3, 2), read(4, 5, 1))).toBe('violation');
   });
 
@@ -91,7 +91,7 @@ describe('a history is a violation when', () => {
     expect(verdict(read(0, 1, 1), lost(2, { write: 1 }))).toBe('violation');
   });
 
-  it('says how far an order was found and what did not fit', () => {
+  it('a read is stale, and the result names that read and the longest valid order', () => {
     const broken = read(4, 5, 1);
     const found = checkLinearizable(register, [write(0, 1, 1), write(2, 3, 2), broken]);
     expect(found).toMatchObject({ kind: 'violation', stuckAt: broken });
@@ -100,13 +100,13 @@ describe('a history is a violation when', () => {
 });
 
 describe('the search', () => {
-  it('gives up where told to, and then claims nothing', () => {
+  it('returns undecided when it reaches the step limit', () => {
     const open = Array.from({ length: 12 }, (_, at) => lost(0, { write: at + 1 }));
     const found = checkLinearizable(register, [...open, read(1, 2, 99)], 1_000);
     expect(found).toEqual({ kind: 'undecided', steps: 1_000 });
   });
 
-  it('agrees with trying every order, on random histories', () => {
+  it('agrees with a brute-force search on random histories', () => {
     for (let seed = 1; seed <= 400; seed += 1) {
       const history = randomHistory(seed);
       const expected = tryAll(register.initial, history, []) ? 'linearizable' : 'violation';
@@ -143,7 +143,7 @@ function randomHistory(seed: number): Op[] {
   });
 }
 
-/** The definition itself: some order that respects time and the model, without cleverness. */
+/** Checks linearizability by brute force, trying every order that respects real time. */
 function tryAll(state: number, rest: readonly Op[], done: readonly Op[]): boolean {
   if (rest.every((operation) => operation.output === undefined)) return true;
   return rest.some((operation) => {
@@ -154,7 +154,7 @@ function tryAll(state: number, rest: readonly Op[], done: readonly Op[]): boolea
   });
 }
 
-/** Clients that overlap all the time; each operation takes effect in the middle of its interval. */
+/** Generates a linearizable history in which the clients' operations constantly overlap. */
 function busyHistory(count: number, clients: number): Op[] {
   const random = seededRandom(7);
   let state = 0;

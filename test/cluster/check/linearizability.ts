@@ -1,32 +1,32 @@
 /**
- * Decides whether the history of one record is linearizable: whether every operation can be given
- * one moment between its call and its return so that the model, taking them in that order, gives
- * the answers that were seen. The search is Wing and Gong's with Lowe's memoisation ("Testing for
- * linearizability", 2017): operations are linearized one after the other, and a set of linearized
- * operations that has led to the same state before is not tried again.
+ * Decides whether the history of one record is linearizable: whether every operation can be
+ * assigned a point between its call and its return so that the model, run in that order, produces
+ * the observed replies. The algorithm is Wing and Gong's search with Lowe's memoisation ("Testing
+ * for linearizability", 2017). Operations are linearized one at a time, and each combination of
+ * linearized set and state is explored only once.
  *
- * An operation whose outcome is unknown has no return: it may take effect at any time after its
- * call, or never. The cost grows steeply with the operations that are open at the same time, so a
- * history is kept below about 150 operations and 10 clients, and `stepsMax` bounds the search.
+ * An operation with an unknown outcome has no return: it may take effect at any time after its
+ * call, or never. The cost grows steeply with the number of concurrent operations, so histories are
+ * kept below about 150 operations and 10 clients, and `stepsMax` limits the search.
  */
 export interface Operation<Input, Output> {
   readonly input: Input;
-  /** Undefined when the outcome is unknown. */
+  /** The operation's reply, or undefined if the outcome is unknown. */
   readonly output?: Output;
-  /** Milliseconds on one monotonic clock. */
+  /** Time of the call in milliseconds, on a monotonic clock shared by all clients. */
   readonly calledAt: number;
-  /** Infinity when the outcome is unknown. */
+  /** Time of the reply, or Infinity if the outcome is unknown. */
   readonly returnedAt: number;
 }
 
 export interface Model<State, Input, Output> {
   readonly initial: State;
   /**
-   * The state after `input` if `output` can be its answer at `state`; null if it cannot. Without
-   * an output: the state after `input` took effect, whatever the answer was.
+   * Returns the state after `input`, or null if `output` is not a possible reply in `state`. If
+   * `output` is undefined, any reply is allowed.
    */
   step(state: State, input: Input, output: Output | undefined): State | null;
-  /** Equal texts for equal states. */
+  /** Serializes a state for memoisation. Equal states must produce equal strings. */
   keyOf(state: State): string;
 }
 
@@ -34,20 +34,20 @@ export type Verdict<Input, Output> =
   | { readonly kind: 'linearizable' }
   | {
       readonly kind: 'violation';
-      /** The longest order found, and the operation that returned without fitting behind it. */
+      /** The longest valid order found. `stuckAt` is the operation that could not follow it. */
       readonly longest: readonly Operation<Input, Output>[];
       readonly stuckAt: Operation<Input, Output> | null;
     }
-  /** The search was given up: neither a pass nor a failure. */
+  /** The search reached its step limit, so the history neither passed nor failed. */
   | { readonly kind: 'undecided'; readonly steps: number };
 
 interface Node {
-  /** Index of the operation; its return when `isReturn`. */
+  /** Index of the operation that this call or return event belongs to. */
   readonly at: number;
   readonly isReturn: boolean;
   previous: Node | null;
   next: Node | null;
-  /** Of a call: its return; null when the outcome is unknown. */
+  /** For a call event, the matching return event. Null if the outcome is unknown. */
   match: Node | null;
 }
 
@@ -67,7 +67,7 @@ class Search<State, Input, Output> {
   private readonly seen = new Set<string>();
   private readonly stack: { node: Node; state: State }[] = [];
   private state: State;
-  /** Operations with a known outcome that are not linearized yet. */
+  /** Number of operations with a known outcome that are not linearized yet. */
   private left: number;
   private longest: number[] = [];
   private stuckAt: number | null = null;
@@ -91,7 +91,7 @@ class Search<State, Input, Output> {
         node = this.tryCall(node) ? this.head.next : node.next;
         continue;
       }
-      // A return whose call found no place in front of it (or the end): go back one choice.
+      // Reached the end, or the return of an operation that is not linearized yet. Backtrack.
       this.note(node);
       const choice = this.stack.pop();
       if (!choice) return this.violation();
@@ -150,7 +150,10 @@ class Search<State, Input, Output> {
 const known = (operation: Operation<unknown, unknown>): boolean =>
   operation.output !== undefined && operation.returnedAt !== Infinity;
 
-/** Calls and returns in order of time; at the same moment calls come first, which permits more. */
+/**
+ * Builds a list of calls and returns in time order. Calls come first on ties, which is more
+ * lenient.
+ */
 function timeline(operations: readonly Operation<unknown, unknown>[]): Node {
   const events: { time: number; node: Node }[] = [];
   operations.forEach((operation, at) => {
@@ -171,13 +174,13 @@ function timeline(operations: readonly Operation<unknown, unknown>[]): Node {
   return head;
 }
 
-/** Takes a call and its return out of the list. */
+/** Removes a call and its return from the event list. */
 function lift(call: Node): void {
   unlink(call);
   if (call.match) unlink(call.match);
 }
 
-/** Puts back what `lift` took out: in the opposite order, so that neighbours fit again. */
+/** Undoes `lift`. Relinks in reverse order so that the neighbour pointers are valid again. */
 function unlift(call: Node): void {
   if (call.match) link(call.match);
   link(call);

@@ -26,7 +26,7 @@ function read(value: Json | null, version = 0, fence: number | null = null): Op 
   return { input: { kind: 'read' }, output: { kind: 'read', record }, ...interval(true) };
 }
 
-/** One after the other: what overlaps is the checker's own spec's business. */
+/** Returns non-overlapping call intervals. Concurrency is tested in linearizability.spec.ts. */
 function interval(answered: boolean): { calledAt: number; returnedAt: number } {
   clock += 2;
   return { calledAt: clock, returnedAt: answered ? clock + 1 : Infinity };
@@ -48,7 +48,7 @@ const refused: RecordOutput = { kind: 'refused', code: 'ANY' };
 const verdict = (...history: Op[]): string => checkLinearizable(recordModel, history).kind;
 
 describe('the model of a record accepts', () => {
-  it('a life: assigned, claimed, refused to others, handed over, given up, released', () => {
+  it('a full lifecycle: assign, claim, rejected claim, transfer, release ownership, delete', () => {
     const history = [
       read(null),
       command('AssignResource', { node: 'a' }, applied(1)),
@@ -85,8 +85,8 @@ describe('the model of a record accepts', () => {
   });
 });
 
-describe('the model of a record finds', () => {
-  it('a version that came again, or changed by itself', () => {
+describe('the model of a record detects', () => {
+  it('a version that is reused, or changes without a command', () => {
     const created = command('AssignResource', { node: 'a' }, applied(7));
     const removed = command('ReleaseResource', {}, applied(9));
     const again = (version: number) => command('AssignResource', { node: 'a' }, applied(version));
@@ -95,7 +95,7 @@ describe('the model of a record finds', () => {
     expect(verdict(created, read({ node: 'a' }, 8))).toBe('violation');
   });
 
-  it('a precondition that was decided too early: two expected the same version and won', () => {
+  it('two commands that expected the same version and both succeeded', () => {
     const start = command('AssignResource', { node: 'a' }, applied(1));
     const first = command('AssignResource', { node: 'b' }, applied(2), { version: 1 });
     const second = command('AssignResource', { node: 'c' }, applied(3), { version: 1 });
@@ -121,12 +121,12 @@ describe('the model of a record finds', () => {
     expect(verdict(...history)).toBe('violation');
   });
 
-  it('an acknowledged command that power loss took away', () => {
+  it('an acknowledged command that was lost', () => {
     const history = [command('AssignResource', { node: 'a' }, applied(1)), read(null)];
     expect(verdict(...history)).toBe('violation');
   });
 
-  it('a refusal without a reason', () => {
+  it('the rejection of a valid command', () => {
     expect(verdict(command('AssignResource', { node: 'a' }, refused))).toBe('violation');
   });
 });

@@ -4,17 +4,19 @@ import type { Json } from './json.js';
 import { ruleOf } from './rules.js';
 
 /**
- * One record of any kind as its clients see it, written from the public contract alone: the
- * product's own deciders are what is under test.
+ * The model's state of one record of any kind. The model is based only on the public contract and
+ * shares no code with the deciders, which are under test.
  */
 export interface RecordState {
-  /** Null when there is no such record. */
+  /** The record's value, or null if the record does not exist. */
   readonly value: Json | null;
-  /** The newest that an answer told of this record. */
+  /** The latest version of the record that appeared in a reply. */
   readonly version: number;
-  /** False after a change whose answer was never seen: the version is a later one. */
+  /**
+   * False after a change whose reply was lost. The actual version is then higher than `version`.
+   */
   readonly isVersionKnown: boolean;
-  /** What granted the ownership; `unknown` when that command's answer was never seen. */
+  /** The owner's fencing token, or `unknown` if the reply that granted ownership was lost. */
   readonly fence: number | null | 'unknown';
 }
 
@@ -38,7 +40,7 @@ export type RecordOutput =
     }
   | { readonly kind: 'refused'; readonly code: string };
 
-/** The fields of a record that the model knows; others that the service adds are left out. */
+/** A record returned by a read, reduced to the fields that the model tracks. */
 export interface SeenRecord {
   readonly value: Json;
   readonly version: number;
@@ -55,10 +57,10 @@ export const recordModel: Model<RecordState, RecordInput, RecordOutput> = {
     `${version} ${isVersionKnown} ${fence} ${canonical(value)}`,
 };
 
-/** What the model says of one command at one state: for histories and for folding a log. */
+/** The model's prediction for one command, used by both the linearizability and the log check. */
 export interface Effect {
   readonly outcome: 'applied' | 'noop' | 'refused';
-  /** The state afterwards; its fence is `unknown` when this command granted ownership. */
+  /** The state after the command. Its fence is `unknown` if the command granted ownership. */
   readonly state: RecordState;
   readonly grants: boolean;
 }
@@ -90,8 +92,9 @@ function afterRead(state: RecordState, output: RecordOutput | undefined): Record
 }
 
 /**
- * An answer told the version. A partition counts all of its changes, so a change of this record
- * has a later version than the one before it, and how much later cannot be said.
+ * Updates the state with the version from a reply, or returns null if that version is impossible.
+ * Versions are counted per partition, so a change increases a record's version by an unknown
+ * amount.
  */
 function withVersion(state: RecordState, version: number): RecordState | null {
   if (state.isVersionKnown) return version === state.version ? state : null;
@@ -107,13 +110,15 @@ function afterCommand(
   if (output === undefined) return effect.state;
   if (output.kind === 'read') return null;
   if (output.kind === 'refused') return effect.outcome === 'refused' ? state : null;
-  // A repeated command answers with its first outcome, which may have been either.
+  // A duplicate stands for the original outcome, which may have been `applied` or `noop`.
   const fits = output.outcome === 'duplicate' || output.outcome === effect.outcome;
   if (effect.outcome === 'refused' || !fits) return null;
   return afterAnswer(effect, output);
 }
 
-/** The state as the answer to the command tells it; null when it cannot be the answer. */
+/**
+ * Returns the state updated with a reply's version and fence, or null if the reply is impossible.
+ */
 export function afterAnswer(
   { state, grants }: Effect,
   { version, fence }: Extract<RecordOutput, { kind: 'accepted' }>,
@@ -127,7 +132,7 @@ const ownedBy = (value: Json): boolean => value['owner'] !== undefined;
 
 function holds(expect: Json, state: RecordState): boolean {
   return Object.entries(expect).every(([name, wanted]) => {
-    // Who expects a version has seen it: it is none of a change whose answer nobody has seen.
+    // Clients only expect versions they have seen, so an unknown version never matches.
     if (name === 'version') {
       return state.value !== null && state.isVersionKnown && wanted === state.version;
     }

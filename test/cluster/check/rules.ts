@@ -1,11 +1,11 @@
 import { canonical } from './json.js';
 import type { Json } from './json.js';
 
-/** What a command does to the value of its record, by the contract's table of commands. */
+/** A command's effect on the value of its record, according to the public contract. */
 export type RuleVerdict =
   | { readonly kind: 'refused' }
   | { readonly kind: 'noop' }
-  /** `grants`: ownership changes hands, the answer carries a new fence. */
+  /** `grants` is true if the owner changes, in which case the reply contains a new fence. */
   | { readonly kind: 'applied'; readonly value: Json | null; readonly grants: boolean };
 
 export type Rule = (value: Json | null, data: Json, expect: Json | undefined) => RuleVerdict;
@@ -18,7 +18,7 @@ const applied = (value: Json | null, grants = false): RuleVerdict => ({
   grants,
 });
 
-/** The contract's commands as far as the workload sends them. */
+/** The model's rule for each command that the workload sends. */
 const RULES: Readonly<Record<string, Rule>> = {
   PlaceTenant: merged,
   EvictTenant: removed,
@@ -44,7 +44,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   CreateShardMap: (value, { map, keyspace, shards }) => {
     const created = { map, keyspace, shards };
     if (value === null) return applied(created);
-    // The same map once more is a yes.
+    // Creating an identical map again succeeds as a no-op.
     return canonical(value) === canonical(created) ? NOOP : REFUSED;
   },
   MoveShard: (value, { shardId, node }) => moved(value, shardId, node),
@@ -62,7 +62,7 @@ function replaced(value: Json | null, next: Json): RuleVerdict {
   return canonical(value) === canonical(next) ? NOOP : applied(next);
 }
 
-/** The workload names neither labels nor null. */
+/** Merges fields into a record. A shallow merge suffices: the workload sends no labels or nulls. */
 function merged(value: Json | null, data: Json): RuleVerdict {
   return replaced(value, { labels: {}, ...value, ...data });
 }

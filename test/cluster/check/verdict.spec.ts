@@ -5,15 +5,15 @@ const busy = { answered: 500, unknown: 20, failed: 10 };
 const clean = { violations: [], doubts: [], counts: { AssignResource: busy } };
 
 describe('the verdict of a run', () => {
-  it('is a pass when much was answered and nothing was wrong', () => {
+  it('is PASS when enough operations were answered and there is no violation', () => {
     expect(judge(clean)).toEqual({ verdict: 'PASS', reasons: [] });
   });
 
-  it('is a failure for a single broken promise', () => {
+  it('is FAIL after a single violation', () => {
     expect(judge({ ...clean, violations: ['lost'] }).verdict).toBe('FAIL');
   });
 
-  it('is no pass when some operation was never answered', () => {
+  it('is NO PASS when one type of operation was never answered', () => {
     const counts = { AssignResource: busy, DropShardMap: { answered: 0, unknown: 0, failed: 9 } };
     expect(judge({ ...clean, counts })).toEqual({
       verdict: 'NO PASS',
@@ -21,14 +21,14 @@ describe('the verdict of a run', () => {
     });
   });
 
-  it('is no pass when few operations were answered, or most were not', () => {
+  it('is NO PASS when few operations were answered, or most were not', () => {
     const few = { AssignResource: { answered: 20, unknown: 0, failed: 0 } };
     const mostly = { AssignResource: { answered: 300, unknown: 900, failed: 0 } };
     expect(judge({ ...clean, counts: few }).verdict).toBe('NO PASS');
     expect(judge({ ...clean, counts: mostly }).verdict).toBe('NO PASS');
   });
 
-  it('is no pass when a check could not be finished', () => {
+  it('is NO PASS when a check was inconclusive', () => {
     expect(judge({ ...clean, doubts: ['gave up'] }).verdict).toBe('NO PASS');
   });
 });

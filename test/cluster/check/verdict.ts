@@ -1,8 +1,8 @@
-/** Everything that the checks found, put into one answer. */
+/** The combined results of all checks in one cluster test run. */
 export interface Findings {
-  /** Broken promises. */
+  /** Descriptions of violated guarantees. */
   readonly violations: readonly string[];
-  /** What could not be decided, or done: no pass either. */
+  /** Descriptions of checks that were inconclusive or could not run. Any entry prevents a pass. */
   readonly doubts: readonly string[];
   readonly counts: Readonly<Record<string, OperationCount>>;
 }
@@ -18,13 +18,14 @@ export interface RunVerdict {
   readonly reasons: readonly string[];
 }
 
-/** Below these a run has tested the harness, not the product. */
+/** Minimum number of answered operations for a run to count as a meaningful test. */
 export const answeredMin = 200;
 const answeredShareMin = 0.3;
 
 /**
- * FAIL: a promise was broken. NO PASS: nothing was found, but too little was tried to say so: too
- * few operations were answered, or some operation never was.
+ * Returns the verdict of a run. FAIL means that a guarantee was violated. NO PASS means that no
+ * violation was found but the run was inconclusive: a check did not finish, too few operations were
+ * answered, or one type of operation never was.
  */
 export function judge({ violations, doubts, counts }: Findings): RunVerdict {
   if (violations.length > 0) return { verdict: 'FAIL', reasons: violations };

@@ -1,18 +1,18 @@
-/** What can be done to a running cluster. Nodes and brokers are numbered from 0. */
+/** A fault to inject into a running cluster. Nodes and brokers are numbered from 0. */
 export type Fault =
-  /** SIGKILL, and a new start on the same data after the fault's time. */
+  /** Kills nodes with SIGKILL and restarts them on the same data when the fault ends. */
   | { readonly kind: 'kill'; readonly nodes: readonly number[] }
   /**
-   * SIGKILL of all nodes after taking back whatever they wrote and did not fsync. They come back in
-   * this order, so far apart.
+   * Discards all writes that were not fsynced and kills all nodes. They restart in the order given
+   * by `back`, at intervals of `apartMs`.
    */
   | { readonly kind: 'power-loss'; readonly back: readonly number[]; readonly apartMs: number }
-  /** SIGSTOP, and SIGCONT afterwards. */
+  /** Suspends nodes with SIGSTOP and resumes them when the fault ends. */
   | { readonly kind: 'pause'; readonly nodes: readonly number[] }
   | { readonly kind: 'restart-broker'; readonly broker: number }
-  /** The routes between two sides of the brokers. */
+  /** Disrupts the routes between the brokers in `side` and the other brokers. */
   | { readonly kind: 'split'; readonly manner: LinkManner; readonly side: readonly number[] }
-  /** Only these vote, in all partitions; as many as usual again afterwards. */
+  /** Pins the voters of all partitions to these nodes until the fault ends. */
   | { readonly kind: 'move-votes'; readonly voters: readonly number[] }
   | { readonly kind: 'restart-database' }
   | { readonly kind: 'fill-disk' }
@@ -21,24 +21,24 @@ export type Fault =
 export type FaultKind = Fault['kind'];
 
 /**
- * How a link misbehaves. TCP delivers or does not, it never loses a byte in between: what a lossy
- * network does to a route is that it stalls, comes late, or breaks.
+ * The way in which a network link fails. TCP never drops bytes in the middle of a stream, so packet
+ * loss appears as a stalled, delayed or broken connection.
  */
 export type LinkManner =
-  /** Bytes wait, and arrive when the fault is over. */
+  /** Data is held back and delivered when the fault ends. */
   | 'stall'
-  /** The same in one direction only: towards the side. */
+  /** Only data sent towards the brokers in `side` is held back. */
   | 'one-way'
   | 'delay'
-  /** Connections break and are refused. */
+  /** Existing connections are closed and new ones are rejected. */
   | 'reset'
-  /** Connections break now and then. */
+  /** Connections are closed periodically. */
   | 'flaky';
 
 export const LINK_MANNERS: readonly LinkManner[] = ['stall', 'one-way', 'delay', 'reset', 'flaky'];
 
 export interface PlannedFault {
-  /** Milliseconds from the beginning of the run. */
+  /** Start time of the fault, in milliseconds from the start of the run. */
   readonly at: number;
   readonly lasts: number;
   readonly fault: Fault;

@@ -8,14 +8,14 @@ import type { Fault, FaultKind, LinkManner, PlannedFault } from './fault.js';
 type Undo = () => unknown;
 
 const brokerDownMsMax = 3_000;
-/** Other faults may leave no majority for as long as they last. */
+/** Timeout for unpinning voters. It is long because other faults may prevent a quorum. */
 const unpinMsMax = 300_000;
 
-/** Does planned faults to a cluster, each at its time, and takes each back when it is over. */
+/** Injects planned faults into a cluster at their scheduled times and reverts them afterwards. */
 export class Nemesis {
   private readonly undone: Promise<void>[] = [];
   private diskWasFull = false;
-  /** What went wrong while doing or undoing: a node that does not start again is a finding. */
+  /** Errors from injecting or reverting faults, such as a failed restart. They fail the run. */
   readonly troubles: string[] = [];
 
   constructor(
@@ -24,7 +24,7 @@ export class Nemesis {
     private readonly say: (line: string) => void,
   ) {}
 
-  /** Resolves when the last fault is over. */
+  /** Injects all planned faults and resolves when the last one has ended. */
   async carryOut(planned: readonly PlannedFault[]): Promise<void> {
     const startedAt = performance.now();
     for (const entry of planned) {
@@ -52,7 +52,7 @@ export class Nemesis {
       case 'kill':
         return this.killed(fault.nodes, 'SIGKILL');
       case 'power-loss':
-        // The power-loss file system takes back what was not fsynced, then kills its process.
+        // On SIGUSR2, plants/power-loss.ts discards unsynced writes and kills the process.
         return this.killed(fault.back, 'SIGUSR2', fault.apartMs);
       case 'pause':
         for (const at of fault.nodes) nodes[at]?.signal('SIGSTOP');
@@ -83,10 +83,10 @@ export class Nemesis {
     apartMs = 0,
   ): Promise<Undo> {
     const nodes = which.map((at) => this.cluster.nodes[at]).filter((node) => node !== undefined);
-    // A paused process would keep SIGUSR2 for later.
+    // Resume first, because a suspended process would not handle SIGUSR2.
     for (const node of nodes) if (signal !== 'SIGKILL') node.signal('SIGCONT');
     await Promise.all(nodes.map((node) => node.end(signal)));
-    // Not awaited until healing: without a quorum, or beside the next fault, it cannot be ready.
+    // Do not wait for readiness, which a missing quorum or the next fault may prevent.
     return async () => {
       for (const node of nodes) {
         if (!node.alive) node.launch();
@@ -95,7 +95,9 @@ export class Nemesis {
     };
   }
 
-  /** What other faults do not let through now is not changed; in the end all of it is undone. */
+  /**
+   * Pins the voters, ignoring failures caused by other faults. The returned function unpins them.
+   */
   private async voteOnly(voters: readonly number[]): Promise<Undo> {
     const names = voters.map((at) => this.cluster.nodes[at]?.name ?? '');
     await this.administration.pinVoters(names).catch(() => undefined);
@@ -107,7 +109,7 @@ export class Nemesis {
       );
   }
 
-  /** A node that ended without being told has given up; only a full disk is a reason to. */
+  /** Restarts nodes that exited unexpectedly. Such an exit is an error unless a disk was full. */
   private lookForTheDead(): void {
     for (const node of this.cluster.nodes) {
       if (!node.endedByItself) continue;
@@ -128,7 +130,7 @@ export class Nemesis {
 
 const nothing: Undo = () => undefined;
 
-/** What this machine can do; the rest is said to be missing, and why. */
+/** Returns the faults that this machine supports, and the reason for each unsupported one. */
 export function availableFaults(cluster: Cluster): { kinds: FaultKind[]; missing: string[] } {
   const kinds: FaultKind[] = [
     'kill',

@@ -18,13 +18,13 @@ const kinds: readonly FaultKind[] = [
 const plan = (seed: number, durationMs = 600_000) =>
   planFaults(seededRandom(seed), { nodes: 3, durationMs, kinds, faultMsMax: 60_000 });
 
-describe('a plan of faults', () => {
-  it('is the same for the same seed and another for another', () => {
+describe('planFaults', () => {
+  it('returns the same plan for the same seed and a different plan for another seed', () => {
     expect(plan(7)).toEqual(plan(7));
     expect(plan(7)).not.toEqual(plan(8));
   });
 
-  it('ends within the time of the run, in order', () => {
+  it('schedules faults in order and within the duration of the run', () => {
     for (let seed = 1; seed <= 50; seed += 1) {
       const faults = plan(seed);
       expect(faults.every(({ at, lasts }) => at + lasts <= 600_000)).toBe(true);
@@ -32,12 +32,12 @@ describe('a plan of faults', () => {
     }
   });
 
-  it('meets every kind before it repeats one', () => {
+  it('uses every kind of fault before repeating one', () => {
     const met = plan(3).map(({ fault }) => fault.kind);
     expect(new Set(met.slice(0, kinds.length))).toEqual(new Set(kinds));
   });
 
-  it('names nodes that exist, each once, and never both sides of a split', () => {
+  it('picks distinct, existing nodes and never puts all of them on one side of a split', () => {
     for (let seed = 1; seed <= 100; seed += 1) {
       for (const { fault } of plan(seed)) {
         const chosen = 'nodes' in fault ? fault.nodes : fault.kind === 'split' ? fault.side : [0];
@@ -49,7 +49,7 @@ describe('a plan of faults', () => {
     }
   });
 
-  it('is told in one line a fault', () => {
+  it('describes a fault in one line', () => {
     const fault = { kind: 'split', manner: 'one-way', side: [0, 2] } as const;
     expect(describeFault({ at: 1_500, lasts: 4_000, fault })).toBe(
       '+1.5s split manner=one-way side=0,2 for 4.0s',

@@ -5,9 +5,9 @@ import type { Fault, FaultKind, PlannedFault } from './fault.js';
 export interface PlanOptions {
   readonly nodes: number;
   readonly durationMs: number;
-  /** Which faults may be drawn; what the machine cannot do is left out. */
+  /** The kinds of fault to choose from, excluding those that the machine does not support. */
   readonly kinds: readonly FaultKind[];
-  /** Longest fault; a pause may take as long, the others take a part of it. */
+  /** Maximum duration of a pause. Other faults last at most a third as long. */
   readonly faultMsMax: number;
 }
 
@@ -15,15 +15,18 @@ const faultMsMin = 500;
 const quietMsMin = 1_500;
 const quietMsMax = 5_000;
 const clockStepMsMax = 120_000;
-/** Until two nodes serve after all were down: else nobody would ever be answered. */
+/** Recovery time after a power loss, so that a quorum can serve requests before the next fault. */
 const startMsMax = 10_000;
-/** Longer than a node takes to start: then two of three serve before the last is there. */
+/**
+ * Maximum gap between restarts. It exceeds the startup time, so a quorum may serve without the last
+ * node.
+ */
 const apartMsMax = 8_000;
 
 /**
- * Draws faults until the time is filled. Kinds come from a shuffled deck, so that a run of enough
- * length meets every kind; between two faults the cluster has a few seconds to recover, except
- * that every fourth fault begins while the one before it still lasts.
+ * Generates random faults for the duration of a run. Kinds are drawn from a shuffled deck, so a
+ * long enough run includes every kind. The cluster gets a few seconds to recover between faults,
+ * except that 25% of faults start while the previous one is still active.
  */
 export function planFaults(random: Random, options: PlanOptions): PlannedFault[] {
   if (options.kinds.length === 0) return [];
@@ -68,7 +71,7 @@ function draw(random: Random, kind: FaultKind, nodes: number): Fault {
       return { kind, back: shuffled(random, all), apartMs: random.below(apartMsMax) };
     }
     case 'move-votes':
-      // An odd number of them, and never all.
+      // Choose an odd number of voters, and never all nodes.
       return { kind, voters: someOf(random, nodes, nodes > 3 && random.below(2) > 0 ? 3 : 1) };
     case 'restart-database':
     case 'fill-disk':
@@ -76,7 +79,7 @@ function draw(random: Random, kind: FaultKind, nodes: number): Fault {
   }
 }
 
-/** `count` different numbers below `bound`, in order; mostly few, since a minority is the rule. */
+/** Returns up to `count` distinct numbers below `bound`, sorted. Usually limited to a minority. */
 function someOf(random: Random, bound: number, count: number): number[] {
   const few = random.below(3) > 0 ? Math.min(count, Math.floor((bound - 1) / 2)) : count;
   const all = Array.from({ length: bound }, (_, at) => at);

@@ -1,7 +1,7 @@
 import { MUTATIONS } from './mutations.js';
 import type { Mutation, PlantName } from './mutations.js';
 
-/** Module hooks of Node (`module.register`) that rewrite single modules as they load. */
+/** Node module hooks (`module.register`) that rewrite individual modules as they load. */
 interface Loaded {
   readonly format: string;
   readonly source?: string | ArrayBuffer | Uint8Array;
@@ -23,6 +23,6 @@ export async function load(url: string, context: object, nextLoad: NextLoad): Pr
 }
 
 function plant(source: string, { module, find, replace }: Mutation): string {
-  if (!source.includes(find)) throw new Error(`the plant no longer fits ${module}: ${find}`);
+  if (!source.includes(find)) throw new Error(`cannot apply the mutation; ${module} no longer contains: ${find}`);
   return source.replace(find, replace);
 }

@@ -1,10 +1,9 @@
 /**
- * Faults planted into the built program while it loads, to prove that the harness finds them: a
- * test that has never failed proves nothing. Each names the text it replaces, and a text that is
- * no longer there fails the run instead of planting nothing.
+ * A source replacement that plants a bug in the built program as it loads, to show that the harness
+ * detects the bug. If the `find` string is no longer in the module, the run fails.
  */
 export interface Mutation {
-  /** End of the module's URL. */
+  /** Suffix of the URL of the module to rewrite. */
   readonly module: string;
   readonly find: string;
   readonly replace: string;
@@ -15,7 +14,7 @@ export type PlantName = 'double-apply' | 'early-preconditions' | 'next-level';
 const machine = 'libs/state-machine/src/partition-machine.js';
 
 export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
-  /** No fault: a later release, which knows one feature level more. */
+  /** Simulates a future release with one more feature level. This mutation is not a bug. */
   'next-level': [
     {
       module: 'libs/state-machine/src/feature-level.js',
@@ -23,7 +22,7 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
       replace: `export const FEATURE_LEVELS = ['what comes next',`,
     },
   ],
-  /** A retry is applied again: as if commandIds were not deduplicated in the replicated state. */
+  /** Disables deduplication by command id, so that a retried command is applied twice. */
   'double-apply': [
     {
       module: machine,
@@ -31,7 +30,7 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
       replace: 'known({ namespace, request }) { return null;',
     },
   ],
-  /** `expect` is decided by the leader before it proposes, and no more when applied. */
+  /** Checks `expect` on the leader before proposing, instead of when the entry is applied. */
   'early-preconditions': [
     {
       module: machine,

@@ -3,18 +3,20 @@ import { syncBuiltinESMExports } from 'node:module';
 import { UnsyncedWrites } from './unsynced-writes.js';
 
 /**
- * Loaded into a node with `--import`: what the node writes below its data directory and does not
- * fsync is remembered, and SIGUSR2 takes it back before killing the process, as if the power had
- * failed. The node itself knows nothing of it; only `node:fs` behaves like a disk with a cache.
+ * Simulates power loss. Loaded into a node with `--import`, it patches `node:fs` to track writes in
+ * the data directory that have not been fsynced. On SIGUSR2 it reverts those writes and kills the
+ * process. The node's own code is unchanged.
  *
- * With METAD_PLANT=no-fsync, fsync says yes and does nothing: a planted fault that the harness
- * must find. Not modelled: loss of unsynced directory entries, and writes torn within a block.
+ * With METAD_PLANT=no-fsync, fsync succeeds without doing anything, a planted bug that the harness
+ * must detect. Loss of unsynced directory entries and torn writes within a block are not modelled.
  */
 const real = { ...fs };
 const writes = new UnsyncedWrites(process.env['METAD_DATA_DIR'] ?? '/nowhere', real);
 const syncs = process.env['METAD_PLANT'] !== 'no-fsync';
 
-/** The forms of `write` and `writeSync` that storage uses; others are not tracked. */
+/**
+ * The arguments of `write` and `writeSync` as storage calls them. Other overloads are not tracked.
+ */
 type Written = [
   descriptor: number,
   bytes: Uint8Array | string,
@@ -56,7 +58,7 @@ for (const name of ['fsyncSync', 'fdatasyncSync'] as const) {
 for (const name of ['fsync', 'fdatasync'] as const) {
   const replacement = (descriptor: number, callback: Callback): void => {
     if (!syncs) return void setImmediate(callback, null);
-    // Only what was written before the call is sure to be covered by it.
+    // An fsync only guarantees the writes that were made before it was called.
     const covered = writes.mark();
     real[name](descriptor, (error) => {
       if (!error) writes.synced(descriptor, covered);

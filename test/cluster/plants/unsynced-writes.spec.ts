@@ -38,25 +38,25 @@ const afterPowerLoss = (): string => {
 };
 
 describe('power loss', () => {
-  it('takes back what was not synced, also where it overlaps', () => {
+  it('reverts unsynced writes, including overlapping ones', () => {
     write('xx', 1);
     write('yyyy', 2);
     expect(afterPowerLoss()).toBe('AAAABBBB');
   });
 
-  it('keeps what was synced', () => {
+  it('keeps synced writes', () => {
     write('xx', 1);
     sync();
     write('yy', 4);
     expect(afterPowerLoss()).toBe('AxxABBBB');
   });
 
-  it('takes back growth of the file', () => {
+  it('reverts growth of the file', () => {
     write('more', 8);
     expect(afterPowerLoss()).toBe('AAAABBBB');
   });
 
-  it('takes back a write that came while a sync was under way', () => {
+  it('reverts a write made while a sync was in progress', () => {
     write('xx', 0);
     const covered = writes.mark();
     write('yy', 4);

@@ -5,7 +5,7 @@ type FileSystem = Pick<
   'openSync' | 'closeSync' | 'readSync' | 'writeSync' | 'fstatSync' | 'ftruncateSync'
 >;
 
-/** What stood in a file before a write that is not synced yet. */
+/** The file content and size from before an unsynced write. */
 interface Before {
   readonly sequence: number;
   readonly position: number;
@@ -13,19 +13,19 @@ interface Before {
   readonly fileSize: number;
 }
 
-/** A file by its inode: names change (a prepared segment is renamed when it is taken). */
+/** A file tracked by inode, because its name can change: a prepared segment is renamed on use. */
 interface Tracked {
   readonly inode: number;
-  /** A descriptor of our own, for reading back and for putting back. */
+  /** The tracker's own file descriptor, used to save and restore content. */
   readonly own: number;
   before: Before[];
   open: number;
 }
 
 /**
- * Remembers, for files below one folder, what every unsynced write replaced, and can put it back.
- * Memory grows with what is not synced: with fsync at work that is one batch. Linux only: a second
- * descriptor of an open file comes from /proc/self/fd.
+ * Records the content that each unsynced write replaces in the files under one folder, so that the
+ * writes can be reverted. Memory use grows with the unsynced data, which is normally one batch.
+ * Linux only, because open files are reopened through /proc/self/fd.
  */
 export class UnsyncedWrites {
   private readonly descriptors = new Map<number, Tracked>();
@@ -56,7 +56,7 @@ export class UnsyncedWrites {
     this.fs.closeSync(tracked.own);
   }
 
-  /** `position` null: at the end (append), the only place where unpositioned writes go here. */
+  /** Saves the bytes that a write will replace. A null `position` is treated as an append. */
   writing(descriptor: number, length: number, position: number | null): void {
     const tracked = this.descriptors.get(descriptor);
     if (!tracked) return;
@@ -69,13 +69,16 @@ export class UnsyncedWrites {
     tracked.before.push({ sequence, position: at, bytes: bytes.subarray(0, found), fileSize });
   }
 
-  /** Shrinking a file is a change of metadata that file systems order with later syncs. */
+  /**
+   * Forgets writes beyond the new length. Truncation itself is treated as durable, because file
+   * systems order it with later syncs.
+   */
   truncating(descriptor: number, length: number): void {
     const tracked = this.descriptors.get(descriptor);
     if (tracked) tracked.before = tracked.before.filter(({ position }) => position < length);
   }
 
-  /** To be given to `synced`: what was written until now. */
+  /** Returns a marker for all writes so far, to pass to `synced`. */
   mark(): number {
     return this.sequence;
   }
@@ -85,7 +88,7 @@ export class UnsyncedWrites {
     if (tracked) tracked.before = tracked.before.filter(({ sequence }) => sequence > covered);
   }
 
-  /** Newest first, so that the oldest content wins. */
+  /** Reverts all unsynced writes, newest first, so that the oldest content is restored last. */
   takeBack(): void {
     for (const { own, before } of this.inodes.values()) {
       for (const { position, bytes, fileSize } of [...before].reverse()) {

@@ -6,17 +6,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { RunAs } from '../../../tools/dev-cluster/postgres/unprivileged-user.js';
 
 /**
- * Real processes for the benchmark and the cluster test: each is ended by its own pid, and dies
- * with the harness (`setpriv --pdeathsig`), so that an interrupted run leaves nothing behind.
+ * Options for a child process of the benchmark or the cluster test. Each child is stopped by its
+ * pid and dies with the harness (`setpriv --pdeathsig`), so an interrupted run leaves no processes.
  */
 export interface ChildOptions {
   readonly command: string;
   readonly args: readonly string[];
-  /** Standard output and error are appended here. */
+  /** The file to which standard output and standard error are appended. */
   readonly logFile: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
-  /** Runs as this unprivileged user (PostgreSQL refuses to run as root). */
+  /** The unprivileged user to run as. PostgreSQL refuses to run as root. */
   readonly user?: RunAs;
 }
 
@@ -75,7 +75,7 @@ export class Child {
     if (!this.done && this.handle.pid !== undefined) this.handle.kill(signal);
   }
 
-  /** Asks with `signal`, and insists with SIGKILL after `graceMs`. */
+  /** Sends `signal`, then SIGKILL if the process is still running after `graceMs`. */
   async end(signal: NodeJS.Signals = 'SIGTERM', graceMs = 10_000): Promise<void> {
     this.signal(signal);
     const late = new AbortController();
@@ -89,7 +89,7 @@ export class Child {
   }
 }
 
-/** Resolves when something listens on the port; rejects when `child` ends first or time is up. */
+/** Waits until the port accepts connections. Rejects on timeout or if `child` exits first. */
 export async function listening(port: number, child: Child, timeoutMs = 240_000): Promise<void> {
   const until = performance.now() + timeoutMs;
   while (performance.now() < until) {
@@ -108,7 +108,7 @@ function accepts(port: number): Promise<boolean> {
   });
 }
 
-/** Polls until `probe` gives something; `what` names what was waited for in the error. */
+/** Polls until `probe` returns a truthy value. `what` describes the wait in the timeout error. */
 export async function eventually<T>(
   what: string,
   probe: () => Promise<T | null | undefined | false>,
@@ -125,5 +125,5 @@ export async function eventually<T>(
     }
     await sleep(50);
   }
-  throw new Error(`waited ${timeoutMs} ms in vain for ${what}${reason}`);
+  throw new Error(`timed out after ${timeoutMs} ms waiting for ${what}${reason}`);
 }

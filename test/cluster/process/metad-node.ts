@@ -6,16 +6,16 @@ import { Child, eventually } from './child.js';
 export interface MetadNodeOptions {
   readonly name: string;
   readonly members: readonly string[];
-  /** Where the log file and, unless `dataDirectory` says otherwise, the data lie. */
+  /** The directory for the node's log file and, unless `dataDirectory` is set, its data. */
   readonly directory: string;
   readonly dataDirectory?: string;
   readonly natsUrl: string;
-  /** Null: without SQL projections. */
+  /** The PostgreSQL URL, or null to run without SQL projections. */
   readonly databaseUrl: string | null;
   readonly partitions: number;
   readonly httpPort: number;
   readonly environment?: Readonly<Record<string, string>>;
-  /** Which Node to run on, if not on this process's own. */
+  /** The `node` binary to use. Defaults to the one running this process. */
   readonly binary?: string | undefined;
   /** The script to run; the default is this build's `dist/src/main.js`. */
   readonly program?: string | undefined;
@@ -23,7 +23,7 @@ export interface MetadNodeOptions {
   readonly nodeFlags?: readonly string[];
 }
 
-/** One real node: the program that `metad serve` runs, configured by its environment. */
+/** A real metad node process (`metad serve`), configured through environment variables. */
 export class MetadNode {
   private child: Child | null = null;
   /** Size of the log file at the last launch. */
@@ -54,13 +54,13 @@ export class MetadNode {
     return join(this.options.directory, `${this.name}.log`);
   }
 
-  /** Resolves when the node says `ready`; rejects when it ends before, or after `timeoutMs`. */
+  /** Starts the node and waits until it is ready. Rejects on timeout or if the node exits first. */
   async start(timeoutMs = 60_000): Promise<void> {
     this.launch();
     await this.ready(timeoutMs);
   }
 
-  /** Starts the process and does not wait: it may not become ready while a fault lasts. */
+  /** Starts the node without waiting for readiness, which an active fault may prevent. */
   launch(): void {
     this.launchedAt = existsSync(this.logFile) ? statSync(this.logFile).size : 0;
     this.expectedToEnd = false;
@@ -77,7 +77,7 @@ export class MetadNode {
     });
   }
 
-  /** Since its last launch. */
+  /** Waits until the node has logged `ready` since its last launch. */
   async ready(timeoutMs = 60_000): Promise<void> {
     const ended = this.child?.exited.then((code) => {
       throw new Error(`${this.name} ended with ${code} before it was ready: ${this.tail()}`);
@@ -85,19 +85,19 @@ export class MetadNode {
     const said = async (): Promise<boolean> =>
       this.logSince(this.launchedAt).includes('"msg":"ready"');
     await Promise.race([ended, eventually(`${this.name} to be ready`, said, timeoutMs)]);
-    ended?.catch(() => undefined); // It may end later, for other reasons.
+    ended?.catch(() => undefined); // An exit after the node was ready is not a startup failure.
   }
 
   signal(signal: NodeJS.Signals): void {
     this.child?.signal(signal);
   }
 
-  /** True when the process ended and nobody had told it to. */
+  /** True if the process exited without a call to `end`. */
   get endedByItself(): boolean {
     return this.child !== null && !this.child.alive && !this.expectedToEnd;
   }
 
-  /** Resolves when the process is gone; what does not follow `signal` is killed. */
+  /** Sends `signal` and waits for the process to exit, using SIGKILL after 5 s. */
   async end(signal: NodeJS.Signals): Promise<void> {
     this.expectedToEnd = true;
     await this.child?.end(signal, 5_000);
@@ -108,7 +108,7 @@ export class MetadNode {
     await this.child?.end('SIGTERM', 15_000);
   }
 
-  /** What the node logged from byte `from` on. */
+  /** Returns the node's log output starting at byte offset `from`. */
   logSince(from: number): string {
     return readFileSync(this.logFile).subarray(from).toString('utf8');
   }
@@ -136,7 +136,7 @@ export class MetadNode {
   }
 }
 
-/** The folder of package.json, whether this runs from source or from dist. */
+/** Returns the directory that contains package.json, whether running from source or from dist. */
 export function packageRoot(): string {
   let folder = import.meta.dirname;
   while (!existsSync(join(folder, 'package.json'))) folder = dirname(folder);

@@ -8,18 +8,18 @@ export interface NatsServerOptions {
   readonly directory: string;
   readonly clientPort: number;
   readonly jetstream?: boolean;
-  /** More lines of the configuration: accounts, TLS. */
+  /** Additional lines for the configuration file, such as accounts or TLS. */
   readonly settings?: string;
-  /** They take precedence over the configuration. */
+  /** Command-line flags, which take precedence over the configuration file. */
   readonly flags?: readonly string[];
   readonly cluster?: {
     readonly name: string;
     readonly port: number;
-    /** Ports that this server dials; proxies may stand there. */
+    /** The route ports that this server connects to, which may belong to proxies. */
     readonly routes: readonly number[];
     /**
-     * What the server tells others about itself. Gossip would lead around a cut link, so a test
-     * that cuts links gives a dead address here.
+     * The route address that the server advertises. Tests that cut links pass a dead address, so
+     * that servers cannot use gossip to bypass the cut.
      */
     readonly advertise?: string;
   };
@@ -56,8 +56,8 @@ export class NatsServer {
   }
 
   /**
-   * Kills and starts the server again on the same ports and the same store. Restarts that overlap
-   * come one after the other: each would start a server, and one of them nobody would end.
+   * Kills the server and restarts it with the same ports and store. Concurrent restarts are
+   * serialized, because each would otherwise start a server and one would be leaked.
    */
   restart(pauseMs: number): Promise<void> {
     const restarted = this.restarting.then(() => this.restartNow(pauseMs));
@@ -109,7 +109,7 @@ function configuration(options: NatsServerOptions): string {
     const routes = cluster.routes.map((port) => `nats-route://127.0.0.1:${port}`).join(', ');
     lines.push(
       `cluster { name: ${cluster.name}, listen: 127.0.0.1:${cluster.port}, routes: [${routes}]`,
-      // Nor may clients hear of the other servers: each node stays with its own.
+      // Hide the other servers from clients too, so that each node stays on its own server.
       ...(cluster.advertise
         ? [`  cluster_advertise: "${cluster.advertise}"`, 'no_advertise: true']
         : []),

@@ -9,15 +9,15 @@ import { Child, eventually, listening } from './child.js';
 const startMsMax = 60_000;
 
 export interface PostgresOptions {
-  /** Created when missing; every folder above it must be enterable by the user it runs as. */
+  /** The data directory, created if missing. The server's user needs access to all its parents. */
   readonly directory: string;
   readonly port: number;
   readonly settings?: Readonly<Record<string, string>>;
 }
 
-/** A PostgreSQL on loopback that trusts everybody there. */
+/** A PostgreSQL server on loopback with `trust` authentication. */
 export class PostgresServer {
-  /** One after the other: each would start a server, and one of them nobody would end. */
+  /** Serializes restarts. Concurrent ones would each start a server, and one would be leaked. */
   private restarting: Promise<void> = Promise.resolve();
 
   private constructor(
@@ -34,7 +34,7 @@ export class PostgresServer {
     return server;
   }
 
-  /** It listens before it answers: at first it may still be reading its log. */
+  /** Waits until the server answers queries. Its port opens before WAL recovery has finished. */
   private async answering(): Promise<void> {
     await listening(this.options.port, this.child);
     await eventually('PostgreSQL to answer', () => isAnswering(this.url), startMsMax);
@@ -48,7 +48,9 @@ export class PostgresServer {
     return this.child.pid;
   }
 
-  /** SIGQUIT is PostgreSQL's immediate shutdown: a crash, after which it recovers its log. */
+  /**
+   * Simulates a crash with SIGQUIT (immediate shutdown) and restarts the server after `pauseMs`.
+   */
   restart(pauseMs: number): Promise<void> {
     const restarted = this.restarting.then(() => this.restartNow(pauseMs));
     this.restarting = restarted.catch(() => undefined);

@@ -1,9 +1,11 @@
 import { existsSync, writeFileSync } from 'node:fs';
 
-/** Debian's libfaketime; the wall clock alone is moved, the monotonic one stays true. */
+/**
+ * Path of Debian's libfaketime. It is used to shift the wall clock, but not the monotonic clock.
+ */
 const library = '/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1';
 
-/** Wall clocks of single processes that can be stepped while they run. */
+/** Controls the wall clock of one process, so that tests can step it while the process runs. */
 export class SteppedClock {
   constructor(private readonly file: string) {
     this.step(0);
@@ -18,7 +20,7 @@ export class SteppedClock {
     writeFileSync(this.file, `${sign}${Math.abs(offsetMs / 1000).toFixed(3)}\n`);
   }
 
-  /** Environment of a process that shall follow this clock. */
+  /** The environment variables that make a process use this clock. */
   get environment(): Record<string, string> {
     return {
       LD_PRELOAD: library,

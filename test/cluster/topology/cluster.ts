@@ -8,7 +8,7 @@ import { LinkProxy } from './link-proxy.js';
 import { SmallDisk } from './small-disk.js';
 
 const basePort = 20_560;
-/** Discard's port: nothing listens there, so that gossip cannot lead around a cut link. */
+/** An unused address (the discard port) for brokers to advertise, so gossip cannot bypass a cut. */
 const deadAddress = '127.0.0.1:9';
 const smallDiskMegabytes = 512;
 const healMsMax = 180_000;
@@ -17,7 +17,7 @@ export interface ClusterOptions {
   readonly nodes: 3 | 5;
   readonly partitions: number;
   readonly directory: string;
-  /** Loaded into every node by `--import`: plants and the power-loss file system. */
+  /** Modules loaded into every node with `--import`: planted bugs and the power-loss simulation. */
   readonly imports: readonly string[];
   /** The script that the nodes run, if it is not the bundle. */
   readonly program?: string | undefined;
@@ -31,9 +31,10 @@ interface Route {
 }
 
 /**
- * Real nodes, a nats-server for each, routes between the servers through proxies, and one
- * PostgreSQL with a schema for each node. Node i talks to server i alone, so that cutting routes
- * cuts nodes apart. The last node's data lie on a small disk, where mounting is allowed.
+ * The topology of the cluster test: real nodes with one nats-server each, proxied routes between
+ * the servers, and one PostgreSQL with a schema per node. Node i connects only to server i, so
+ * cutting routes partitions the nodes. If mounting is permitted, the last node stores its data on a
+ * small disk.
  */
 export class Cluster {
   private constructor(
@@ -70,7 +71,7 @@ export class Cluster {
     return cluster;
   }
 
-  /** Heals every link, ends every fault, and starts what is down. */
+  /** Ends all faults, restarts stopped nodes, and waits until every node is ready. */
   async heal(): Promise<void> {
     for (const { proxy } of this.routes) proxy.heal();
     for (const clock of this.clocks) clock.step(0);
@@ -96,7 +97,7 @@ interface Ports {
   readonly clusters: readonly number[];
   readonly http: readonly number[];
   readonly database: number;
-  /** First port for the proxies; there are at most ten. */
+  /** The first of up to ten consecutive proxy ports. */
   readonly proxies: number;
 }
 
@@ -111,7 +112,7 @@ function portsOf(count: number): Ports {
   };
 }
 
-/** Each pair of servers has one route; the lower number dials. */
+/** Opens one proxied route per pair of brokers. The lower-numbered broker initiates it. */
 async function openRoutes(count: number, ports: Ports): Promise<Route[]> {
   const routes: Route[] = [];
   for (let from = 0; from < count; from += 1) {

@@ -4,7 +4,7 @@ import type { AddressInfo, Server, Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { LinkProxy } from './link-proxy.js';
 
-/** A server that echoes in capitals, behind a proxy. */
+/** A server behind the proxy that echoes its input in upper case. */
 let server: Server;
 let proxy: LinkProxy;
 let client: Socket;
@@ -40,7 +40,7 @@ async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
-/** Long enough for loopback to have delivered what nothing holds back. */
+/** Waits long enough for loopback to deliver any data that the proxy is not holding back. */
 const aWhile = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 60));
 
 describe('a link through the proxy', () => {

@@ -2,7 +2,9 @@ import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import type { LinkManner } from '../nemesis/fault.js';
 
-/** Which way bytes go: from the broker that dialled, or towards it. */
+/**
+ * Direction of traffic on a route. `forward` is away from the broker that opened the connection.
+ */
 export type Direction = 'forward' | 'backward';
 
 const delayMs = 400;
@@ -14,8 +16,8 @@ interface Pipe {
 }
 
 /**
- * A TCP proxy in a route between two brokers, which can make it misbehave. A stalled byte is kept
- * and delivered when the link heals: that is how frames arrive that are long out of date.
+ * A TCP proxy that injects faults into a route between two brokers. Stalled data is delivered when
+ * the link heals, so nodes receive frames that are long out of date.
  */
 export class LinkProxy {
   private readonly pipes = new Set<Pipe>();
@@ -45,7 +47,7 @@ export class LinkProxy {
     return address !== null && typeof address === 'object' ? address.port : 0;
   }
 
-  /** `towards`: the direction that `one-way` stalls. */
+  /** Starts a link fault. `towards` is the direction that a `one-way` fault stalls. */
   misbehave(manner: LinkManner, towards: Direction): void {
     this.heal();
     if (manner === 'stall') this.stalled = new Set<Direction>(['forward', 'backward']);

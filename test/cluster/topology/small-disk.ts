@@ -2,13 +2,13 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, openSync, closeSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** A tmpfs that can be filled to the last byte; needs the right to mount. */
+/** A small tmpfs that tests can fill completely. Requires permission to mount. */
 export class SmallDisk {
   private mounted = true;
 
   private constructor(readonly folder: string) {}
 
-  /** Null when this user may not mount. */
+  /** Mounts the disk, or returns null if the current user may not mount file systems. */
   static mount(folder: string, megabytes: number): SmallDisk | null {
     mkdirSync(folder, { recursive: true });
     const options = ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', folder];
@@ -39,14 +39,14 @@ export class SmallDisk {
     rmSync(this.filler, { force: true });
   }
 
-  /** Idempotent: it also happens when the harness ends for any reason. */
+  /** Unmounts the disk. Idempotent, because it is also called when the process exits. */
   unmount(): void {
     if (!this.mounted) return;
     this.mounted = false;
     execFileSync('umount', ['-l', this.folder], { stdio: 'ignore' });
   }
 
-  /** Until the disk says no. */
+  /** Appends blocks to the file until the disk is full. */
   private append(file: number, block: Buffer): void {
     try {
       for (;;) if (writeSync(file, block) < block.length) return;

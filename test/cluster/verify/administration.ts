@@ -14,7 +14,7 @@ export interface PartitionDescription {
   readonly digest: string | null;
 }
 
-/** The administration of single nodes, each asked through its own broker. */
+/** Sends admin requests to individual nodes, each through that node's own broker. */
 export class Administration {
   private constructor(private readonly connections: readonly NatsConnection[]) {}
 
@@ -28,7 +28,7 @@ export class Administration {
     return new Administration(await Promise.all(connections));
   }
 
-  /** Throws when the node does not answer or refuses; a refusal's code is the error's message. */
+  /** Sends an admin request. Throws on timeout, or with the error code if the node rejects it. */
   async ask<T>(node: number, noun: string, verb: string, body: object = {}): Promise<T> {
     const connection = this.connections[node] as NatsConnection;
     const subject = subjects.admin(`n${node + 1}`, noun, verb);
@@ -47,11 +47,11 @@ export class Administration {
     return items;
   }
 
-  /** In all partitions; null: as many as usual. Any node that answers will do. */
+  /** Pins the voters of all partitions, or unpins them if null. Uses any reachable node. */
   async pinVoters(voters: readonly string[] | null): Promise<void> {
     const answers = await Promise.allSettled(this.connections.map((_, at) => this.describe(at)));
     const node = answers.findIndex(({ status }) => status === 'fulfilled');
-    if (node === -1) throw new Error('no node answers');
+    if (node === -1) throw new Error('no node is reachable');
     for (const { partition } of await this.describe(node)) {
       await this.ask(node, 'partition', 'pin', { partition, voters });
     }

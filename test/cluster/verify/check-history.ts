@@ -10,18 +10,18 @@ import type { LogCollector } from './log-collector.js';
 
 type RecordOperation = Operation<RecordInput, RecordOutput>;
 
-/** Every record's history through the checker. */
+/** Checks the history of every record for linearizability. */
 export function checkHistory(history: History): { violations: string[]; doubts: string[] } {
   const violations: string[] = [];
   const doubts: string[] = [];
   for (const [subject, performed] of history.bySubject) {
     const verdict = checkLinearizable(recordModel, relevant(performed));
-    if (verdict.kind === 'undecided') doubts.push(`${idOf(subject)}: search given up`);
+    if (verdict.kind === 'undecided') doubts.push(`${idOf(subject)}: the linearizability check reached its step limit`);
     if (verdict.kind !== 'violation') continue;
     const { stuckAt, longest } = verdict;
     violations.push(
-      `${idOf(subject)} (partition ${subject.partition}) is not linearizable; in order until\n` +
-        [...longest.slice(-4).map(tell), `and then not ${stuckAt ? tell(stuckAt) : 'the end'}`]
+      `${idOf(subject)} (partition ${subject.partition}) is not linearizable; last operations:\n` +
+        [...longest.slice(-4).map(tell), `cannot be followed by ${stuckAt ? tell(stuckAt) : 'the end'}`]
           .map((line) => `    ${line}`)
           .join('\n'),
     );
@@ -29,7 +29,7 @@ export function checkHistory(history: History): { violations: string[]; doubts: 
   return { violations, doubts };
 }
 
-/** What failed at the door never happened; a read without an answer says nothing. */
+/** Drops operations that cannot affect the check: those rejected before the log and lost reads. */
 function relevant(performed: readonly Performed[]): RecordOperation[] {
   return performed.filter(
     ({ status, input }) => status === 'answered' || (status === 'unknown' && input.kind !== 'read'),
@@ -49,7 +49,7 @@ export interface Folded {
   readonly repeated: number;
 }
 
-/** Every partition's log through the model, against every answer. */
+/** Replays every partition's log through the model and compares it with the client replies. */
 export function checkLogs(history: History, logs: LogCollector, partitions: number): Folded {
   const folded: Folded = {
     violations: [...logs.faults],
@@ -75,7 +75,7 @@ export function checkLogs(history: History, logs: LogCollector, partitions: numb
 }
 
 function toSent({ subject, input, output, status, index }: Performed): SentCommand {
-  if (input.kind !== 'command') throw new Error('a read is not sent into the log');
+  if (input.kind !== 'command') throw new Error('expected a command, but got a read');
   const answer = status === 'answered' && output ? { output } : {};
   return { key: idOf(subject), input, index, ...answer };
 }

@@ -6,8 +6,8 @@ const pauseMs = 700;
 const entriesAtOnce = 1_000;
 
 /**
- * Reads every node's committed log while the run lasts, before compaction takes it away, and
- * compares: what one node committed at an index, every node committed there.
+ * Reads every node's committed log during the run, before it is compacted, and checks that all
+ * nodes committed the same entry at each index.
  */
 export class LogCollector {
   readonly faults: string[] = [];
@@ -34,13 +34,13 @@ export class LogCollector {
     await Promise.all(this.loops);
   }
 
-  /** Reads on until nothing more comes from any node. Throws what a node answers. */
+  /** Stops polling and reads the remaining entries from all nodes. Throws if a request fails. */
   async finish(): Promise<void> {
     await this.stop();
     for (const node of this.cursors.keys()) await this.readNode(node);
   }
 
-  /** One partition's log as far as anybody showed it, in order. */
+  /** Returns the entries of one partition that were collected from any node, in index order. */
   logOf(partition: number): LoggedEntry[] {
     const entries = [...(this.logs.get(partition)?.values() ?? [])];
     return entries.sort((a, b) => a.index - b.index);
@@ -58,7 +58,7 @@ export class LogCollector {
     const descriptions = await this.administration.describe(node);
     for (const { partition, commitIndex, firstIndex } of descriptions) {
       if (partition < 1 || partition > this.partitions) continue;
-      // What was compacted here before it was read, another node may have shown.
+      // Skip entries that this node has compacted. They may have been read from another node.
       const next = this.cursors[node]?.get(partition) ?? 1;
       this.cursors[node]?.set(partition, Math.max(next, firstIndex));
       while ((this.cursors[node]?.get(partition) ?? 1) <= commitIndex) {
@@ -67,7 +67,7 @@ export class LogCollector {
     }
   }
 
-  /** False when there was nothing more to read. */
+  /** Reads one batch of entries. Returns false if there were none. */
   private async readOnce(node: number, partition: number): Promise<boolean> {
     const cursors = this.cursors[node] as Map<number, number>;
     const from = cursors.get(partition) ?? 1;

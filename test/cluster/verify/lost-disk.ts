@@ -8,9 +8,9 @@ import { settle } from './settled.js';
 const waitsMsMax = 60_000;
 
 /**
- * The last act: all nodes lose power, and one of them its disk. It must wait and say what to do;
- * the others must become ready without it, and hold everything that was acknowledged. Then it is
- * replaced, and must hold the same.
+ * The final test step: all nodes lose power and one also loses its disk. That node must wait and
+ * log instructions for the operator. The others must become ready without it and retain every
+ * acknowledged command. After the node is replaced, it must have the same state.
  */
 export async function loseADisk(
   cluster: Cluster,
@@ -27,7 +27,7 @@ export async function loseADisk(
   for (const node of [lost, ...others]) node.launch();
   try {
     const isAsking = async (): Promise<boolean> => /metactl member replace/.test(lost.tail());
-    await eventually(`${lost.name} to say what to do about its disk`, isAsking, waitsMsMax);
+    await eventually(`${lost.name} to log instructions for its lost disk`, isAsking, waitsMsMax);
     await Promise.all(others.map((node) => node.ready()));
     const found = await settle(administration, others.length, acknowledged);
     if (found.length > 0) return found;

@@ -8,7 +8,7 @@ interface Job {
   readonly reason?: string;
 }
 
-/** Rebuilds every projection of one node from the log and puts the new tables to use. */
+/** Rebuilds every projection of one node from the log and activates the new tables. */
 export async function rebuildAll(administration: Administration, node: number): Promise<string[]> {
   const faults: string[] = [];
   const { items } = await administration.ask<{ items: { name: string }[] }>(

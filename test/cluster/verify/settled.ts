@@ -4,9 +4,8 @@ import type { Administration, PartitionDescription } from './administration.js';
 const settleMsMax = 90_000;
 
 /**
- * Waits, after healing, until every node has applied at least what was acknowledged to any client
- * and all stand at the same index of every partition. Then their digests must be the same.
- * Returns violations; throws when the nodes do not get there in time.
+ * Waits until every node has applied all acknowledged commands and all nodes are at the same index
+ * in every partition, then compares their digests. Returns the violations, or throws on timeout.
  */
 export async function settle(
   administration: Administration,
@@ -16,7 +15,7 @@ export async function settle(
   let behind = '';
   try {
     return await eventually(
-      'the nodes to stand at one index',
+      'all nodes to reach the same index',
       async () => {
         const all = await Promise.all(
           Array.from({ length: nodes }, (_, node) => administration.describe(node)),

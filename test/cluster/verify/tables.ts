@@ -17,7 +17,7 @@ interface ProjectionList {
   }[];
 }
 
-/** Waits until every projection of every node has absorbed what its node applied. */
+/** Waits until every projection on every node has caught up with that node's applied index. */
 export async function projectionsCaughtUp(
   administration: Administration,
   nodes: number,
@@ -46,7 +46,7 @@ export async function projectionsCaughtUp(
   }
 }
 
-/** The tables of all nodes among each other, and against the independent fold of the log. */
+/** Compares the nodes' tables with each other and with the model's replay of the log. */
 export async function checkTables(
   databaseUrl: string,
   nodes: number,
@@ -81,7 +81,7 @@ async function compareNodes(client: pg.Client, view: string, nodes: number): Pro
 
 type Row = Readonly<Record<string, unknown>>;
 
-/** Row → the record's key in the fold, and the fields that both know. */
+/** For each view, converts a row to the model's record key and the fields that the model tracks. */
 const SHAPES: Readonly<Record<string, (row: Row) => { key: string; value: object }>> = {
   tenant: ({ tenant_id, cell, node, tier, labels }) => ({
     key: `tenant/${String(tenant_id)}`,
@@ -138,7 +138,7 @@ interface FoundRow {
   readonly fence: unknown;
 }
 
-/** Absent and null are one in SQL, and so they are here. */
+/** True if a row matches the model's record. As in SQL, a missing field equals null. */
 function isRowOf(record: RecordState, row: FoundRow): boolean {
   const present = Object.entries(row.value).filter(([, one]) => one !== null && one !== undefined);
   const { value, version, isVersionKnown, fence } = record;

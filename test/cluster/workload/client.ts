@@ -8,7 +8,7 @@ import type { Performed } from './history.js';
 import { KINDS, namespace, subjects } from './subject.js';
 import type { Subject } from './subject.js';
 
-/** Outcomes decided in the log; every other definite error was given at the door. */
+/** Error codes decided when a log entry is applied. Other definite errors occur before the log. */
 const DECIDED = new Set([
   'VERSION_CONFLICT',
   'PRECONDITION_FAILED',
@@ -17,17 +17,19 @@ const DECIDED = new Set([
   'NOT_FOUND',
 ]);
 
-/** What one attempt showed. */
+/** The result of one attempt to send an operation. */
 export type Attempt =
   | { readonly kind: 'answer'; readonly output: RecordOutput; readonly index: number | null }
-  /** Surely never in the log. */
+  /** The request was rejected before it could reach the log. */
   | { readonly kind: 'refusedAtTheDoor'; readonly code: string }
   | { readonly kind: 'lost'; readonly code: string };
 
-/** By which door an operation enters. */
+/** Whether a request is sent directly to the partition leader or to any node. */
 export type Door = 'leader' | 'anyNode';
 
-/** A client of one broker, speaking the public contract by hand. */
+/**
+ * A client connected to one broker, which uses the public NATS protocol without the client library.
+ */
 export class WorkloadClient {
   private constructor(private readonly connection: NatsConnection) {}
 
@@ -66,7 +68,7 @@ export class WorkloadClient {
 
 function withoutAnswer(error: unknown): Attempt {
   const name = error instanceof Error ? `${error.name} ${error.message}` : String(error);
-  // Nobody listened on the subject: the broker itself says so, the request went nowhere.
+  // The broker reported that the subject has no subscribers, so no node received the request.
   if (/no responders/i.test(name)) return { kind: 'refusedAtTheDoor', code: 'no responders' };
   return { kind: 'lost', code: 'timeout' };
 }
@@ -131,7 +133,9 @@ function seen(record: RecordBody | null, { kind }: Subject) {
   return { value: Object.fromEntries(fields.map((name) => [name, known[name]])), version, fence };
 }
 
-/** Puts attempts together: only if all were turned away at the door did nothing happen. */
+/**
+ * Derives an operation's status. It is `failed` only if every attempt was rejected before the log.
+ */
 export function statusOf(attempts: readonly Attempt[]): Performed['status'] {
   const last = attempts[attempts.length - 1];
   if (last?.kind === 'answer') return 'answered';

@@ -3,7 +3,7 @@ import type { Json } from '../check/json.js';
 import type { RecordInput } from '../check/record-model.js';
 import type { Kind, Subject } from './subject.js';
 
-/** What a client remembers of a record: what it needs to state preconditions that may hold. */
+/** A record's last observed version and owner, used to generate preconditions that may hold. */
 export interface Remembered {
   version: number;
   owner: string | null;
@@ -35,7 +35,7 @@ const DRAW: { readonly [K in Kind]: Draw } = {
             ...names,
             address: `10.0.0.${random.below(250)}`,
             port: 1_024 + random.below(60_000),
-            // Long enough that no run meets its end: leases have a check of their own.
+            // Long enough never to expire during a run. Lease expiry is checked separately.
             ttlMs: 86_400_000,
           },
         },
@@ -52,7 +52,7 @@ const DRAW: { readonly [K in Kind]: Draw } = {
   }),
 };
 
-/** One operation: a read, or a command, some of them with a precondition that may fail. */
+/** Generates a random read or command. Some commands have a precondition that may fail. */
 export function drawInput(
   random: Random,
   subject: Subject,
@@ -65,7 +65,7 @@ export function drawInput(
   if (random.fraction() >= expectShare) return base;
   const stale = random.below(4) === 0 ? 1 : 0;
   const version = Math.max(0, remembered.version - stale);
-  // There is no version 0: who knows of no record expects none.
+  // Version 0 means that no record has been seen, so expect the record to be absent.
   return { ...base, expect: version === 0 ? { absent: true } : { version } };
 }
 
@@ -108,7 +108,7 @@ function drawShardMap(random: Random, { map }: Json): Command {
   }
 }
 
-/** A UUID of version 7 whose time is drawn as well: the same seed sends the same bytes. */
+/** Generates a version 7 UUID with a pseudo-random timestamp, so that a seed reproduces the ids. */
 function uuid(random: Random): string {
   const hex = (digits: number): string =>
     random

@@ -2,31 +2,33 @@ import type { Operation } from '../check/linearizability.js';
 import type { RecordInput, RecordOutput } from '../check/record-model.js';
 import type { Subject } from './subject.js';
 
-/** What became of one operation, as far as its client can know. */
+/** One operation and its outcome, as observed by the client. */
 export interface Performed extends Operation<RecordInput, RecordOutput> {
   readonly subject: Subject;
   readonly client: string;
   /**
-   * `failed`: it provably never reached the log (every attempt was definitely refused at the
-   * door). Everything else without an answer is `unknown`.
+   * `failed` means that every attempt was definitely rejected before reaching the log. Any other
+   * operation without a reply is `unknown`.
    */
   readonly status: 'answered' | 'unknown' | 'failed';
   /** Log index of an answered command, from its position; null for reads. */
   readonly index: number | null;
   readonly attempts: number;
-  /** Code of the last refusal at the door or loss, for the counts. */
+  /** Error code of the last attempt if it was rejected before the log or lost, otherwise null. */
   readonly trouble: string | null;
 }
 
-/** What the service says when it broke: a time-out is an outcome, this is a bug. */
+/**
+ * The prefix of the service's message for an internal error. Unlike a timeout, it indicates a bug.
+ */
 export const internalFault = 'internal fault';
 
-/** Everything that the clients did, by record. */
+/** The operations that all clients performed, grouped by record. */
 export class History {
   readonly bySubject = new Map<Subject, Performed[]>();
   /** Highest acknowledged log index by partition. */
   readonly acknowledged = new Map<number, number>();
-  /** Answers that admit a fault of the service's own program. */
+  /** Number of operations that ended with an internal error of the service. */
   internalFaults = 0;
   private readonly counts = new Map<string, number>();
 
@@ -55,7 +57,7 @@ export class History {
     return tally;
   }
 
-  /** Commands that were surely or possibly sent, by commandId. */
+  /** Returns all commands that clients attempted to send, by command id. */
   commands(): Map<string, Performed> {
     const commands = new Map<string, Performed>();
     for (const list of this.bySubject.values()) {
@@ -72,7 +74,10 @@ export class History {
   }
 }
 
-/** Accepted and refused answers are counted apart: an operation that only ever failed is news. */
+/**
+ * Returns the name under which an operation is counted. Rejections get a separate name, so that a
+ * command that never succeeds is visible.
+ */
 function nameOf({ input, output, subject }: Performed): string {
   if (input.kind === 'read') return `read ${subject.kind}`;
   const name = input.expect ? `${input.command} with expect` : input.command;

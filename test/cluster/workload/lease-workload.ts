@@ -5,7 +5,7 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import type { SeenGrant } from '../check/leases.js';
 import { subjects } from './subject.js';
 
-/** Apart from the records whose histories are checked: time ends these without a command. */
+/** A separate namespace for leases, because the history checker does not model expiry. */
 export const leaseNamespace = 'leases';
 export const leaseTtlMs = 2_500;
 const resources = 4;
@@ -14,7 +14,9 @@ const renewEveryMs = 600;
 const renewalsMax = 4;
 const timeoutMs = 2_000;
 
-/** Owners that compete for a few resources with times to live, renew for a while, and vanish. */
+/**
+ * Clients that compete for leases on a few resources, renew them a few times and let them expire.
+ */
 export class LeaseWorkload {
   readonly grants: SeenGrant[] = [];
   private running = true;
@@ -64,7 +66,7 @@ export class LeaseWorkload {
     const reply = await this.send(connection, 'ClaimOwnership', data);
     const fence = reply?.['fence'];
     if (typeof fence !== 'number') {
-      // Refused as absent after a restart of the run's first moments: make it again.
+      // The resource may be missing if a fault interrupted its creation, so create it again.
       if (reply) await this.send(connection, 'AssignResource', { ...named(resource), node: 'n' });
       return false;
     }
@@ -72,7 +74,7 @@ export class LeaseWorkload {
     return true;
   }
 
-  /** Null when there was no answer. */
+  /** Sends a command and returns the reply, or null if none arrived. */
   private async send(
     connection: NatsConnection,
     command: string,

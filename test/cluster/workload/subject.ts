@@ -11,22 +11,24 @@ export const subjects = subjectsUnder('metad.v1');
 
 export type Kind = 'tenant' | 'resource' | 'instance' | 'shard-map' | 'routing-table';
 
-/** One record that clients work on. `serial` makes its names; each record is used once. */
+/** A record that the workload operates on. Its key is derived from `serial` and never reused. */
 export interface Subject {
   readonly kind: Kind;
   readonly serial: number;
   readonly partition: number;
-  /** The fields that name it in commands and in queries. */
+  /** The key fields that identify the record in commands and queries. */
   readonly names: Json;
 }
 
 interface KindShape {
   names(serial: number): Json;
-  /** The routing key and how it is hashed: the contract's table. */
+  /**
+   * Returns the record's routing key and whether it is hashed as a prefix, per the public contract.
+   */
   routing(names: Json): { readonly key: string; readonly prefix: boolean };
-  /** Linearizable look-up by key; null where the contract has none. */
+  /** Name of the query that looks up a record by key, or null if the kind has none. */
   readonly query: string | null;
-  /** Fields of its value, as far as the model knows them. */
+  /** The fields of the record's value that the model tracks. */
   readonly fields: readonly string[];
 }
 
@@ -71,7 +73,7 @@ export const KINDS: { readonly [K in Kind]: KindShape } = {
 
 export const ALL_KINDS = Object.keys(KINDS) as Kind[];
 
-/** Needs `loadHasher()` before. `serial` is below 10⁹ and used once per run. */
+/** Creates a workload record. Requires `loadHasher()`. `serial` must be unique and below 10⁹. */
 export function subjectOf(kind: Kind, serial: number, map: PartitionMap): Subject {
   const names = KINDS[kind].names(serial);
   const { key, prefix } = KINDS[kind].routing(names);

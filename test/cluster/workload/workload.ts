@@ -18,11 +18,13 @@ export interface WorkloadOptions {
   readonly timeoutMs: number;
 }
 
-/** Beyond these the check of a record's history would explode: the record is replaced. */
+/**
+ * Limits at which a record is replaced by a new one, to keep its linearizability check feasible.
+ */
 const operationsPerSubjectMax = 140;
 const unknownsPerSubjectMax = 8;
 const attemptsMax = 4;
-/** Some clients ask again before the answer can be there: retries that meet their first attempt. */
+/** One attempt in this many uses a very short timeout, so that its retry races with it. */
 const impatientOneIn = 12;
 const impatientMs = 5;
 
@@ -33,7 +35,7 @@ interface Active {
   unknowns: number;
 }
 
-/** Clients that work on a few records at once, so that they meet, and keep what they saw. */
+/** Concurrent clients that contend for a few records and record their operations in a history. */
 export class Workload {
   readonly history = new History();
   private readonly active: Active[] = [];
@@ -51,7 +53,7 @@ export class Workload {
     this.workers = Array.from({ length: this.options.workers }, (_, at) => this.work(at));
   }
 
-  /** Lets every operation under way come to its end. */
+  /** Stops the clients and waits for the operations in flight. */
   async stop(): Promise<void> {
     this.running = false;
     await Promise.all(this.workers);
@@ -73,7 +75,7 @@ export class Workload {
         this.perform(client, `${at}.${generation}`, active, input, random),
         rival && this.perform(client, `${at}.${generation}.rival`, active, rival, random),
       ]);
-      // A client that does not know what it did goes on under another name.
+      // After an unknown outcome the operation may still be pending, so use a new client name.
       if (statuses.includes('unknown')) generation += 1;
       this.maybeReplace(slot, active);
       await sleep(random.below(pauseMsMax));
@@ -91,7 +93,7 @@ export class Workload {
     active.operations += 1;
     const calledAt = performance.now();
     const attempts: Attempt[] = [];
-    // A lost answer is asked for again under the same commandId: it must not happen twice.
+    // Retries reuse the command id, so the command must not be applied twice.
     const attemptsWanted = input.kind === 'read' ? 1 : 1 + random.below(attemptsMax);
     while (attempts.length < attemptsWanted && attempts.at(-1)?.kind !== 'answer') {
       const door: Door = random.below(2) === 0 ? 'leader' : 'anyNode';
@@ -135,7 +137,7 @@ export class Workload {
   }
 }
 
-/** Two that expect the same version at the same moment: at most one of them may be right. */
+/** Sometimes generates a concurrent command with the same precondition. At most one may apply. */
 function rivalOf(random: Random, { subject, remembered }: Active, input: RecordInput) {
   if (input.kind !== 'command' || input.expect === undefined || random.below(2) > 0) return null;
   const rival = drawInput(random, subject, remembered, false);
