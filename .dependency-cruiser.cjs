@@ -73,7 +73,7 @@ module.exports = {
     },
     {
       name: 'foundation-imports-nothing',
-      comment: 'The foundation library must not import other libraries.',
+      comment: 'The foundation library must not import anything outside itself.',
       severity: 'error',
       from: { path: lib('foundation'), pathNot: SPEC },
       to: { pathNot: lib('foundation') },
@@ -87,7 +87,7 @@ module.exports = {
     },
     {
       name: 'codec-is-pure',
-      comment: 'The codec for log records and frames must not depend on storage or transport.',
+      comment: 'The codec for log records and frames imports only the Raft core and foundation.',
       severity: 'error',
       from: { path: '^libs/raft/src/codec/', pathNot: SPEC },
       to: { pathNot: ['^libs/raft/src/(codec|core)/', lib('foundation')] },
@@ -201,7 +201,7 @@ module.exports = {
     },
     {
       name: 'write-side-never-asks-the-read-side',
-      comment: 'The write side and the read side communicate only through the consensus module.',
+      comment: 'Consensus, events, projections and the state machine must not import request handlers.',
       severity: 'error',
       from: { path: '^(src/(consensus|events|projection)|libs/state-machine)/' },
       to: { path: '^src/(command|query|watch)/' },

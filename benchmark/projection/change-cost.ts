@@ -157,7 +157,7 @@ async function shown(log: PreparedLog, processor: OrderedProcessor, count: numbe
 }
 
 async function main(): Promise<void> {
-  if (url === 'set DATABASE_URL to the PostgreSQL server to benchmark') throw new Error('DATABASE_URL names the server to measure on');
+  if (url === '') throw new Error('set DATABASE_URL to the PostgreSQL server to benchmark');
   const schema = `metad_cost_${process.pid}`;
   const options = { url, schema, connectionsMax: 1, statementTimeoutMs: 60_000 };
   await migrateReadModel(options);
