@@ -9,7 +9,7 @@ import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
 import { OneNode } from '../fixtures/secured/one-node.js';
 
-/** What nodes may do, as it is deployed. */
+/** The deployed NATS configuration, which defines the permissions of nodes. */
 const deployed = readFileSync(new URL('../../deploy/nats/metad.conf', import.meta.url), 'utf8');
 const [permissions = ''] = /NODE = \{.*?\n {2}\}/s.exec(deployed) ?? [];
 
@@ -23,7 +23,7 @@ accounts {
 }`;
 
 describeWith(missingNatsServer(), 'a caller of an account that imports the service', () => {
-  it('is answered, where the broker names no inbox of its own', async () => {
+  it('gets replies to commands and queries although the broker rewrites the reply subject', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'metad-accounts-'));
     const broker = await NatsServer.start({
       name: 'accounts',

@@ -106,7 +106,7 @@ describe("an application's @EventsHandler", () => {
     await expectEachOnceInOrder();
   });
 
-  it('goes on while a projection is paused, and repeats nothing when it resumes', async () => {
+  it('keeps receiving events while a projection is paused, and gets no repeats on resume', async () => {
     await cluster.admin('n1', 'projection.pause', { name: 'resource' });
     await assignEverywhere('paused');
     await allDelivered();

@@ -8,8 +8,8 @@ import { parse } from 'yaml';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { lastWord, WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
 
-// Kinds that the service has never seen, applied to running nodes under load and used at once, as
-// anybody can: over NATS and HTTP, without a client library.
+// Applies new kinds to running nodes under load and uses them immediately over NATS and HTTP,
+// without a client library.
 
 const example = (name: string): object =>
   parse(
@@ -23,7 +23,8 @@ const partitions = 4;
 let cluster: WholeCluster;
 beforeAll(async () => {
   cluster = await WholeCluster.start(partitions);
-  // Nodes serve before they have opened their tables, and are named as silent if that takes long.
+  // Nodes serve requests before their tables are open, and `kind.apply` reports a node as `silent`
+  // if opening them takes long.
   await cluster.settled();
 });
 afterAll(() => cluster.stop());
@@ -33,7 +34,7 @@ const kinds = (verb: string, body: object): Promise<Reply> =>
 const command = (name: string, data: object): Promise<Reply> =>
   cluster.request(`cmd.prod.${name}`, { commandId: randomUUID(), data });
 
-/** Writes and reads of a kind that was there before, until it is told to stop. */
+/** Writes and lists resources until `isOver` returns true. Returns the error replies. */
 async function load(isOver: () => boolean): Promise<Reply[]> {
   const refused: Reply[] = [];
   for (let turn = 0; !isOver(); turn += 1) {
@@ -47,7 +48,7 @@ async function load(isOver: () => boolean): Promise<Reply[]> {
   return refused;
 }
 
-/** Rows as the node's own tables have them. */
+/** Returns the rows of the `gpu_pool` table on the given node. */
 const pools = (node: string): Promise<readonly object[]> =>
   cluster.rows(node, 'SELECT region, pool, size FROM gpu_pool');
 
@@ -61,7 +62,7 @@ async function http(path: string, body: object, node = 'n2'): Promise<Reply> {
 }
 
 describe('kinds that are applied to a running cluster', () => {
-  it('are refused with every fault, and change nothing', async () => {
+  it('are not created by an invalid declaration or by a dry run', async () => {
     const written = {
       ...pool,
       fields: { ...pool.fields, size: { type: 'integer', min: 5, max: 1 } },
@@ -76,7 +77,7 @@ describe('kinds that are applied to a running cluster', () => {
     expect((await command('PutGpuPool', a100)).error?.code).toBe('UNKNOWN_COMMAND');
   });
 
-  it('can be used at once on every node, while others work', async () => {
+  it('are usable immediately, without failing concurrent requests', async () => {
     let isOver = false;
     const loads = [1, 2, 3].map(() => load(() => isOver));
     for (const written of [pool, flag]) {
@@ -100,14 +101,14 @@ describe('kinds that are applied to a running cluster', () => {
     expect((await Promise.all(loads)).flat()).toEqual([]);
   });
 
-  it('have their table on every node, with the records that there are', async () => {
+  it('have a table with their records on every node', async () => {
     for (const node of cluster.nodes) {
       const row = await eventually(`${node} has the row`, async () => (await pools(node))[0]);
       expect(row).toEqual({ ...a100, size: '8' });
     }
   });
 
-  it('are looked up, watched and described by every node, as all others are', async () => {
+  it('can be queried, watched and found in OpenAPI like built-in kinds', async () => {
     const fields = { ...pool.fields, rack: { type: 'integer' } };
     const rack = { ...pool, kind: 'rack', key: ['room', 'rack'], fields };
     const watch = cluster.client.watch({ node: 'n-rack' });
@@ -141,7 +142,7 @@ describe('kinds that are applied to a running cluster', () => {
     expect(items).toMatchObject([{ type: 'RackChanged', record: { data } }]);
   });
 
-  it('stand once in the audit, with who asked, also when another node leads', async () => {
+  it('are audited once, with the actor, even when the request goes to a follower', async () => {
     const leaders = await cluster.partitions('n1');
     const followerOf = (partition: number): string => {
       const { leader } = leaders.find((one) => one.partition === partition) ?? {};
@@ -170,7 +171,7 @@ describe('kinds that are applied to a running cluster', () => {
     expect([...others]).toEqual(['kind.apply']);
   });
 
-  it('outlive the death of all nodes', async () => {
+  it('survive killing every node', async () => {
     for (const node of cluster.nodes) await cluster.kill(node);
     const found = await eventually('the kind is known again', async () => {
       const reply = await command('PatchGpuPool', { ...a100, state: 'ready' });
@@ -188,7 +189,7 @@ describe('kinds that are applied to a running cluster', () => {
     }
   });
 
-  it('change while nodes are killed, in all partitions alike', async () => {
+  it('change consistently on all nodes while nodes are killed', async () => {
     const sizes = [100, 4, 4096];
     const node = (turn: number): string => cluster.nodes[turn % 3] as string;
     for (const [turn, max] of sizes.entries()) {
@@ -196,7 +197,7 @@ describe('kinds that are applied to a running cluster', () => {
       const written = { ...pool, fields };
       const ended = cluster.kill(node(turn));
       const reply = await cluster.request(`admin.${node(turn + 1)}.kind.apply`, { written });
-      // Below 8 the record from above stands in the way.
+      // A maximum below 8 is rejected, because the existing record has size 8.
       expect(reply.error?.details['rule']).toBe(max < 8 ? 'records-fit' : undefined);
       await ended;
       const size = { ...a100, size: max };
@@ -214,7 +215,7 @@ describe('kinds that are applied to a running cluster', () => {
     expect(new Set(shown.map((one) => JSON.stringify(one))).size).toBe(1);
   });
 
-  it('change only as their records allow, and go with them when that is said', async () => {
+  it('accept only changes that fit their records, and need withRecords to be removed', async () => {
     const narrow = { ...pool, fields: { ...pool.fields, size: { type: 'integer', max: 4 } } };
     expect((await kinds('apply', { written: narrow })).error?.details).toMatchObject({
       rule: 'records-fit',

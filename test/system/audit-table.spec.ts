@@ -36,12 +36,12 @@ async function begin() {
 
 describeAuditStore('table', begin);
 
-it('processes that write to one audit table need no lock, also two of one node', async () => {
+it('concurrent writers need no lock on the audit table, even two with the same node name', async () => {
   const open = await begin();
   const [first, second, other] = [open(), open(), open('n2')];
   for (const name of ['a', 'b', 'c']) {
     for (const store of [first, second, other]) {
-      // Whoever finds that the other one was there reads the end of the chain anew.
+      // A writer that conflicts with the other one rereads the end of the hash chain on retry.
       await store.append([event(name)]).catch(() => store.append([event(name)]));
     }
   }
@@ -52,7 +52,7 @@ it('processes that write to one audit table need no lock, also two of one node',
   for (const store of [first, second, other]) await store.close();
 });
 
-it('an audit table keeps so many rows of each kind, and a tenth', async () => {
+it('an audit table keeps the row limit plus at most 10% for each kind of entry', async () => {
   const store = (await begin())();
   await store.append(Array.from({ length: 50 }, (_, at) => act(`act ${at}`)));
   for (let round = 0; round < 20; round += 1) {
@@ -72,7 +72,7 @@ it.each(['other', null])('a node of incarnation %s writes nothing to the table',
   await store.close();
 });
 
-it('an audit table returns every millisecond as it was hashed', async () => {
+it('an audit table returns timestamps with the exact millisecond that was hashed', async () => {
   const store = (await begin())('n1', 'abc', 1_000);
   const times = Array.from({ length: 1_000 }, (_, ms) => 1_764_000_000_000 + ms);
   await store.append(times.map((at) => event('a', { at })));

@@ -6,7 +6,7 @@ import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 
 const members = ['n1', 'n2', 'n3'];
 const clients = 16;
-/** Snapshots are taken, pruned and left behind by the log while they are read. */
+/** Frequent snapshots make nodes prune snapshots and compact the log during the backup. */
 const env = { METAD_SNAPSHOT_ENTRIES: '100' };
 let nodes: NamedNodes;
 let folder: string;
@@ -22,7 +22,7 @@ afterEach(() => nodes.close());
 const seen = () => ({ METAD_SUBJECT_PREFIX: nodes.broker.prefix, METAD_BACKUP: folder });
 const metactl = (...args: readonly string[]) => runMetactl(nodes.broker.url, args, seen());
 
-/** Clients that write until told to stop; resolves with how many commands were acknowledged. */
+/** Starts writers. The returned function stops them and counts the acknowledged commands. */
 function load(): () => Promise<number> {
   let isOver = false;
   const sent = Promise.all(
@@ -49,7 +49,7 @@ const status = async (): Promise<Status> =>
   JSON.parse((await metactl('backup', 'status', '-o', 'json')).out) as Status;
 
 describe('a backup of a running cluster', () => {
-  it('is made and gone on with under load while nodes restart, and replays', async () => {
+  it('is created and kept current under load while nodes restart, and can be replayed', async () => {
     const stop = load();
     const created = await metactl('backup', 'create');
     expect(created).toMatchObject({

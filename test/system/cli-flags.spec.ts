@@ -5,7 +5,7 @@ import { FakeService } from '../fixtures/cli/fake-service.js';
 import { runMetactl, type MetactlRun } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 
-// A flag that is offered does what its help says; what a verb cannot do, it does not offer.
+// Checks that each flag does what its help says, and that no subcommand offers an unusable flag.
 
 let broker: EmbeddedBroker;
 let service: FakeService;
@@ -27,7 +27,7 @@ beforeEach(async () => {
 afterEach(() => service.close());
 
 describe('metactl history', () => {
-  it('shows every version, however many pages they come in', async () => {
+  it('shows every version across several pages', async () => {
     service.history = Array.from({ length: 1_100 }, (_, at) => ({
       type: 'ResourceAssigned',
       validFrom: `t${at}`,
@@ -42,7 +42,7 @@ describe('metactl history', () => {
     );
   });
 
-  it('takes the record that a service means', async () => {
+  it('treats the kind "service" as an alias of "instance"', async () => {
     const run = await metactl('history', 'service', 'api/i-1', '-n', 'prod');
     expect(run.code).toBe(0);
     await metactl('as-of', 'services', 'api/i-1', '-n', 'prod', '--at', 'm1.a.1.1');
@@ -66,7 +66,7 @@ describe('metactl query', () => {
     }
   });
 
-  it('says that there is more, and goes on from there', async () => {
+  it('prints a cursor when there are more rows, and continues from it', async () => {
     const query = ['query', 'ListResources', '-n', 'prod', '--limit', '3'];
     const first = await metactl(...query);
     expect(first.out.trim().split('\n')).toHaveLength(4);
@@ -79,9 +79,9 @@ describe('metactl query', () => {
 describe('--timeout', () => {
   const assign = ['cmd', 'AssignResource', '-n', 'prod', '--set', 'tenantId=a', 'resourceId=b'];
 
-  it('bounds a command with all its attempts', async () => {
+  it('limits the total time of a command, including retries', async () => {
     service.treatment = () => 'lose';
-    // Without it the client asks anew every 2.5 s, for half a minute.
+    // Without --timeout, the client retries every 2.5 s for 30 s.
     const lost = await eventually('a command that was sent within its time', async () => {
       const run = await metactl(...assign, '--timeout', '500');
       return service.log.length > 0 && run;
@@ -93,7 +93,7 @@ describe('--timeout', () => {
     expect(dead).toMatchObject({ code: 2, err: expect.stringMatching(/is a node running there/) });
   });
 
-  it('bounds each call of a bench', async () => {
+  it('limits each request of metactl bench', async () => {
     service.treatment = () => 'lose';
     const flags = ['--seconds', '1', '--outstanding', '1', '--timeout', '300', '-o', 'json'];
     const { out } = await metactl('bench', ...flags);
@@ -120,7 +120,7 @@ describe('--node', () => {
     ['node', 'drain', 'n1'],
     ['node', 'undrain', 'n1'],
     ['node', 'log-level', 'n1', 'info'],
-  ])('is not offered by %s %s, which knows whom to ask', async (...verb) => {
+  ])('is not offered by %s %s, which selects the nodes itself', async (...verb) => {
     const run = await metactl(...verb, '--node', 'n9');
     expect(run).toMatchObject({ code: 1, out: '', err: expect.stringMatching(/unknown option/) });
   });
@@ -137,7 +137,7 @@ describe('--node', () => {
     expect(run).toMatchObject({ code: 2, out: '', err: expect.stringMatching(/node n9 does not/) });
   });
 
-  it('asks that node alone', async () => {
+  it('queries only the given node', async () => {
     service.admin.set('projection.list', (node) => ({ items: [{ name: `on-${node}` }] }));
     const run = await metactl('projection', 'list', '--node', 'n2', '-o', 'json');
     expect(JSON.parse(run.out)).toEqual([{ node: 'n2', name: 'on-n2' }]);
@@ -145,7 +145,7 @@ describe('--node', () => {
 });
 
 describe('the help of metactl', () => {
-  it('offers _all where every namespace can be asked', async () => {
+  it('offers _all only for subcommands that can query every namespace', async () => {
     for (const verb of ['list', 'history', 'query', 'export']) {
       expect(await helpOf(verb)).toContain('_all for every one');
     }
@@ -154,7 +154,7 @@ describe('the help of metactl', () => {
     }
   });
 
-  it('says which id a verb takes, and which moments', async () => {
+  it('describes the id format and the accepted time formats', async () => {
     expect(await helpOf('get')).toContain('<tenant>/<resource>');
     const history = await helpOf('history');
     expect(history).toContain('<tenant>/<resource>');

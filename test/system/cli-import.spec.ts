@@ -27,7 +27,7 @@ async function writeLines(lines: readonly Line[]): Promise<void> {
   await writeFile(file, `${text.join('\n')}\n`);
 }
 
-/** Resources that are assigned, moved and every third one released: what remains is known. */
+/** Returns lines that assign and then move each resource, and release every third one. */
 function workload(resources: number): Line[] {
   const ids = Array.from({ length: resources }, (_, at) => `db-${at}`);
   return [
@@ -59,7 +59,7 @@ beforeEach(async () => {
 afterEach(() => service.close());
 
 describe('metactl import', () => {
-  it('sends every line, many at once, and reports counts and rate', async () => {
+  it('sends all lines concurrently and reports counts and rate', async () => {
     await writeLines(workload(300));
     const run = await metactl('import', file);
     expect(run.code).toBe(0);
@@ -69,7 +69,7 @@ describe('metactl import', () => {
     expect(service.underWayMax).toBeGreaterThan(16);
   });
 
-  it('keeps the order of the lines about one record', async () => {
+  it('keeps the order of lines for the same record', async () => {
     const lines = Array.from({ length: 200 }, (_, at): Line => [
       at % 2 === 0 ? 'AssignResource' : 'ReleaseResource',
       `db-${Math.floor(at / 20)}`,
@@ -80,7 +80,7 @@ describe('metactl import', () => {
     expect(service.records.size).toBe(0);
   });
 
-  it('gets through lost requests and unknown outcomes, each line taking effect once', async () => {
+  it('applies each line once despite lost requests and unknown outcomes', async () => {
     await writeLines(workload(30));
     const seen = new Set<string>();
     service.treatment = (_command, { commandId, data }) => {
@@ -93,7 +93,7 @@ describe('metactl import', () => {
     expectWorkloadDone(30);
   });
 
-  it('is safe to run again, also without its state', async () => {
+  it('is safe to run again, even without its saved state', async () => {
     await writeLines(workload(50));
     await metactl('import', file);
     const sent = service.log.length;
@@ -104,7 +104,7 @@ describe('metactl import', () => {
     expectWorkloadDone(50);
   });
 
-  it('goes on where it was interrupted', async () => {
+  it('resumes where it was interrupted', async () => {
     await writeLines(workload(1_000));
     const first = startMetactl(broker.url, ['import', file, '--concurrency', '4']);
     await eventually('the import is under way', () => service.log.length > 200);
@@ -122,7 +122,7 @@ describe('metactl import', () => {
     expectWorkloadDone(1_000);
   });
 
-  it('survives SIGKILL: what was sent but not written down is recognized', async () => {
+  it('resumes after SIGKILL without reapplying lines that were sent but not recorded', async () => {
     await writeLines(workload(1_000));
     const first = startMetactl(broker.url, ['import', file]);
     await eventually('the import is under way', () => service.log.length > 300);
@@ -133,7 +133,7 @@ describe('metactl import', () => {
     expectWorkloadDone(1_000);
   });
 
-  it('refuses to go on when the lines before have changed', async () => {
+  it('does not resume if lines that were already imported have changed', async () => {
     await writeLines(workload(20));
     await metactl('import', file);
     await writeLines([['AssignResource', 'other', 'n'], ...workload(20).slice(1)]);
@@ -153,7 +153,7 @@ describe('metactl import', () => {
     expect(service.log.slice(sent)).toEqual(['AssignResource acme/late']);
   });
 
-  it('writes refused lines aside, goes on, and ends with exit code 4', async () => {
+  it('writes rejected lines to a file, continues, and exits with code 4', async () => {
     await writeLines([
       ['AssignResource', 'a', 'n'],
       ['ReleaseResource', 'never-there'],
@@ -172,7 +172,7 @@ describe('metactl import', () => {
     expect(await stateOf()).toMatchObject({ lines: 4 });
   });
 
-  it('stops with its state saved when nobody answers any more', async () => {
+  it('saves its state and stops when the service stops responding', async () => {
     await writeLines(workload(40));
     service.treatment = () => (service.log.length > 50 ? 'lose' : 'answer');
     const run = await eventually('an import that is heard', async () => {
@@ -185,7 +185,7 @@ describe('metactl import', () => {
     expectWorkloadDone(40);
   });
 
-  it('makes commands of the rows of a CSV file', async () => {
+  it('converts the rows of a CSV file to commands', async () => {
     const csv = join(folder, 'rows.csv');
     await writeFile(
       csv,

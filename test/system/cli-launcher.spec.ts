@@ -29,7 +29,7 @@ function launch(
   return launcher;
 }
 
-/** Processes of this test: its folder stands in their command line or environment. */
+/** Lists the processes whose command line or environment contains this test's folder. */
 async function left(): Promise<string[]> {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name));
   const found = pids.map(async (pid) => {
@@ -58,7 +58,7 @@ afterEach(async () => {
 });
 
 describe('npm start', () => {
-  it('brings up a cluster, says one ready line, and leaves nothing running', async () => {
+  it('starts a cluster, prints one ready line, and leaves nothing running after Ctrl-C', async () => {
     const run = launch(['--partitions', '4'], { DATABASE_URL: undefined });
     await run.says(/Ctrl-C drains/);
     const said = run.text.match(/^metad ready .*$/gm) ?? [];
@@ -79,7 +79,7 @@ describe('npm start', () => {
     expect(await readFile(join(folder, 'n2.log'), 'utf8')).toMatch(/"msg":"drained"/);
   });
 
-  it('uses the embedded broker and PGlite when told to, whatever the environment names', async () => {
+  it('lets flags select the embedded broker and PGlite, overriding the environment', async () => {
     const flags = ['--nodes', '1', '--broker', 'embedded', '--database', 'pglite'];
     const run = launch(flags, { NATS_URL: `nats://127.0.0.1:${await testPort()}` });
     await run.says(/metad ready/);
@@ -90,7 +90,7 @@ describe('npm start', () => {
     await eventually('PGlite has ended too', async () => (await left()).length === 0);
   });
 
-  it('rejects a NATS_SERVER that does not run, and shows why one does not start', async () => {
+  it('rejects a NATS_SERVER that cannot be run, and shows why a server fails to start', async () => {
     const program = join(folder, 'broken-server');
     const missing = launch(undefined, { NATS_SERVER: program });
     expect(await missing.exited()).toBe(1);
@@ -111,7 +111,7 @@ describe('npm start', () => {
     expect(log.match(/(?<=list )\w+/g)).toEqual(['failed', 'failed', 'failed', 'answered']);
   });
 
-  it('says that it waits for a database that is unreachable, and is ready when it comes', async () => {
+  it('reports that it is waiting for an unreachable database, and is ready once it is up', async () => {
     const port = await testPort();
     const DATABASE_URL = `postgres://postgres:sesame@127.0.0.1:${port}/postgres`;
     const run = launch(undefined, { METAD_NODE_PROGRAM: undefined, DATABASE_URL });
@@ -126,7 +126,7 @@ describe('npm start', () => {
     const servers = taken.map((port) => createServer().listen(port, '127.0.0.1'));
     const run = launch(['--nodes', '1']);
     const ready = await run.says(/metad ready {2}http=(\S+) {2}nats=(\S+)/);
-    // The next one may be in use by somebody else by chance: then the one after it.
+    // The next port may also be in use by chance, in which case a later one is taken.
     for (const [at, url] of ready.slice(1).entries()) {
       const skipped = Number(new URL(url).port) - (taken[at] ?? 0);
       expect(skipped).toBeGreaterThanOrEqual(1);
@@ -135,7 +135,7 @@ describe('npm start', () => {
     for (const server of servers) server.close();
   });
 
-  it('starts a killed node again and says so', async () => {
+  it('restarts a killed node and reports the restart', async () => {
     const run = launch();
     const pid = await firstNode(run);
     process.kill(pid, 'SIGKILL');
@@ -147,19 +147,19 @@ describe('npm start', () => {
     expect(await firstNode(run)).toBe(Number(back[1]));
   });
 
-  it('leaves a killed node dead if told so, and says how to start it', async () => {
+  it('leaves a killed node down with --no-restart, and prints how to start it', async () => {
     const run = launch(['--nodes', '1', '--no-restart']);
     process.kill(await firstNode(run), 'SIGKILL');
     const [, file] = await run.says(/start it again with: node --env-file=(\S+) \S+/);
     expect(await readFile(file ?? '', 'utf8')).toMatch(/^METAD_NODE="n1"$/m);
   });
 
-  it('kills what does not drain at the second Ctrl-C', async () => {
+  it('kills nodes that are still draining at the second Ctrl-C', async () => {
     const run = launch(['--nodes', '1'], { FAKE_DEAF: 'n1' });
     await run.says(/Ctrl-C drains/);
     run.signal('SIGINT');
     await run.says(/SIGINT: draining/);
-    // One that comes at once is the same one: npm passes on what we also got.
+    // An immediate second SIGINT counts as the first, because npm forwards the same signal.
     await eventually('it is taken for another', () => {
       run.signal('SIGINT');
       return run.text.includes('SIGINT again: stopping at once');
@@ -176,14 +176,14 @@ describe('npm start', () => {
     expect(await left()).toEqual([]);
   });
 
-  it('fails with the words of a node that cannot start', async () => {
+  it('prints the error of a node that cannot start, and exits', async () => {
     const run = launch(['--nodes', '2'], { FAKE_FAIL: 'n2' });
     expect(await run.exited()).toBe(1);
     expect(run.text).toMatch(/n2 ended before it was ready[^]*METAD_ELECTION_MS must be larger/);
     expect(await left()).toEqual([]);
   });
 
-  it('refuses a folder in use, and takes over from a dead launcher and its nodes', async () => {
+  it('rejects a folder in use, and reuses the folder of a killed launcher', async () => {
     const first = launch();
     const pid = await firstNode(first);
     const second = new LauncherUnderTest(['--data', folder], { DATABASE_URL: '' });
@@ -195,7 +195,7 @@ describe('npm start', () => {
     await launch().says(/metad ready/);
   });
 
-  it('stops when npm is told to, although a shell stands between them', async () => {
+  it('stops when npm receives SIGTERM, even with a shell between them', async () => {
     const args = ['start', '--', ...ports(), '--data', folder, '--nodes', '1'];
     const env = { ...process.env, METAD_NODE_PROGRAM: fakeNodeProgram, DATABASE_URL: '' };
     const npm = spawn('npm', args, { env, stdio: ['ignore', 'pipe', 'ignore'] });
@@ -207,13 +207,13 @@ describe('npm start', () => {
     expect(await left()).toEqual([]);
   });
 
-  it('names a wrong flag', async () => {
+  it('names a flag with an invalid value', async () => {
     const run = launch(['--nodes', 'three']);
     expect(await run.exited()).toBe(1);
     expect(run.text).toMatch(/--nodes must be a whole number from 1 to 15, not "three"/);
   });
 
-  it('shows no password of a broker, and takes spaces between two of them', async () => {
+  it('hides broker passwords, and accepts spaces between broker URLs', async () => {
     const broker = await startBroker({ port: natsPort });
     const away = `127.0.0.1:${natsPort + 1}`;
     const url = `nats://ops:sesame-opens@127.0.0.1:${natsPort}, ${away}`;
@@ -227,7 +227,7 @@ describe('npm start', () => {
     await broker.close();
   });
 
-  it('proves itself to the broker as the nodes do', async () => {
+  it('authenticates to the broker with the same credentials as the nodes', async () => {
     const broker = await startBroker({ port: natsPort });
     const run = launch(['--nodes', '1'], { NATS_URL: broker.url, NATS_NKEY: '/nowhere/ops.nk' });
     await run.says(/cannot use the credentials in \/nowhere\/ops\.nk/);
@@ -242,7 +242,7 @@ describeWith(missingNatsServer(), 'npm start with nats-server installed', () => 
     return Number([...log.matchAll(/^\[(\d+)\].*Server is ready/gm)].at(-1)?.[1]);
   }
 
-  it.each(['SIGINT', 'SIGKILL'] as const)('runs it on loopback until %s', async (signal) => {
+  it.each(['runs nats-server on loopback until %s', 'SIGKILL'] as const)('runs it on loopback until %s', async (signal) => {
     const run = launch();
     await run.says(/metad ready/);
     expect(run.text).toContain(`metad: nats-server at nats://127.0.0.1:${natsPort}\n`);
@@ -255,7 +255,7 @@ describeWith(missingNatsServer(), 'npm start with nats-server installed', () => 
     await eventually('nats-server has ended', () => !isAlive(pid));
   });
 
-  it('restarts it when it dies', async () => {
+  it('restarts nats-server when it dies', async () => {
     const run = launch();
     await run.says(/metad ready/);
     process.kill(await serverPid(), 'SIGKILL');

@@ -44,13 +44,13 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
 describe('metactl log', () => {
-  it('verifies a sound log without a cluster', async () => {
+  it('verifies an intact log without a cluster', async () => {
     const run = await runMetactl(nowhere, ['log', 'verify', directory]);
     expect(run).toMatchObject({ code: 0, out: expect.stringMatching(/sound +true/) });
     expect(run.out).toMatch(/^ +3 {2}sound +1 +20 +0 {2}term=2/m);
   });
 
-  it('ends with exit code 7 when a byte in the middle has changed', async () => {
+  it('exits with code 7 when a byte in the middle of the log is corrupted', async () => {
     const file = await open(join(directory, 'log', '000000000001.log'), 'r+');
     const { buffer } = await file.read({ buffer: Buffer.alloc(1 << 16), position: 0 });
     const at = buffer.indexOf('db-10');
@@ -61,7 +61,7 @@ describe('metactl log', () => {
     expect(run.out).toMatch(/a start would: refuse partition 3/);
   });
 
-  it('tells a script what a start would do and what to do next', async () => {
+  it('reports findings and advice as JSON', async () => {
     await rm(join(directory, 'metad.stamp.copy'));
     const run = await runMetactl(nowhere, ['log', 'verify', directory, '--output', 'json']);
     expect(run.code).toBe(0);
@@ -77,7 +77,7 @@ describe('metactl log', () => {
     });
   });
 
-  it('tells a script why a node would refuse, and ends with exit code 1', async () => {
+  it('reports why a node would not start, and exits with code 1', async () => {
     const flags = ['--cluster', 'metad', '--node', 'n2', '-o', 'json'];
     const other = await runMetactl(nowhere, ['log', 'verify', directory, ...flags]);
     expect(other).toMatchObject({ code: 1, err: expect.stringMatching(/not n2: check/) });
@@ -91,7 +91,7 @@ describe('metactl log', () => {
     expect(empty).toMatchObject({ code: 1, err: expect.stringMatching(/would begin anew/) });
   });
 
-  it('refuses a damaged identity as the node would, and shows what it read', async () => {
+  it('rejects a damaged identity file as the node would, and shows what it read', async () => {
     await writeFile(join(directory, 'identity'), 'n1');
     const run = await runMetactl(nowhere, ['log', 'verify', directory, '-o', 'json']);
     expect(run).toMatchObject({ code: 1, err: expect.stringMatching(/must hold 24 hex digits/) });
@@ -108,7 +108,7 @@ describe('metactl log', () => {
     expect(missing.out).toMatch(/^to do: before a start, put the file identity back/m);
   });
 
-  it('says when a process runs on the directory', async () => {
+  it('warns when a process is using the directory', async () => {
     const log = await openLog();
     const run = await runMetactl(nowhere, ['log', 'verify', directory]);
     await log.close();
@@ -144,7 +144,7 @@ describe('metactl log', () => {
     });
   });
 
-  it('says when a folder is no data directory', async () => {
+  it('reports a folder that is not a data directory', async () => {
     const run = await runMetactl(nowhere, ['log', 'verify', join(directory, 'log')]);
     expect(run).toMatchObject({ code: 1, err: expect.stringMatching(/has no readable stamp/) });
   });
@@ -155,7 +155,7 @@ interface Dumped {
 }
 
 describe('metactl backup', () => {
-  it('refuses what is no backup, with a code', async () => {
+  it('rejects a missing or damaged backup with an error code', async () => {
     for (const verb of ['status', 'verify']) {
       const run = await runMetactl(nowhere, ['backup', verb, directory]);
       expect(run).toMatchObject({

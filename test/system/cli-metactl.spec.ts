@@ -42,7 +42,7 @@ describe('metactl cmd', () => {
     });
   });
 
-  it('finds out what became of a command whose outcome is not known', async () => {
+  it('retries a command with an unknown outcome until the outcome is known', async () => {
     service.treatment = () => (service.log.length < 2 ? 'disown' : 'answer');
     const run = await metactl(...assign, 'node=node-a');
     expect(run).toMatchObject({ code: 0, out: expect.stringMatching(/^duplicate: /) });
@@ -60,23 +60,23 @@ describe('metactl cmd', () => {
     ['1 when an assignment is malformed', [...assign, 'node'], 1, /write key=value, or key:=json/],
     ['1 when a namespace cannot be one', ['cmd', 'A', '-n', 'a.b'], 1, /"a\.b" is no namespace/],
     ['1 when nobody names a namespace', ['cmd', 'A'], 1, /which namespace\? Write -n/],
-  ])('ends with exit code %s', async (_when, args, code, words) => {
+  ])('exits with code %s', async (_when, args, code, words) => {
     expect(await metactl(...args)).toMatchObject({ code, err: expect.stringMatching(words) });
   });
 
-  it('takes the namespace of METAD_NAMESPACE', async () => {
+  it('uses the namespace from METAD_NAMESPACE', async () => {
     const words = [...assign.filter((word) => word !== '-n' && word !== 'prod'), 'node=node-a'];
     const run = await runMetactl(broker.url, words, { METAD_NAMESPACE: 'staging' });
     expect(run.code).toBe(0);
     expect([...service.records.keys()]).toEqual(['staging/acme/db-1']);
   });
 
-  it('ends with exit code 2 when there is no broker', async () => {
+  it('exits with code 2 when there is no broker', async () => {
     const run = await runMetactl('nats://127.0.0.1:1', assign);
     expect(run).toMatchObject({ code: 2, err: expect.stringMatching(/cannot connect to nats/) });
   });
 
-  it('reads the broker from a context of the nats command line', async () => {
+  it('reads the broker URL from a NATS CLI context', async () => {
     await mkdir(join(folder, 'nats/context'), { recursive: true });
     const file = join(folder, 'nats/context/here.json');
     await writeFile(file, JSON.stringify({ url: broker.url }));
@@ -105,13 +105,13 @@ describe('metactl list', () => {
     expect(run.err).toMatch(/more than these 100/);
   });
 
-  it('pages through everything', async () => {
+  it('fetches every page with --all', async () => {
     const run = await metactl('list', 'resources', '-n', 'prod', '--all', '-o', 'json');
     const ids = (JSON.parse(run.out) as { id: string }[]).map(({ id }) => id);
     expect(new Set(ids).size).toBe(2_500);
   });
 
-  it('names the kinds it knows', async () => {
+  it('lists the known kinds when the kind is unknown', async () => {
     const run = await metactl('list', 'cats', '-n', 'prod');
     expect(run).toMatchObject({
       code: 1,
@@ -128,7 +128,7 @@ describe('metactl cluster status', () => {
     expect(run.out).toMatch(/^ +1 {2}n2 +3 +40 +0 {2}n1,n2,n3/m);
   });
 
-  it('ends with exit code 7 when a partition has no leader', async () => {
+  it('exits with code 7 when a partition has no leader', async () => {
     const before = service.admin.get('partition.describe');
     service.admin.set('partition.describe', (node, body) => {
       const { items } = before?.(node, body) as { items: { partition: number; role: string }[] };
@@ -157,7 +157,7 @@ describe('metactl cluster status', () => {
 });
 
 describe('metactl projection rebuild', () => {
-  it('follows the job and prints the verdict', async () => {
+  it('follows the job and prints the verification result', async () => {
     const asked: unknown[] = [];
     let polls = 0;
     service.admin.set('projection.rebuild', (node, body) => {
@@ -180,7 +180,7 @@ describe('metactl projection rebuild', () => {
     expect(asked).toEqual([{ node: 'n2', body: { name: 'resource', activate: false } }]);
   });
 
-  it('ends with exit code 5 when it failed, with the reason', async () => {
+  it('exits with code 5 when it failed, with the reason', async () => {
     service.admin.set('projection.rebuild', () => ({ jobId: 'j1' }));
     service.admin.set('job.show', () => ({
       state: 'failed',
@@ -194,7 +194,7 @@ describe('metactl projection rebuild', () => {
 });
 
 describe('metactl export', () => {
-  it('writes commands that an import makes the same records of', async () => {
+  it('writes commands from which an import recreates the same records', async () => {
     await metactl(...assign, 'node=node-a', 'labels.zone=eu');
     const file = join(folder, 'export.ndjson');
     const run = await metactl(
@@ -221,7 +221,7 @@ describe('metactl', () => {
     expect(run.out).toMatch(/^- node: n2\n {2}partition: 1\n {2}role: leader$/m);
   });
 
-  it.each(['bash', 'zsh', 'fish'])('completes in %s', async (shell) => {
+  it.each(['prints a completion script for %s', 'zsh', 'fish'])('completes in %s', async (shell) => {
     const run = await metactl('completion', shell);
     expect(run.out).toMatch(/rebuild/);
     expect(run.out).toMatch(
@@ -229,7 +229,7 @@ describe('metactl', () => {
     );
   });
 
-  it('names the verbs of a noun', async () => {
+  it('lists the valid subcommands when one is misspelled', async () => {
     const run = await metactl('projection', 'rebild');
     expect(run).toMatchObject({
       code: 1,
@@ -242,7 +242,7 @@ describe('metactl', () => {
     [['help', 'kind', 'shw'], /unknown command 'shw'\n\(Did you mean show\?\)/],
     [['node', 'list', '--contxt', 'x'], /unknown option '--contxt'\n\(Did you mean --context/],
     [['node', 'list', 'n1'], /too many arguments/],
-  ])('refuses words that it does not know: %j', async (words, said) => {
+  ])('rejects unknown arguments: %j', async (words, said) => {
     expect(await metactl(...words)).toMatchObject({ code: 1, err: expect.stringMatching(said) });
   });
 });

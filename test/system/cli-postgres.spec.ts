@@ -11,7 +11,7 @@ import { execute } from '../fixtures/test-database.js';
 let folder: string;
 let running: RunningPostgres[] = [];
 
-/** Most tests use the same folder: a cluster is made once, and started again by each. */
+/** Starts PostgreSQL. Most tests share one data directory, so it is initialized only once. */
 async function start(dataDir = join(folder, 'pg')): Promise<RunningPostgres> {
   const postgres = await startPostgres({ dataDir });
   running.push(postgres);
@@ -28,7 +28,7 @@ afterEach(async () => {
 });
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
-describe('a PostgreSQL of our own', () => {
+describe('a PostgreSQL server managed by the launcher', () => {
   it('starts from nothing, keeps its data over a restart, and leaves no process', async () => {
     const first = await start();
     await execute(first.url, 'CREATE TABLE kept (n int)');
@@ -39,7 +39,7 @@ describe('a PostgreSQL of our own', () => {
     expect(await execute(second.url, 'SELECT n FROM kept')).toEqual([{ n: 7 }]);
   });
 
-  it('listens on the loopback alone and wants its generated password', async () => {
+  it('listens only on loopback and requires its generated password', async () => {
     const postgres = await start();
     expect(await execute(postgres.url, 'SHOW listen_addresses')).toEqual([
       { listen_addresses: '127.0.0.1' },
@@ -50,7 +50,7 @@ describe('a PostgreSQL of our own', () => {
     expect(password.mode & 0o077).toBe(0);
   });
 
-  it('goes when its launcher is killed, or at the next start at the latest', async () => {
+  it('stops when its launcher is killed, or at the next start at the latest', async () => {
     const code = `
       const { startPostgres } = await import(${JSON.stringify(modulePath())});
       const pg = await startPostgres({ dataDir: ${JSON.stringify(join(folder, 'pg'))} });
@@ -62,19 +62,19 @@ describe('a PostgreSQL of our own', () => {
     launcher.signal('SIGKILL');
     await launcher.exited();
     const next = await start();
-    // It may have let go of its files, and be on its way out still.
+    // The orphaned server may have released its files but not yet exited.
     await eventually('the orphan has ended', () => !isAlive(orphan));
     expect(await execute(next.url, 'SELECT 1 AS one')).toEqual([{ one: 1 }]);
   });
 
-  it('respects a server whose launcher still lives', async () => {
+  it('does not take over a server whose launcher is still running', async () => {
     const first = await start();
     await writeFile(join(first.folder, 'owner.pid'), String(process.ppid));
     await expect(startPostgres({ dataDir: join(folder, 'pg') })).rejects.toThrow(/is in use/);
     expect(await execute(first.url, 'SELECT 1 AS one')).toEqual([{ one: 1 }]);
   });
 
-  it('starts over a stale pid file whose number belongs to something else by now', async () => {
+  it('starts despite a stale pid file whose pid now belongs to another process', async () => {
     const first = await start();
     const pidFile = join(first.folder, 'cluster', 'postmaster.pid');
     const text = await readFile(pidFile, 'utf8');
@@ -84,7 +84,7 @@ describe('a PostgreSQL of our own', () => {
     expect(second.pid).not.toBe(process.pid);
   });
 
-  it('names the version that wrote its data, if that is another one', async () => {
+  it('reports data that was written by another PostgreSQL version', async () => {
     const dataDir = join(folder, 'older');
     await (await start(dataDir)).stop();
     await writeFile(join(dataDir, 'cluster', 'PG_VERSION'), '9\n');
@@ -93,7 +93,7 @@ describe('a PostgreSQL of our own', () => {
     );
   });
 
-  it('lies elsewhere when its user cannot enter the data directory', async () => {
+  it('stores its data elsewhere when its user cannot access the data directory', async () => {
     const closed = join(folder, 'closed');
     await mkdir(closed, { mode: 0o700 });
     const first = await start(join(closed, 'pg'));

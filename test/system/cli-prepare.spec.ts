@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { patienceMs } from '../fixtures/eventually.js';
 
-// A project of two files, an npm that writes down what it was asked, and a compiler likewise.
+// These tests use a minimal project with a fake npm and a fake compiler that record their calls.
 
 const repository = fileURLToPath(new URL('../..', import.meta.url));
 const bin = join(repository, 'src/cli/bin');
@@ -115,7 +115,7 @@ describe('prepare', () => {
     expect(calls()).toEqual(['npm ci', 'npm install', 'npm ci', 'npm install', 'build']);
   });
 
-  it('lets one process after the other install', async () => {
+  it('installs and builds only once when several processes run concurrently', async () => {
     const program = join(root, 'src/cli/bin/prepare.mjs');
     const env = { ...process.env, npm_execpath: join(root, 'npm.cjs'), FAILING: '' };
     const ends = [0, 1, 2].map(() => {
@@ -126,7 +126,7 @@ describe('prepare', () => {
     expect(calls()).toEqual(['npm ci', 'build']);
   });
 
-  it('never installs through a link', () => {
+  it('does not install when node_modules is a symbolic link', () => {
     mkdirSync(join(root, 'elsewhere'));
     symlinkSync(join(root, 'elsewhere'), join(root, 'node_modules'));
     expect(prepare()).toMatchObject({ status: 1, said: expect.stringMatching(/is a link/) });

@@ -5,8 +5,8 @@ import { Operator } from './cli-verbs/operator.js';
 import { projectionsChapter } from './cli-verbs/projections.js';
 import { recordsChapter } from './cli-verbs/records.js';
 
-// The verbs of operators on three real nodes: what each prints, what a script may conclude, and
-// what an orchestrator sees of the nodes meanwhile.
+// Runs metactl subcommands against three real nodes, and checks their output, their exit codes and
+// the nodes' health probes.
 
 let operator: Operator;
 

@@ -6,7 +6,7 @@ import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { testSeed } from '../fixtures/share.js';
 import { WholeCluster } from '../fixtures/whole-cluster.js';
 
-/** KILLS=15 for the long run. */
+/** Number of node kills. Set KILLS=15 for a long run. */
 const kills = Number(process.env['KILLS'] ?? 3);
 const partitions = 4;
 const tenants = ['acme', 'bolt', 'core', 'dune', 'echo'];
@@ -16,8 +16,8 @@ let cluster: WholeCluster;
 let readers: MetadClient[];
 
 beforeAll(async () => {
-  // A node that was away for longer than the log reaches gets a snapshot, and cannot tell what came
-  // before it: its watchers begin anew, which is not what is looked at here.
+  // A node that falls behind the retained log receives a snapshot and cannot report earlier
+  // changes, so its watchers restart. This test does not cover that case, so it keeps a longer log.
   const settings = { METAD_SNAPSHOT_ENTRIES: '1000' };
   cluster = await WholeCluster.start(partitions, undefined, settings);
   const { url, prefix } = cluster.broker;
@@ -30,7 +30,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/** One watcher, and what it has seen. */
+/** A watcher that records the changes it receives. */
 class Observer {
   readonly seen: ChangeMessage[] = [];
   restarts = 0;
@@ -53,7 +53,7 @@ class Observer {
     return this.watch.reopened;
   }
 
-  /** Per partition: the events in the order in which they came. */
+  /** Returns the events of each partition in the order of arrival. */
   sequences(): Map<string, string[]> {
     return sequencesOf(this.seen);
   }
@@ -102,7 +102,7 @@ const passes = (filter: WatchFilter, { kind, record, before }: ChangeMessage): b
   );
 
 describe('watchers of a cluster whose nodes are killed in turn', () => {
-  it('see the whole history, each in its order, without a hole or a repetition', async () => {
+  it('receive every change in partition order, without gaps or duplicates', async () => {
     const filters = [
       {},
       { kind: 'resource' },
@@ -130,7 +130,7 @@ describe('watchers of a cluster whose nodes are killed in turn', () => {
     isOver = true;
     await Promise.all(writing);
 
-    // The reference is the log itself, read from its beginning once all is quiet.
+    // The expected result is the log itself, read from the start after all writes have ended.
     const incarnation = acknowledged[0]?.split('.')[1] ?? '';
     const beginnings = Array.from({ length: partitions }, (_, at) => [at + 1, 0] as const);
     const start = formatPositions(incarnation, beginnings);

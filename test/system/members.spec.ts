@@ -10,7 +10,7 @@ const first = ['n1', 'n2', 'n3'];
 const all = [...first, 'n4', 'n5'];
 const clients = 64;
 const betweenMs = 200;
-/** As `OneNode` starts them. */
+/** Number of data partitions that `OneNode` configures. */
 const partitions = 2;
 
 let nodes: NamedNodes;
@@ -27,7 +27,7 @@ async function members(): Promise<readonly Member[]> {
   return items as readonly Member[];
 }
 
-/** Until these, and nobody else, have all partitions, and so many vote in each. */
+/** Waits until exactly `names` replicate every partition, with `voters` voters in each. */
 const settled = (names: readonly string[], voters: number) =>
   eventually(`${names.join()} are the members`, async () => {
     const found = await members();
@@ -37,7 +37,7 @@ const settled = (names: readonly string[], voters: number) =>
     return isWhole && isRight && votes === voters * (partitions + 1);
   });
 
-/** Every replica that was at the same index held the same state. */
+/** Waits until the named nodes report the same digest for every partition. */
 const equal = (names: readonly string[]) =>
   eventually('the replicas are equal', async () => {
     const digests = await Promise.all(
@@ -51,7 +51,7 @@ const equal = (names: readonly string[]) =>
     return new Set(digests).size === 1 && !digests[0]?.includes('joining');
   });
 
-/** Moves resources from node to node, each by one client, until told to stop. */
+/** Reassigns resources until stopped. Each resource is written by one client. */
 class Load {
   private isOver = false;
   private readonly counts: Promise<number[]>;
@@ -66,14 +66,14 @@ class Load {
       sent += 1;
       const data = { tenantId: `t${at}`, resourceId: 'r', node: `node-${sent}` };
       const { outcome } = await nodes.client.command('AssignResource', data);
-      // A repetition of one whose answer was lost is told so; it counts all the same.
+      // A retry after a lost reply returns `duplicate`, which also counts as acknowledged.
       expect(['applied', 'duplicate']).toContain(outcome);
       await pause(betweenMs);
     }
     return sent;
   }
 
-  /** Every command that was acknowledged happened once, in its order, and nothing else did. */
+  /** Asserts that exactly the acknowledged commands were applied, once each and in order. */
   async verify(): Promise<void> {
     this.isOver = true;
     const counts = await this.counts;
@@ -102,7 +102,7 @@ beforeEach(async () => {
 afterEach(() => nodes.close());
 
 describe('the members of a cluster', () => {
-  it('become five, then three others, while commands go on and leaders are killed', async () => {
+  it('grow to five and shrink to a different three, under load and while nodes are killed', async () => {
     const load = new Load();
     const n4 = nodes.launch('n4', first);
     await n4.says(/n4 is not a member yet; to accept it, run: metactl member add n4/);
@@ -117,7 +117,7 @@ describe('the members of a cluster', () => {
     await nodes.ready(...all);
     for (const node of ['n2', 'n3']) {
       await eventually(`${node} may go`, async () => {
-        // An answer that came too late was one all the same: then it is no member any more.
+        // A removal may have succeeded although its reply timed out.
         if ((await members()).every((member) => member.node !== node)) return true;
         const { error } = await nodes.admin('_any', 'member.remove', { node });
         if (error !== undefined) throw new Error(JSON.stringify(error));
@@ -131,7 +131,7 @@ describe('the members of a cluster', () => {
     await equal(['n1', 'n4', 'n5']);
   });
 
-  it('get a new disk for one that is lost, and are not harmed when that comes back', async () => {
+  it('can replace a lost disk, and reject the old disk when it returns', async () => {
     const load = new Load();
     const refused = await nodes.admin('_any', 'member.replace', { node: 'n3' });
     expect(refused).toMatchObject({
@@ -145,7 +145,7 @@ describe('the members of a cluster', () => {
     const prefix = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
     const replacing = ['member', 'replace', 'n3', '--wait'];
     expect(await runMetactl(nodes.broker.url, replacing, prefix)).toMatchObject({ code: 0 });
-    // Done means that the next one may fail: it votes wherever the lost disk did.
+    // After `--wait` another node may fail safely, because the new disk votes in every partition.
     expect((await members()).map(({ votes }) => votes)).toEqual(first.map(() => partitions + 1));
     await nodes.ready('n3');
     await settled(first, 3);
@@ -166,7 +166,7 @@ describe('the members of a cluster', () => {
     await equal(first);
   });
 
-  it('do not go when the others would be too few', async () => {
+  it('cannot be removed if the cluster would lose its quorum', async () => {
     await nodes.kill('n1');
     const refused = await nodes.admin('_any', 'member.remove', { node: 'n2' });
     expect(refused).toMatchObject({

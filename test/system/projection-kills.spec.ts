@@ -7,11 +7,11 @@ import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { testSeed } from '../fixtures/share.js';
 import { WholeCluster } from '../fixtures/whole-cluster.js';
 
-// SIGKILLs of nodes and of the database at random moments, while clients write and read: each node
-// with tables of its own, and all with one schema, where leaders die. Half of them are followed by
-// silence: nothing is written that would show the tables what they lack. The rows become what the
-// acknowledged commands say in the order of their log indexes, and so was every list that was
-// answered, up to the position that it named.
+// Sends SIGKILL to nodes and to the database at random moments while clients write and read. The
+// test runs with separate tables per node, and with one shared schema, where it kills leaders.
+// Writes pause for half of the kills, so the tables must catch up without a new write to reveal
+// what they lack. The final rows must equal the acknowledged commands applied in log order, and so
+// must every list reply, up to the position that it reported.
 //
 //     KILLS=50 npm run test:system -- test/system/projection-kills.spec.ts
 
@@ -19,32 +19,32 @@ const kills = Number(process.env['KILLS'] ?? 4);
 const random = seededRandom(testSeed);
 const writers = 12;
 const resources = 80;
-/** Commands acknowledged from one kill to the next: the cluster must have come back in between. */
+/** Number of commands acknowledged between kills, which proves that the cluster recovered. */
 const commandsBetween = 25;
 
 let postgres: OwnPostgres;
 let cluster: WholeCluster;
 
-/** A command as the log has it: where it landed and what it left behind. */
+/** An acknowledged command, with its log position and its effect. */
 interface Acknowledged {
   readonly partition: number;
   readonly index: number;
   readonly resource: string;
-  /** Null: released. */
+  /** The assigned node, or null if the resource was released. */
   readonly node: string | null;
 }
 
 /** Writes until told to stop; the client repeats a command until its outcome is known. */
 class Writers {
   readonly acknowledged: Acknowledged[] = [];
-  /** Of the last write. */
+  /** Position of the last write. */
   position = '';
   private isOver = false;
   private isSilent = false;
   private atWork = 0;
   private readonly running = Array.from({ length: writers }, (_, at) => this.write(at));
 
-  /** Resolves once so many more were acknowledged. */
+  /** Resolves once `count` more commands have been acknowledged. */
   async more(count: number): Promise<void> {
     const wanted = this.acknowledged.length + count;
     await eventually('commands are acknowledged', () => {
@@ -53,7 +53,7 @@ class Writers {
     });
   }
 
-  /** Resolves once nothing is under way, and nothing more is written until `speak`. */
+  /** Pauses the writers until `speak` is called, and waits for commands in flight. */
   async hush(): Promise<void> {
     this.isSilent = true;
     await eventually('all writers are silent', () => this.atWork === 0);
@@ -63,7 +63,7 @@ class Writers {
     this.isSilent = false;
   }
 
-  /** In the order of the log. */
+  /** Stops the writers and returns the acknowledged commands in log order. */
   async stop(): Promise<readonly Acknowledged[]> {
     this.isOver = true;
     await Promise.all(this.running);
@@ -87,7 +87,7 @@ class Writers {
   }
 }
 
-/** Null when there was nothing to release. */
+/** Assigns or releases a resource. Returns null if there was nothing to release. */
 async function send(resource: string, node: string | null): Promise<CommandReply | null> {
   const named = { tenantId: `tenant-${Number(resource.slice(1)) % 7}`, resourceId: resource };
   if (node !== null) return cluster.client.command('AssignResource', { ...named, node });
@@ -98,13 +98,13 @@ async function send(resource: string, node: string | null): Promise<CommandReply
 }
 
 interface Answer {
-  /** The position after which the rows were asked for. */
+  /** The minimum position that the list request asked for. */
   readonly after: string;
   readonly position: string;
   readonly items: readonly RecordBody[];
 }
 
-/** Lists all resources again and again, right after a write; refusals are no answers. */
+/** Repeatedly lists all resources at the position of the last write, ignoring errors. */
 class Readers {
   readonly answers: Answer[] = [];
   private isOver = false;
@@ -136,7 +136,7 @@ class Readers {
   }
 }
 
-/** What the commands say of the rows up to a position. */
+/** Returns the rows expected from the commands up to `position`. */
 function upTo(acknowledged: readonly Acknowledged[], position: string): Record<string, string> {
   const { indexes } = parsePosition(position);
   return fold(
@@ -155,7 +155,7 @@ function judge({ after, position, items }: Answer, acknowledged: readonly Acknow
   expect(Object.fromEntries(rows)).toEqual(upTo(acknowledged, position));
 }
 
-/** Each resource as the commands leave it. */
+/** Returns the node of each resource after applying the commands in order. */
 function fold(acknowledged: readonly Acknowledged[]): Record<string, string> {
   const rows = new Map<string, string>();
   for (const { resource, node } of acknowledged) {
@@ -165,7 +165,7 @@ function fold(acknowledged: readonly Acknowledged[]): Record<string, string> {
   return Object.fromEntries([...rows].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** Nothing is written meanwhile. */
+/** Asserts that a list matches the acknowledged commands. The writers must be paused. */
 async function holds(acknowledged: readonly Acknowledged[]): Promise<void> {
   const wanted = fold([...acknowledged].sort((a, b) => a.index - b.index));
   const request = { consistency: 'linearizable', limit: 1_000 };
@@ -190,7 +190,7 @@ async function tablesOf(node: string): Promise<Record<string, unknown>> {
   return tables;
 }
 
-/** Rows against the kept digest and against the state machine. */
+/** Verifies a projection's rows against the stored digest and the state machine. */
 async function verified(node: string, name: string): Promise<unknown> {
   const { jobId } = await cluster.admin<{ jobId: string }>(node, 'projection.verify', { name });
   return eventually(`${name} is verified on ${node}`, async () => {

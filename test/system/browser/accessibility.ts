@@ -1,8 +1,9 @@
 import type { Page } from 'playwright-core';
 
 /**
- * What a machine can tell of a page's accessibility: landmarks, headings, names, table headers,
- * unique ids, and the contrast of every text against what is really behind it (WCAG 2.2, 1.4.3).
+ * Returns the accessibility problems that can be detected automatically: landmarks, headings,
+ * names, tables, unique ids, and the contrast of all text against its actual background (WCAG 2
+ * AA).
  */
 export async function accessibilityFaults(page: Page): Promise<string[]> {
   return [

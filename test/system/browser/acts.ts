@@ -6,14 +6,14 @@ import { eventually } from '../../fixtures/eventually.js';
 import type { Desk, InBrowser } from './records.js';
 import { send } from './sample-records.js';
 
-/** The words that a shell makes of a line. */
+/** Splits a command line into arguments, using a real shell. */
 const wordsOf = (line: string): string[] =>
   execFileSync('sh', ['-c', `set -- ${line}; printf '%s\\0' "$@"`], { encoding: 'utf8' })
     .split('\0')
     .slice(0, -1);
 
 export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
-  /** Does what the open dialog shows for a terminal, instead of sending the dialog. */
+  /** Runs the metactl command shown in the open dialog instead of submitting the dialog. */
   const doByHand = async (page: Page): Promise<string> => {
     const { broker } = at().cluster;
     const line = await page.locator('.by-hand code').innerText();
@@ -40,7 +40,7 @@ export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
     page.locator('.record .panel > div', { hasText: new RegExp(`^${name}\\s*${value}$`) });
 
   inBrowser('acting on a record', () => {
-    it('makes one, changes it, and takes it away, each time asked for what it needs', async () => {
+    it('creates, changes and deletes a record through dialogs', async () => {
       const { desk, picture } = at();
       const page = await desk.show('records/resource/prod');
       await open(page, 'Assign resource');
@@ -81,7 +81,7 @@ export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
       expect(desk.faults).toEqual([]);
     });
 
-    it('overwrites nothing that has changed meanwhile, and says so', async () => {
+    it('reports a version conflict instead of overwriting a concurrent change', async () => {
       const { base, desk } = at();
       const name = { tenantId: 'acme', resourceId: 'cache-2' };
       await send(base, 'AssignResource', { ...name, node: 'node-a' });
@@ -94,10 +94,10 @@ export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
       await page.getByRole('button', { name: 'Cancel' }).click();
       await page.reload();
       await fact(page, 'node', 'node-z').waitFor();
-      desk.faults.length = 0; // The browser tells of every refusal.
+      desk.faults.length = 0; // The browser logs every rejected request as an error.
     });
 
-    it('of an applied kind has a form by its declaration, with faults at fields', async () => {
+    it('builds the form of a dynamic kind from its declaration and shows errors by field', async () => {
       const { desk } = at();
       const page = await desk.show('records/gpu-pool/prod/eu-1%2Fa100');
       await open(page, 'Patch gpu pool');
@@ -112,7 +112,7 @@ export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
   });
 
   inBrowser('acting on the cluster', () => {
-    it('drains a node and lets it lead again', async () => {
+    it('drains and undrains a node', async () => {
       const { desk } = at();
       const page = await desk.show('overview');
       const act = async (name: string): Promise<void> => {
@@ -142,7 +142,7 @@ export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
       }
     });
 
-    it('tells how old the newest backup is, and how to make one', async () => {
+    it('shows the metactl command that creates a backup', async () => {
       const { desk } = at();
       const page = await desk.show('overview');
       await page.getByRole('button', { name: 'Back up the cluster' }).click();

@@ -24,12 +24,12 @@ const desktop = { width: 1360, height: 900 };
 
 export interface PageOptions {
   readonly scheme?: 'light' | 'dark';
-  /** Held from the start; default the operator's, '' for none. */
+  /** Initial token of the page. Defaults to the operator's token; '' means no token. */
   readonly token?: string;
   readonly size?: { readonly width: number; readonly height: number };
 }
 
-/** One page in a browser of its own, and everything that went wrong in it. */
+/** A page in its own browser, with a list of the errors that occurred in the page. */
 export class WatchedPage {
   private constructor(
     readonly page: Page,
@@ -66,13 +66,13 @@ export class WatchedPage {
       });
     });
     await page.addInitScript((held) => {
-      // What the page puts there later is not undone by a reload.
+      // A reload must not overwrite a token that the page has stored since.
       if (held !== '' && sessionStorage.length === 0) sessionStorage.setItem('metad-token', held);
     }, token ?? tokens.operator);
     return new WatchedPage(page, context, folder, base, faults);
   }
 
-  /** Opens a view and waits until the stream has brought it to life. */
+  /** Opens a view and waits until the dashboard's event stream is live. */
   async show(view: string): Promise<Page> {
     const { page } = this;
     await page.goto(`${this.base}/#/${view}`);

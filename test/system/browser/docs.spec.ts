@@ -31,7 +31,7 @@ afterAll(async () => {
   rmSync(access.folder, { recursive: true });
 });
 
-/** Sends what the page shows, and waits for the answer there. */
+/** Sends the request shown on the page and waits until the response is displayed. */
 async function send(status: string, answer: string): Promise<void> {
   const { page } = desk;
   await page.getByRole('button', { name: 'Send' }).click();
@@ -40,7 +40,7 @@ async function send(status: string, answer: string): Promise<void> {
 }
 
 describeWith(missingChromium(), 'the page of the HTTP interface', () => {
-  it('finds a call by some letters of its name, and shows its fields', async () => {
+  it('finds an operation by part of its name and shows its fields', async () => {
     const { page } = desk;
     await page.goto(`${node.http}/docs`);
     await page.getByLabel('Filter').fill('assignres');
@@ -51,7 +51,7 @@ describeWith(missingChromium(), 'the page of the HTTP interface', () => {
     expect(await accessibilityFaults(page)).toEqual([]);
   });
 
-  it('sends a command, with the token that it is given', async () => {
+  it('sends a command with the token that the user entered', async () => {
     const { page } = desk;
     await send('401', '"code": "UNAUTHENTICATED"');
     await page.getByRole('button', { name: 'Token' }).click();
@@ -63,7 +63,7 @@ describeWith(missingChromium(), 'the page of the HTTP interface', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('says the same for a shell, without the token', async () => {
+  it('shows an equivalent shell command that does not contain the token', async () => {
     const line = await desk.page.locator('.by-hand code').innerText();
     expect(line).not.toContain(tokens.operator);
     const env = { ...process.env, METAD_TOKEN: tokens.operator };
@@ -71,7 +71,7 @@ describeWith(missingChromium(), 'the page of the HTTP interface', () => {
     expect(JSON.parse(answer)).toMatchObject({ outcome: 'noop', record: { kind: 'resource' } });
   });
 
-  it('shows a watch as it goes on', async () => {
+  it('streams the events of a watch until it is stopped', async () => {
     const { page } = desk;
     await page.goto(`${node.http}/docs#/watch`);
     await send('200', 'event: snapshot-end');

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 
-/** A way to a node that can be shut, with everybody who stands in it, and opened again. */
+/** A TCP proxy to a node. The proxy can be shut, which drops all connections, and reopened. */
 export class Door {
   private readonly sockets = new Set<Socket>();
   private port = 0;

@@ -7,7 +7,7 @@ import { pause } from '../../fixtures/eventually.js';
 
 const framesPerSecond = 4;
 
-/** Shows in `path`, a GIF, what the page shows while `body` runs. Needs `ffmpeg` on the PATH. */
+/** Records the page as a GIF at `path` while `body` runs. Needs `ffmpeg` on the PATH. */
 export async function film(page: Page, path: string, body: () => Promise<void>): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'metad-film-'));
   let isOver = false;
@@ -24,7 +24,7 @@ export async function film(page: Page, path: string, body: () => Promise<void>):
     isOver = true;
     await filming;
   }
-  // Few colours, chosen for these pictures: the page is nearly all of one.
+  // A small palette generated from the frames is enough, because the page is mostly one colour.
   const colours = 'split[a][b];[a]palettegen=max_colors=64[p];[b][p]paletteuse=dither=none';
   const frames = ['-framerate', String(framesPerSecond), '-i', join(folder, '%04d.png')];
   execFileSync('ffmpeg', ['-y', '-loglevel', 'error', ...frames, '-vf', colours, path]);

@@ -29,7 +29,7 @@ describeWith(missingChromium(), 'the members of a cluster, on the dashboard', ()
     await dialog.waitFor({ state: 'detached' });
   };
 
-  it('are accepted when they ask, and replaced when their disk is lost', async () => {
+  it('are accepted when they ask to join, and replaced when their disk is lost', async () => {
     await desk.show('overview');
     nodes.launch('n4', first);
     await desk.page.getByRole('button', { name: 'Accept n4' }).click();

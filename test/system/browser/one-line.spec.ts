@@ -11,7 +11,7 @@ import { describeWith } from '../../fixtures/needs.js';
 import { execute, openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 import { missingChromium, WatchedPage } from './browser.js';
 
-/** The line, and where it is written. */
+/** The field declaration that the test adds to the file named by `declaration`. */
 const line = `    region: { type: 'text', optional: true, index: true },`;
 const declaration = 'libs/kinds/src/tenant.ts';
 
@@ -27,7 +27,7 @@ let natsPort: number;
 let httpPort: number;
 let cluster: ProcessUnderTest;
 
-/** `npm start` in a copy of this project, whose tenants are declared like this. */
+/** Runs `npm start` in a copy of this project, with `text` as the declaration of tenants. */
 async function startWith(text: string): Promise<void> {
   writeFileSync(join(house, declaration), text);
   const ports = ['--http-port', String(httpPort), '--nats-port', String(natsPort)];
@@ -69,7 +69,7 @@ afterAll(async () => {
 });
 
 describe('a field that is declared in one line', () => {
-  it('is in commands, look-ups, lists, SQL with an index, and the types of clients', async () => {
+  it('appears in commands, lookups, lists, an indexed SQL column and the client types', async () => {
     await startWith(original.replace(/^ {2}fields: \{$/m, `$&\n${line}`));
     metactl('cmd', 'PlaceTenant', '--set', 'tenantId=acme', 'cell=eu-1', 'region=eu');
     metactl('cmd', 'PlaceTenant', '--set', 'tenantId=bolt', 'cell=us-1', 'region=us');
@@ -103,7 +103,7 @@ describe('a field that is declared in one line', () => {
   });
 
   describeWith(missingChromium(), 'on the dashboard', () => {
-    it('stands among the other fields of the record', async () => {
+    it('appears among the other fields of the record', async () => {
       const desk = await WatchedPage.open(`http://127.0.0.1:${httpPort}`);
       const page = await desk.show('records/tenant/prod/acme');
       await page.locator('.record dl.panel', { hasText: /region\s*eu/ }).waitFor();
@@ -112,7 +112,7 @@ describe('a field that is declared in one line', () => {
     });
   });
 
-  it('is gone with its line, and the records stay', async () => {
+  it('disappears when the line is removed, and the records are kept', async () => {
     await cluster.stop();
     await startWith(original);
     expect(metactl('list', 'tenants', '--where', 'cell=eu-1')).toMatch(/acme/);

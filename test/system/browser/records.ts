@@ -4,7 +4,7 @@ import type { WholeCluster } from '../../fixtures/whole-cluster.js';
 import type { WatchedPage } from './browser.js';
 import { send } from './sample-records.js';
 
-/** What the chapters of the dashboard share. */
+/** Fixtures shared by the groups of dashboard tests. */
 export interface Desk {
   readonly base: string;
   readonly cluster: WholeCluster;
@@ -13,12 +13,12 @@ export interface Desk {
 }
 export type InBrowser = (name: string, body: () => void) => void;
 
-/** A name that Kubernetes gives, which must not reach over what stands beside it. */
+/** A long Kubernetes label name, which must not overlap the element next to it. */
 const longLabel = 'node.kubernetes.io/exclude-from-external-load-balancers';
 
 export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
   inBrowser('records', () => {
-    it('are browsed from their kind on: by counts, in order, page by page', async () => {
+    it('can be browsed by kind, filtered, sorted and paged', async () => {
       const { desk, picture } = at();
       const page = await desk.show('records');
       await page.getByRole('link', { name: 'resource', exact: true }).click();
@@ -33,14 +33,14 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
       await page.getByRole('link', { name: 'Without node node-3' }).click();
       await page.locator('thead').getByRole('link', { name: 'node' }).click();
       await page.locator('th[aria-sort=ascending]').waitFor();
-      // What is ordered is not left: the same link turns it round.
+      // The column link keeps the focus after sorting, so Enter reverses the order.
       await page.keyboard.press('Enter');
       await page.locator('th[aria-sort=descending]').waitFor();
       await page.locator('tbody tr >> nth=0', { hasText: 'node-b' }).waitFor();
       expect(desk.faults).toEqual([]);
     });
 
-    it('are found by the beginning of their ids, and by a label', async () => {
+    it('are found by id prefix and by label', async () => {
       const { desk } = at();
       const page = await desk.show('records/resource/prod');
       const [id, find] = [page.getByLabel('Id, or'), page.getByRole('button', { name: 'Find' })];
@@ -53,7 +53,7 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
       await id.fill('acme/db-10');
       await find.click();
       await page.getByText('No resource acme/db-10 in prod').waitFor();
-      desk.faults.length = 0; // The browser tells of every refusal.
+      desk.faults.length = 0; // The browser logs every rejected request as an error.
       await page.getByRole('link', { name: 'acme/db-100' }).waitFor();
       await id.fill('');
       await page.getByLabel('Where').selectOption('label');
@@ -63,7 +63,7 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
       await page.getByRole('link', { name: 'acme/db-1' }).waitFor();
     });
 
-    it('with the longest names leave room for each other', async () => {
+    it('do not overlap when their ids and labels are very long', async () => {
       const { base, desk } = at();
       const labels = Object.fromEntries(
         Array.from({ length: 64 }, (_, nth) => [`${longLabel}-${nth}`, `value-${nth}`]),
@@ -112,7 +112,7 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
       await picture(page, 'record');
     });
 
-    it('of an applied kind is found like any other', async () => {
+    it('of a dynamic kind can be browsed like any other', async () => {
       const { base, cluster, desk } = at();
       const [about, key] = ['Pools of accelerators', ['region', 'pool']];
       const fields = { size: { type: 'integer' } };

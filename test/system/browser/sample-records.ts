@@ -6,8 +6,8 @@ const tenants = ['acme', 'globex', 'initech', 'umbrella'];
 const atOnce = 24;
 
 /**
- * By HTTP, as any client would: what is unavailable for a moment is tried again with the same
- * commandId. Throws unless the answer is `expected`.
+ * Sends a command over HTTP, and retries server errors with the same commandId. Throws unless the
+ * response has the `expected` status.
  */
 export async function send(
   base: string,
@@ -27,7 +27,7 @@ export async function send(
   if (status !== expected) throw new Error(`${command}: ${text}`);
 }
 
-/** A small cluster's worth of records; `acme/db-1` has a past. */
+/** Writes sample records for a small cluster. `acme/db-1` gets several versions. */
 export async function fill(base: string, resources: number): Promise<void> {
   for (const tenantId of tenants) {
     await send(base, 'PlaceTenant', { tenantId, cell: 'eu-1', tier: 'gold' });
@@ -46,7 +46,7 @@ export async function fill(base: string, resources: number): Promise<void> {
   await giveAPast(base);
 }
 
-/** Resources move about for a while, so that there is life to see. */
+/** Reassigns resources for `forMs` milliseconds, so that the dashboard shows activity. */
 export async function trickle(base: string, forMs: number): Promise<void> {
   const until = Date.now() + forMs;
   for (let at = 0; Date.now() < until; at += 1) {

@@ -58,7 +58,7 @@ async function signIn(who: string): Promise<void> {
   await page.getByRole('button', { name: `${who}@example.com` }).waitFor();
 }
 
-/** What becomes of a command with the token that the page holds. */
+/** Sends a command with the page's token. Returns the HTTP status and any error message. */
 async function placed(): Promise<string> {
   const token = await desk.page.evaluate(() => sessionStorage.getItem('metad-token'));
   const response = await fetch(`${node.http}/api/v1/commands/prod/PlaceTenant`, {
@@ -70,8 +70,8 @@ async function placed(): Promise<string> {
   return `${response.status} ${error?.message ?? ''}`.trim();
 }
 
-describeWith(missingChromium(), 'people', () => {
-  it('sign in with their provider, come back to where they were, do what they may', async () => {
+describeWith(missingChromium(), 'users', () => {
+  it('sign in with their provider, return to the same view and are limited by their role', async () => {
     const { page } = desk;
     await page.goto(`${node.http}/#/partitions`);
     await page.getByRole('dialog', { name: 'Sign in' }).waitFor();
@@ -81,7 +81,7 @@ describeWith(missingChromium(), 'people', () => {
     expect(await placed()).toBe('403 a reader may not write in prod');
   });
 
-  it('sign out, and somebody else signs in', async () => {
+  it('can sign out so that another user signs in', async () => {
     const { page } = desk;
     await page.reload();
     await page.getByRole('button', { name: 'bob@example.com' }).click();
@@ -93,7 +93,7 @@ describeWith(missingChromium(), 'people', () => {
     expect(await placed()).toBe('200');
   });
 
-  it('come back to the page of the HTTP interface when they sign in there', async () => {
+  it('return to the HTTP API page after signing in there', async () => {
     const { page } = desk;
     await page.evaluate(() => sessionStorage.clear());
     await page.goto(`${node.http}/docs#/PlaceTenant`);
@@ -104,7 +104,7 @@ describeWith(missingChromium(), 'people', () => {
     await page.getByRole('button', { name: 'ann@example.com' }).waitFor();
   });
 
-  it('are told when nobody asked for the answer that comes with an address', async () => {
+  it('see an error when the URL carries a sign-in response that the tab did not request', async () => {
     const { page } = desk;
     await page.evaluate(() => sessionStorage.clear());
     await page.goto(`${node.http}/?code=stolen&state=guessed`);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hashOf, newToken, type Role } from '../../../src/auth/tokens/tokens-file.js';
 
-/** Tokens that the nodes under test know, by role. */
+/** Tokens that the nodes under test accept, by role. */
 export const tokens = { reader: newToken(), operator: newToken() };
 
 export const asOperator = { authorization: `Bearer ${tokens.operator}` };

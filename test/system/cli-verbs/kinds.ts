@@ -30,7 +30,7 @@ export function kindsChapter(operator: () => Operator): void {
   const inProd = ['-n', 'prod'];
 
   describe('metactl kind', () => {
-    it('says where a declaration is faulty, and applies nothing', async () => {
+    it('reports the location of an error in a declaration, and applies nothing', async () => {
       const faulty = fileOf('faulty.yaml', `${REGIONS}---${POOLS.replace('min: 0', 'min: 65')}`);
       const run = await metactl('kind', 'apply', '-f', faulty);
       expect(run).toMatchObject({
@@ -42,7 +42,7 @@ export function kindsChapter(operator: () => Operator): void {
       expect((await json('kind', 'list')) as Row[]).toHaveLength(5);
     });
 
-    it('applies a file, parents first, and says what that would change', async () => {
+    it('applies a file with parent kinds first, and previews changes with diff', async () => {
       const file = fileOf('pools.yaml', `${POOLS}---\n${REGIONS}`);
       const would = { code: 7, out: 'gpu-region would be created\ngpu-pool would be created\n' };
       expect(await metactl('kind', 'diff', '-f', file)).toMatchObject(would);
@@ -64,7 +64,7 @@ export function kindsChapter(operator: () => Operator): void {
       });
     });
 
-    it('makes every other verb know the kind', async () => {
+    it('makes the kind available to the other subcommands', async () => {
       await json('cmd', 'PutGpuRegion', ...inProd, '--set', 'region=eu-1');
       const set = ['region=eu-1', 'pool=a100', 'size=8', 'isOn=true', 'slots=1,2', 'labels.a=b'];
       const data = { region: 'eu-1', pool: 'a100', size: 8, isOn: true, slots: [1, 2] };
@@ -91,7 +91,7 @@ export function kindsChapter(operator: () => Operator): void {
       expect((await watching.ended).code).toBe(0);
     });
 
-    it('carries records of applied kinds over, with those that they belong to', async () => {
+    it('exports and reimports records of dynamic kinds together with their parents', async () => {
       const file = join(operator().folder, 'all.ndjson');
       await metactl('export', ...inProd, '--as', 'commands', '--file', file);
       const csv = await metactl('export', 'gpu-pools', ...inProd, '--as', 'csv');
@@ -118,7 +118,7 @@ export function kindsChapter(operator: () => Operator): void {
       expect(rows).toMatchObject({ applied: 1, rejected: 0 });
     });
 
-    it('tells a shell their names', async () => {
+    it('lists kind names for shell completion', async () => {
       const { out } = await metactl('completion', 'kinds');
       expect(out.split('\n')).toEqual(expect.arrayContaining(['tenant', 'gpu-pool']));
     });

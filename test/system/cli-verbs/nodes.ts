@@ -15,7 +15,7 @@ interface Probe {
   readonly text: string;
 }
 
-/** The last chapter: it stops nodes. */
+/** Defines the tests of node subcommands. They must run last, because they stop nodes. */
 export function nodesChapter(operator: () => Operator): void {
   const metactl: Operator['metactl'] = (...args) => operator().metactl(...args);
   const factsOf = (node: string): Promise<Facts> => operator().cluster.admin(node, 'node.describe');
@@ -52,9 +52,9 @@ export function nodesChapter(operator: () => Operator): void {
       expect(Math.max(...widths)).toBeLessThanOrEqual(80);
     });
 
-    it('changes what a namespace may take', async () => {
+    it('sets and resets the quota of a namespace', async () => {
       const { http } = await factsOf('n1');
-      /** `applied`, or why not. */
+      /** Assigns a resource and returns the outcome or the error code. */
       const assign = async (resourceId: string): Promise<string> => {
         const data = { tenantId: 'acme', resourceId, node: 'n' };
         const response = await fetch(`${http}/api/v1/commands/small/AssignResource`, {
@@ -71,7 +71,7 @@ export function nodesChapter(operator: () => Operator): void {
       const quota = ['quota', 'set', 'small'];
       const set = await metactl(...quota, '--records', '1', '--record-bytes', '64MiB');
       expect(set).toMatchObject({ code: 0, out: expect.stringMatching(/small +1 +64MiB/) });
-      // Each node learns it with its next entries of partition 0.
+      // Each node learns the quota when it applies the next entries of partition 0.
       let at = 1;
       await eventually(
         'a refusal',
@@ -98,7 +98,7 @@ export function nodesChapter(operator: () => Operator): void {
       expect(stranger).toMatchObject({ code: 4, err: expect.stringMatching(/to is no voter/) });
     });
 
-    it('shows the feature level of each node, and raises it no further than all know', async () => {
+    it('shows the feature level of each node, and raises it only to what all nodes support', async () => {
       const newest = FEATURE_LEVELS.length;
       const rows = await operator().json('cluster', 'level');
       const version = expect.stringMatching(/^\d+\.\d+\.\d+/);
@@ -114,14 +114,14 @@ export function nodesChapter(operator: () => Operator): void {
       });
     });
 
-    it.each(['health', 'lag', 'digest'])('finds nothing by check %s', async (what) => {
+    it.each(['check %s passes on a healthy cluster', 'lag', 'digest'])('finds nothing by check %s', async (what) => {
       await succeeds('check', what);
       expect((await metactl('check', what, '-o', 'json')).out).toMatch(/"ok": true/);
     });
   });
 
   describe('a drained node', () => {
-    it('leads nothing, is not ready, lives on, and takes its share again if told to', async () => {
+    it('leads nothing and is live but not ready, and can lead again after undrain', async () => {
       const { http } = await factsOf('n1');
       await probed(http, 'readyz', isReady);
       await succeeds('node', 'drain', 'n1');
@@ -161,15 +161,15 @@ export function nodesChapter(operator: () => Operator): void {
   });
 
   describe('a node that is stopped', () => {
-    it('ends at once at the second signal, and is missed until it is back', async () => {
+    it('exits immediately at the second signal, and is reported unreachable until restarted', async () => {
       const { launcher } = operator().cluster;
       const { pid } = await factsOf('n2');
       const said = launcher.text.length;
-      // Nobody starts it again before it is missed.
+      // Suspend the launcher so that it cannot restart n2 before the health check notices.
       await whileStopped([launcher.pid], async () => {
         for (const signal of ['SIGTERM', 'SIGINT'] as const) process.kill(pid, signal);
         await eventually('n2 is missed', async () => {
-          // A question that reaches it as it ends is never answered.
+          // A request that reaches n2 while it exits is never answered, hence the timeout.
           const { code, out } = await metactl('check', 'health', '--timeout', '2000');
           return code === 7 && /^degraded: .*n2 is not reachable/.test(out);
         });

@@ -14,7 +14,7 @@ import { WholeCluster } from '../../fixtures/whole-cluster.js';
 
 export type Row = Readonly<Record<string, unknown>>;
 
-/** An operator with metactl and a folder, before three real nodes. */
+/** Runs metactl against three real nodes, with a temporary folder for files. */
 export class Operator {
   readonly folder = mkdtempSync(join(tmpdir(), 'metactl-verbs-'));
 
@@ -29,24 +29,24 @@ export class Operator {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  /** What metactl says; asked again while the service refuses for a moment only. */
+  /** Runs metactl, and retries while the service returns a transient error. */
   metactl(...args: string[]): Promise<MetactlRun> {
     return this.run(args, {});
   }
 
-  /** As on a terminal of 80 columns. */
+  /** Runs metactl as on a terminal of 80 columns. */
   narrow(...args: string[]): Promise<MetactlRun> {
     return this.run(args, { COLUMNS: '80' });
   }
 
-  /** What a verb prints as JSON; it must have succeeded. Progress may stand beside it. */
+  /** Runs a subcommand with `-o json` and parses its output, ignoring stderr. Throws on failure. */
   async json(...args: string[]): Promise<unknown> {
     const run = await this.metactl(...args, '-o', 'json');
     if (run.code !== 0) throw new Error(`${args.join(' ')} ended with ${run.code}: ${run.err}`);
     return JSON.parse(run.out);
   }
 
-  /** A process of its own, which goes on until it gets a signal. */
+  /** Starts metactl as a separate process that runs until it receives a signal. */
   start(...args: string[]): RunningMetactl {
     return startMetactl(this.cluster.broker.url, args, this.environment);
   }

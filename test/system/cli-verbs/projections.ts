@@ -10,12 +10,12 @@ export function projectionsChapter(operator: () => Operator): void {
       const job = await operator().cluster.admin<Row>('n2', 'job.show', { jobId });
       return job['state'] === state && job;
     });
-  /** Starts what ends in a job on n2; returns its id. */
+  /** Runs a projection subcommand that starts a job on n2, and returns the job id. */
   const begin = async (...args: string[]): Promise<string> =>
     String(((await json('projection', ...args, '--node', 'n2')) as Row)['jobId']);
 
   describe('metactl job and projection', () => {
-    it('leave a new version beside the live one, put it in use, and go back', async () => {
+    it('build a new version beside the live one, activate it, and roll back', async () => {
       const jobId = await begin('rebuild', 'resource', '--no-activate', '--detach');
       await stateOf(jobId, 'ready');
       expect(await json('job', 'show', jobId, '--node', 'n2')).toMatchObject({
@@ -45,16 +45,16 @@ export function projectionsChapter(operator: () => Operator): void {
       });
     });
 
-    it('return once a new version is ready, and say how to put it in use', async () => {
+    it('return once a new version is ready, and print how to activate it', async () => {
       const left = await metactl('projection', 'rebuild', 'resource', '--no-activate');
       expect(left.code).toBe(0);
-      // The nodes share their tables: one builds them for all.
+      // The nodes share their tables, so one node rebuilds them for all.
       const activate = ['projection', 'activate', 'resource', '--node', 'n1'];
       expect(left.err).toBe(`to put it in use: metactl ${activate.join(' ')}\n`);
       expect(await metactl(...activate)).toMatchObject({ code: 0 });
     });
 
-    it('verify to the end, and fail where rows differ or an index is missing', async () => {
+    it('verify a projection, and fail if rows differ or an index is missing', async () => {
       const verify = (name: string) => metactl('projection', 'verify', name, '--node', 'n2');
       expect(await verify('resource')).toMatchObject({ code: 0 });
       const tableOf = async (name: string): Promise<string> => {
@@ -88,13 +88,13 @@ export function projectionsChapter(operator: () => Operator): void {
       expect(await verify('history')).toMatchObject({ code: 0 });
     });
 
-    it('let a job rest and go on, and cancel it, which leaves nothing behind', async () => {
+    it('pause, resume and cancel a job', async () => {
       const jobId = await begin('rebuild', 'resource', '--throttle', '1', '--detach');
       expect(await metactl('job', 'pause', jobId, '--node', 'n2')).toMatchObject({ code: 0 });
       await stateOf(jobId, 'paused');
       expect(await metactl('job', 'resume', jobId, '--node', 'n2')).toMatchObject({ code: 0 });
       await stateOf(jobId, 'running');
-      // Whichever node is asked tells the one that the job is at work on.
+      // Any node forwards the cancellation to the node that runs the job.
       const cancelled = (await json('job', 'cancel', jobId)) as Row[];
       expect(cancelled).toEqual([expect.objectContaining({ node: 'n2', state: 'cancelled' })]);
       await stateOf(jobId, 'cancelled');
@@ -105,7 +105,7 @@ export function projectionsChapter(operator: () => Operator): void {
       });
     });
 
-    it('hold a projection back and let it go on', async () => {
+    it('pause and resume a projection', async () => {
       await json('projection', 'pause', 'resource');
       for (let at = 0; at < 12; at += 1) await operator().assign('lagging', `node-${at}`);
       const table = await metactl('projection', 'list', '--node', 'n3');
@@ -122,7 +122,7 @@ export function projectionsChapter(operator: () => Operator): void {
   });
 
   describe('metactl schema', () => {
-    it('print what a DBA runs, and take tables over only when told to', async () => {
+    it('prints the SQL for a DBA, and adopts tables only with --yes', async () => {
       const printed = await metactl('schema', 'print', '--role', 'metad_node');
       expect(printed).toMatchObject({ code: 0, err: '' });
       expect(printed.out).toMatch(/^CREATE TABLE "?resource_v1.*^GRANT .*metad_node/ms);
@@ -137,7 +137,7 @@ export function projectionsChapter(operator: () => Operator): void {
   });
 
   describe('metactl dead-letter', () => {
-    it('show what waits, hand it to the projection again, or give it up in order', async () => {
+    it('lists dead letters, retries them, and skips them in order', async () => {
       expect(await metactl('dead-letter', 'list')).toMatchObject({
         code: 0,
         err: 'nothing found\n',
@@ -161,7 +161,7 @@ export function projectionsChapter(operator: () => Operator): void {
       expect(await json(...act('retry', 0))).toEqual({ retried: 2 });
       const sql = "SELECT node FROM resource WHERE tenant_id = 'lost'";
       expect(await operator().cluster.rows('n1', sql)).toEqual([{ node: 'node-2' }]);
-      // The later change of a record cannot be given up before the earlier one.
+      // The later change of a record cannot be skipped before the earlier one.
       expect(await metactl(...act('skip', 3))).toMatchObject({
         code: 4,
         err: expect.stringMatching(/RULE_VIOLATED.*earlier changes/),
@@ -171,7 +171,7 @@ export function projectionsChapter(operator: () => Operator): void {
         code: 4,
         err: expect.stringMatching(/was skipped already/),
       });
-      // The one behind it is handed on by itself.
+      // The next change of the same record is then retried automatically.
       await eventually('the later change is in the table', async () => {
         const rows = await operator().cluster.rows('n1', `${sql} AND resource_id = 'b'`);
         return (rows as Row[])[0]?.['node'] === 'node-2';
@@ -181,7 +181,7 @@ export function projectionsChapter(operator: () => Operator): void {
   });
 }
 
-/** As a handler that refuses a change would leave it: none of this build's handlers does. */
+/** Inserts dead letters directly, because no handler in this build rejects a change. */
 async function park(
   { cluster }: Operator,
   resourceId: string,

@@ -7,11 +7,11 @@ import type { Operator, Row } from './operator.js';
 export function recordsChapter(operator: () => Operator): void {
   const metactl: Operator['metactl'] = (...args) => operator().metactl(...args);
   const json: Operator['json'] = (...args) => operator().json(...args);
-  /** Session reads of metactl know nothing of other clients' writes. */
+  /** Returns the `--position` flag that makes a session read see the test client's writes. */
   const fresh = (): string[] => ['--position', operator().cluster.client.position() ?? ''];
 
   describe('metactl watch, history and as-of', () => {
-    it('tell the same story', async () => {
+    it('report the same versions of a record', async () => {
       const [, from = ''] = fresh();
       const moves = ['one', 'two', 'three'];
       const positions: string[] = [];
@@ -64,7 +64,7 @@ export function recordsChapter(operator: () => Operator): void {
   });
 
   describe('metactl import and export', () => {
-    it('send every line once, however often', async () => {
+    it('apply every line once, even when the import is repeated', async () => {
       const { folder, cluster } = operator();
       const file = join(folder, 'many.ndjson');
       const count = 500;
@@ -83,7 +83,7 @@ export function recordsChapter(operator: () => Operator): void {
       expect(await cluster.rows('n1', sql)).toEqual([{ n: count, once: count }]);
     });
 
-    it('carry records from one namespace into another as CSV, and back as commands', async () => {
+    it('copy records to another namespace as CSV, and reimport them as commands', async () => {
       const { folder } = operator();
       const csv = join(folder, 'acme.csv');
       const acme = ['-n', 'prod', '--where', 'tenantId=acme', ...fresh()];
@@ -108,7 +108,7 @@ export function recordsChapter(operator: () => Operator): void {
       expect(await json('import', commands)).toMatchObject({ applied: 0, rejected: 0 });
     });
 
-    it('say which lines were refused, and why', async () => {
+    it('report which lines were rejected, and why', async () => {
       const file = join(operator().folder, 'refused.ndjson');
       const line = (data: Row) => JSON.stringify({ namespace: 'x', command: 'EvictTenant', data });
       writeFileSync(file, `${line({ tenantId: 'nobody' })}\n${line({ colour: 1 })}\n`);
@@ -122,7 +122,7 @@ export function recordsChapter(operator: () => Operator): void {
   });
 
   describe('metactl bench', () => {
-    // A read of what was never written is refused: the write load comes first.
+    // The write load runs first, because reading a record that was never written fails.
     it.each(['write', 'mixed'])('runs a %s load without a failure', async (mode) => {
       const args = ['--mode', mode, '--seconds', '1', '--outstanding', '8', '--resources', '8'];
       const result = (await json('bench', ...args)) as Row;

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { repository, run, type PackedClient } from './packed-client.js';
 
-// Projects as `nest new` makes them, into which the package is installed. Types are checked with
-// those of all libraries.
+// Installs the client package into projects like those that `nest new` creates. The type check
+// includes the declarations of all libraries.
 
 const application = `
 import { Injectable, Module } from '@nestjs/common';
@@ -71,7 +71,7 @@ const common = {
   outDir: './dist',
   rootDir: './src',
 };
-/** Of Nest 10, and 11 at first: resolution as of old, which knows no `exports`. */
+/** Compiler options of Nest 10 and early Nest 11, whose module resolution ignores `exports`. */
 const commonJs = { ...common, module: 'commonjs', target: 'ES2021' };
 const nodeNext = {
   ...common,
@@ -98,7 +98,7 @@ function write(folder: string, manifest: object, compilerOptions: object): void 
   writeFileSync(join(folder, 'src/application.ts'), application);
 }
 
-/** A project whose packages come from the registry. */
+/** Creates a project whose dependencies are installed from the registry. */
 function projectOf(packed: PackedClient, versions: readonly string[], options: object): string {
   const folder = packed.newEmptyFolder();
   write(folder, { jest }, { ...commonJs, ...options });
@@ -108,13 +108,13 @@ function projectOf(packed: PackedClient, versions: readonly string[], options: o
   return folder;
 }
 
-/** What the project's own compiler says of it. */
+/** Type-checks the project, by default with its own compiler, and returns the output. */
 const check = (folder: string, compiler = folder): string =>
   run(process.execPath, [join(compiler, 'node_modules/typescript/bin/tsc'), '--noEmit'], folder);
 
 export function nestProjectsChapter(packed: () => PackedClient): void {
-  describe('the package in a project', () => {
-    it('of Nest 10 has types, without strict ones too, and works in its Jest as it comes', () => {
+  describe('the client package in a Nest project', () => {
+    it('type-checks with Nest 10 without strict mode, and runs in its default Jest setup', () => {
       const nest = ['common', 'core', 'testing'].map((name) => `@nestjs/${name}@10`);
       const tools = ['typescript@5.1', 'jest@29', 'ts-jest@29.1', '@types/jest@29'];
       const folder = projectOf(packed(), [...nest, ...tools], { strictNullChecks: false });
@@ -123,12 +123,12 @@ export function nestProjectsChapter(packed: () => PackedClient): void {
       run(process.execPath, ['node_modules/jest/bin/jest.js'], folder);
     });
 
-    it('of Nest 11 has types', () => {
+    it('type-checks with Nest 11', () => {
       const versions = ['@nestjs/common@11', 'typescript@5.7'];
       expect(check(projectOf(packed(), versions, { strict: true }))).toBe('');
     });
 
-    it('of Nest 12 has types, for modules of both kinds', () => {
+    it('type-checks with Nest 12, as CommonJS and as an ES module', () => {
       const nest = ['@nestjs/common', 'rxjs', 'reflect-metadata', '@types/node'];
       const folder = packed().newFolder(...nest);
       write(

@@ -13,8 +13,8 @@ import { lookUpsChapter } from './checklist/look-ups.js';
 import { watchingChapter } from './checklist/watching.js';
 import { waysChapter } from './ways/ways.js';
 
-// The public contract, name by name, on three real nodes. The last test compares what was met with
-// the table of names, so that a name that nobody exercises is a failure.
+// Exercises every name of the public contract on three real nodes. The final tests compare the
+// exercised names with the table of names, so a name that no test exercises causes a failure.
 
 let bench: Bench;
 
@@ -37,11 +37,11 @@ doorsChapter(here);
 lostQuorumChapter(here);
 
 describe('the contract', () => {
-  it('has no name that was not met', () => {
+  it('has no name that the tests did not exercise', () => {
     expect(bench.ledger.missing(everyName())).toEqual([]);
   });
 
-  it.each(Object.entries(SHOWN_ELSEWHERE))('%s is shown by %s', (code, file) => {
+  it.each(Object.entries(SHOWN_ELSEWHERE))('%s is covered by %s', (code, file) => {
     expect(readFileSync(join(import.meta.dirname, '../../..', file), 'utf8')).toContain(code);
   });
 });

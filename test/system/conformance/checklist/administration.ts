@@ -4,7 +4,7 @@ import { partitions, type Bench } from './bench.js';
 import { ADMIN_READS } from './contract-names.js';
 import type { Fields } from './wire.js';
 
-/** Beyond the contract: what this version tells besides. A field that appears shows up here. */
+/** Reply fields that this version returns beyond the contract. List every new field here. */
 const MORE: Readonly<Record<string, readonly string[]>> = {
   'partition.describe': ['state', 'reason?'],
   'log.read': ['type?'],
@@ -25,7 +25,7 @@ const MORE: Readonly<Record<string, readonly string[]>> = {
 };
 
 export function administrationChapter(bench: () => Bench): void {
-  /** Exactly the contract's fields, and the ones named above. */
+  /** Asserts that a row has the contract's required fields, and no others than known ones. */
   const mustHold = (act: keyof typeof ADMIN_READS, row: Fields): void => {
     const promised: readonly string[] = ADMIN_READS[act];
     const all = [...promised, ...(MORE[act] ?? [])];
@@ -43,8 +43,8 @@ export function administrationChapter(bench: () => Bench): void {
     bench().ledger.note(`admin ${act}`, ...given);
   };
 
-  describe('what operators and tests read', () => {
-    it('partition.describe tells every partition, or one', async () => {
+  describe('administration requests', () => {
+    it('partition.describe returns all partitions, or one', async () => {
       const { wire } = bench();
       const items = await eventually('every partition is led', async () => {
         const described = await wire.admin('n2', 'partition.describe');
@@ -67,7 +67,7 @@ export function administrationChapter(bench: () => Bench): void {
       expect(one['items']).toMatchObject([{ partition: 3 }]);
     });
 
-    it('log.read tells entries, commands with their names', async () => {
+    it('log.read returns entries, with the name of each command', async () => {
       const { wire, cluster } = bench();
       const commandId = '0199d3a0-0000-7000-8000-0000000000aa';
       const data = { tenantId: 'logged', cell: 'x' };
@@ -82,7 +82,7 @@ export function administrationChapter(bench: () => Bench): void {
       for (const item of items) mustHold('log.read', item);
     });
 
-    it('projection.list tells every projection with its checkpoints', async () => {
+    it('projection.list returns every projection with its checkpoints', async () => {
       const { wire, cluster } = bench();
       await cluster.settled();
       const { items } = (await wire.admin('n1', 'projection.list')) as { items: Fields[] };
@@ -104,7 +104,7 @@ export function administrationChapter(bench: () => Bench): void {
       }
     });
 
-    it('projection.rebuild begins a job, which job.show follows to its end', async () => {
+    it('projection.rebuild starts a job, which job.show reports until it ends', async () => {
       const { wire } = bench();
       const request = { name: 'resource', source: 'log', throttle: 1_000_000, activate: true };
       const begun = await wire.admin('n2', 'projection.rebuild', request);
@@ -129,7 +129,7 @@ export function administrationChapter(bench: () => Bench): void {
       expect(failed.error).toMatchObject({ code: 'INVALID_ARGUMENT' });
     });
 
-    it('partition.transfer hands leadership over, whoever is asked', async () => {
+    it('partition.transfer moves leadership, whichever node receives the request', async () => {
       const { wire, cluster } = bench();
       const { leader } = (await cluster.partitions('n1')).find((one) => one.partition === 2) ?? {};
       const to = cluster.nodes.find((node) => node !== leader) ?? '';

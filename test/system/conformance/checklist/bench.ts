@@ -9,31 +9,31 @@ import { Ledger } from './ledger.js';
 import { writeSample } from './sample.js';
 import { Wire } from './wire.js';
 
-/** Everything the chapters ask: three nodes as they come, and one that is kept short. */
+/** Fixtures of the conformance tests: a default three-node cluster and a restricted node. */
 export interface Bench {
   readonly cluster: WholeCluster;
   readonly wire: Wire;
   readonly ledger: Ledger;
   /** HTTP addresses of n1, n2, n3. */
   readonly http: readonly string[];
-  /** Where the sample's last writes landed, in every partition that it touched. */
+  /** Position of the last sample write in every partition that the sample touched. */
   readonly written: string;
   readonly narrow: Narrow;
-  /** Watches from the start on: the service takes its time to give up one that never answers. */
+  /** Opened at the start, because the service takes a while to drop a watch that never replies. */
   readonly silent: HandWatch;
   readonly answering: HandWatch;
 }
 
-/** A node of its own cluster: no database, a tokens file, and hardly anything in flight. */
+/** A single-node cluster with no database, a tokens file and very low request limits. */
 export interface Narrow {
   readonly node: OneNode;
   readonly wire: Wire;
-  /** A reader's of namespace `prod`. */
+  /** Token with the reader role for namespace `prod`. */
   readonly token: string;
 }
 
 export const partitions = 4;
-/** Where clients of the narrow node may be answered. */
+/** Inbox prefix that clients of the restricted node may use for replies. */
 export const inboxPrefix = 'suite.inbox';
 
 export async function openBench(): Promise<Bench> {

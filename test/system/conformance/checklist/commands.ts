@@ -10,7 +10,7 @@ const typed = (...types: string[]): unknown =>
   types.map((type) => expect.objectContaining({ type }));
 const versionOf = (reply: Fields): number => Number(reply['version']);
 
-/** In namespace `orders`, so that the sample stays as it was written. */
+/** Defines the command tests. They use namespace `orders` to leave the sample unchanged. */
 export function commandsChapter(bench: () => Bench): void {
   const done = (name: string, data: Fields, more: Fields = {}): Promise<Fields> =>
     bench().wire.done(name, data, more, 'orders');
@@ -18,7 +18,7 @@ export function commandsChapter(bench: () => Bench): void {
     (await bench().wire.command(name, { data, ...more }, 'orders')).error;
 
   describe('commands', () => {
-    it('place, change and evict a tenant, while it has no resources', async () => {
+    it('place and change a tenant, and evict it only when it has no resources', async () => {
       const place = { tenantId: 'c1', cell: 'eu-1', node: 'n', tier: 'gold', labels: { a: 'b' } };
       const placed = await done('PlaceTenant', place);
       const { version } = placed;
@@ -42,7 +42,7 @@ export function commandsChapter(bench: () => Bench): void {
       expect(await done('EvictTenant', { tenantId: 'c1' })).toMatchObject({ record: null });
     });
 
-    it('assign a resource, hand its ownership on with a rising fence, and release it', async () => {
+    it('assign a resource, transfer its ownership with a higher fence, and release it', async () => {
       const id = { tenantId: 'c2', resourceId: 'r' };
       const assign = { ...id, node: 'n1', type: 'db', labels: { zone: 'z' } };
       const assigned = await done('AssignResource', assign);
@@ -72,7 +72,7 @@ export function commandsChapter(bench: () => Bench): void {
       expect(gone).toMatchObject({ record: null, events: typed('ResourceReleased') });
     });
 
-    it('register, renew and deregister instances, reporting the unknown', async () => {
+    it('register, renew and deregister instances, and report unknown instance ids', async () => {
       const id = { service: 'c3', instanceId: 'i' };
       const register = {
         ...id,
@@ -120,7 +120,7 @@ export function commandsChapter(bench: () => Bench): void {
       expect(await done('DropShardMap', { map })).toMatchObject({ record: null });
     });
 
-    it('put and remove routes, no two with the same match and priority', async () => {
+    it('put and remove routes, and reject two with the same match and priority', async () => {
       const route = {
         table: 'c5',
         routeId: 'r1',
@@ -182,7 +182,7 @@ export function commandsChapter(bench: () => Bench): void {
       ['version', null, 9, 'VERSION_CONFLICT'],
       ['exists', true, false, 'PRECONDITION_FAILED'],
       ['node', 'n', 'other', 'PRECONDITION_FAILED'],
-    ])('can expect of the record its %s', async (name, right, wrong, code) => {
+    ])('supports a precondition on %s', async (name, right, wrong, code) => {
       const id = { ...data, resourceId: `expects-${name}` };
       const created = await done('AssignResource', id, { expect: { absent: true } });
       const expected = { [name]: right ?? created['version'] };
@@ -208,7 +208,7 @@ export function commandsChapter(bench: () => Bench): void {
       });
     });
 
-    it('can try without effect', async () => {
+    it('supports a dry run that changes nothing', async () => {
       const mine = { ...data, resourceId: 'tried' };
       expect(await done('AssignResource', mine, { dryRun: true })).toMatchObject({
         outcome: 'applied',
@@ -223,7 +223,7 @@ export function commandsChapter(bench: () => Bench): void {
       });
     });
 
-    it('has a deadline in log time, not beyond what is remembered', async () => {
+    it('enforces a deadline in log time, and rejects one beyond the deduplication window', async () => {
       const mine = { ...data, resourceId: 'dated' };
       expect(await done('AssignResource', mine, { deadline: inMs(3_600_000) })).toMatchObject({
         outcome: 'applied',
@@ -236,7 +236,7 @@ export function commandsChapter(bench: () => Bench): void {
       expect(error?.details['faults']).toEqual([expect.objectContaining({ field: 'deadline' })]);
     });
 
-    it('is refused with every fault named', async () => {
+    it('is rejected with a list of all invalid fields', async () => {
       const { wire } = bench();
       const { error } = await wire.ask('cmd.prod.AssignResource', {
         commandId: 'x',
@@ -258,11 +258,11 @@ export function commandsChapter(bench: () => Bench): void {
       ]);
     });
 
-    it('goes straight to a leader too, with the names in the body', async () => {
+    it('can be sent directly to a partition leader, with the names in the body', async () => {
       const { wire } = bench();
       const body = { namespace: 'orders', command: 'PlaceTenant', commandId: randomUUID() };
       const place = { ...body, data: { tenantId: 'led', cell: 'x' } };
-      /** What its leader says, once there is one. */
+      /** Sends a request to a partition, retrying until the partition has a leader. */
       const ask = (subject: string, body: Fields): Promise<Answer> =>
         eventually(`an answer of ${subject}`, async () => {
           const answer = await wire.askOnce(subject, body);

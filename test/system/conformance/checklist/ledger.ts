@@ -1,4 +1,4 @@
-/** What has been met of the contract's names: only an answer of the service ticks one off. */
+/** Records which names of the contract were exercised. Only a reply from the service counts. */
 export class Ledger {
   private readonly met = new Set<string>();
 
