@@ -14,7 +14,7 @@ describe('METAD_EVENT_FEED', () => {
     const { nats, client, broker } = nodes;
     nodes.launch('n1', ['n1'], { METAD_EVENT_FEED: setting });
     await nodes.ready('n1');
-    // On the client's connection, where an event arrives before the answer to its command.
+    // Subscribe on the client's connection, where an event arrives before its command's reply.
     const feed = nats.subscribe(`${broker.prefix}.evt.>`);
     const { position } = await client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
     await client.command('AssignResource', { tenantId: 'acme', resourceId: 'db', node: 'a' });

@@ -28,7 +28,7 @@ afterAll(async () => {
   rmSync(root, { recursive: true });
 });
 
-describe.each(FIRST_RELEASE_DIRECTORIES)('the golden %s', (name) => {
+describe.each(FIRST_RELEASE_DIRECTORIES)('the first-release data directory %s', (name) => {
   it.each<[string, string, (data: string) => string[]]>([
     ['metad serve', METAD, (data) => ['serve', '--node', 'n1', '--data-dir', `${data}/n1`]],
     ['metad start', LAUNCHER, (data) => ['--http-port', '0', '--data', data]],
@@ -39,7 +39,7 @@ describe.each(FIRST_RELEASE_DIRECTORIES)('the golden %s', (name) => {
     ],
     ['metactl log verify', METACTL, (data) => ['log', 'verify', `${data}/n1`]],
     ['metactl log dump', METACTL, (data) => ['log', 'dump', `${data}/n1`]],
-  ])('is named by %s and left unchanged', async (_name, program, argsOf) => {
+  ])('is recognized and rejected by %s, and left unchanged', async (_name, program, argsOf) => {
     const data = mkdtempSync(join(root, 'data-'));
     copyGoldenDirectory(goldenPath(name), join(data, 'n1'));
     const before = stateOf(data);

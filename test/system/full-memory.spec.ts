@@ -7,8 +7,8 @@ import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.
 import { eventually } from '../fixtures/eventually.js';
 import { OneNode } from '../fixtures/secured/one-node.js';
 
-// A node with little memory that clients fill as fast as they can: it refuses growth before it
-// dies, serves all that makes nothing larger, and comes back with all that it had.
+// Clients fill a node that has little memory as fast as they can. The node must reject growth
+// before it runs out, keep serving requests that add no data, and restart with all its data.
 
 const MEMORY_MIB = 384;
 const clients = 16;
@@ -21,7 +21,7 @@ const start = async (): Promise<void> => {
   node = await OneNode.start(folder, {
     NATS_URL: broker.url,
     METAD_MEMORY_MAX: `${MEMORY_MIB}MiB`,
-    // As V8 chooses by itself in a container of that size, and as the image starts a node.
+    // The heap size that V8 picks in a container of this size, and the image's semi-space size.
     NODE_OPTIONS: `--max-old-space-size=${MEMORY_MIB / 2} --max-semi-space-size=16`,
   });
 };
@@ -58,7 +58,7 @@ const resource = (of: number, at: number) => ({ tenantId: `t${of}`, resourceId: 
 const labels = Object.fromEntries(
   Array.from({ length: 60 }, (_, at) => [`l${at}`, 'x'.repeat(240)]),
 );
-/** Twelve records of 15 KiB, in one command. */
+/** Returns a batch of twelve steps. With `labels`, each record is 15 KiB. */
 const steps = (command: string, of: number, data: object): object => ({
   commands: Array.from({ length: 12 }, (_, at) => ({
     command,
@@ -67,7 +67,7 @@ const steps = (command: string, of: number, data: object): object => ({
 });
 
 let filled = 0;
-/** Sends large records until the node refuses one; returns the refusal. */
+/** Writes large records until the node rejects one, and returns that error reply. */
 async function fill(): Promise<Answer> {
   let refused: Answer | null = null;
   const client = async (): Promise<void> => {
@@ -84,11 +84,11 @@ const memoryLine = async (): Promise<string> => {
   const text = await (await fetch(`${node.http}/readyz?verbose`)).text();
   return text.split('\n').find((line) => line.includes('memory')) ?? '';
 };
-/** The most that the process ever had. */
+/** Returns the peak resident memory of the node, in MiB. */
 const peakMib = (): number =>
   Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${node.pid}/status`, 'utf8'))?.[1]) / 1024;
 
-it('a node that is filled refuses growth, and nothing else', async () => {
+it('a node with full memory rejects only commands that add data', async () => {
   const mine = { tenantId: 'acme', resourceId: 'db-1' };
   const instance = { service: 'web', instanceId: 'i1' };
   await send('AssignResource', { ...mine, node: 'node-a' });
@@ -105,7 +105,7 @@ it('a node that is filled refuses growth, and nothing else', async () => {
   expect(peakMib()).toBeLessThan(MEMORY_MIB);
 });
 
-it('serves after a restart, and takes records again once others are removed', async () => {
+it('a full node serves after a restart, and accepts records again once others are removed', async () => {
   node.signal('SIGKILL');
   await node.exited();
   await start();
@@ -122,13 +122,13 @@ it('serves after a restart, and takes records again once others are removed', as
   expect(peakMib()).toBeLessThan(MEMORY_MIB);
 });
 
-it('is filled by nobody where there are others: each leaves as much as it takes', async () => {
+it('one namespace cannot fill a shared node: it must leave as much room as it uses', async () => {
   for (let of = 0; of < filled; of += 1) await send('Batch', steps('ReleaseResource', of, {}));
   const other = { tenantId: 'other', cell: 'eu', labels };
   await eventually('room for another namespace', async () => {
     return (await send('PlaceTenant', other, 'test')).outcome === 'applied';
   });
-  // For moments it may also be full of garbage, for everybody.
+  // Uncollected garbage may briefly fill the memory for all namespaces.
   await eventually('who fills it is told to leave room', async () => {
     return (await fill()).error?.details['limit'] === 'room';
   });

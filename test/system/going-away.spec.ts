@@ -15,10 +15,10 @@ import { whileStopped } from '../fixtures/process-under-test.js';
 import { OneNode } from '../fixtures/secured/one-node.js';
 import { execute } from '../fixtures/test-database.js';
 
-// A node that goes away has clients on every door: HTTP connections that are kept alive, streams of
-// events, watches. None of them may keep it, and none may still get an answer afterwards.
+// Stops a node that has clients on every interface: keep-alive HTTP connections, event streams and
+// watches. No client may keep the node running, and none may get a reply after it has stopped.
 
-/** Far below what a connection may idle, 65 s, and far above what a busy machine needs. */
+/** Time allowed for exit: well below the 65 s idle timeout, and ample for a busy machine. */
 const endMsMax = 45_000;
 
 let folder: string;
@@ -48,13 +48,13 @@ const start = (env: NodeJS.ProcessEnv = {}): Promise<OneNode> =>
   });
 
 interface Answer {
-  /** Status of HTTP, or what went wrong. */
+  /** HTTP status, or the code of the connection error. */
   readonly status: number | string;
-  /** The connection had carried requests before: it may have ended as this one was sent. */
+  /** True if the connection was reused, so it may have closed just as the request was sent. */
   readonly reused: boolean;
 }
 
-/** Posts on connections that are kept alive; resolves with the answer or the fault. */
+/** Sends POST requests over keep-alive connections, and reports the status or the error. */
 class KeptAlive {
   private readonly agent = new Agent({ keepAlive: true, maxSockets: 8 });
 
@@ -101,7 +101,7 @@ async function readStream(url: string): Promise<{ text: string; ended: Promise<v
   return seen;
 }
 
-/** Waits for the end; what holds the process is cut off, and seen by its signal. */
+/** Waits for the node to exit, and sends SIGKILL if it takes longer than `endMsMax`. */
 async function exitOf(): Promise<number | string | null> {
   const timer = setTimeout(() => node.signal('SIGKILL'), endMsMax);
   const code = await node.exited();
@@ -110,7 +110,7 @@ async function exitOf(): Promise<number | string | null> {
 }
 
 describe('a node that is stopped', () => {
-  it('answers what it took, ends every stream, and ends itself', async () => {
+  it('answers the requests that it accepted, closes every stream, and exits', async () => {
     node = await start();
     const client = new KeptAlive(node.http);
     const answers: Answer[] = [];
@@ -144,8 +144,8 @@ describe('a node that is stopped', () => {
     await Promise.all([...asking, watch.ended, dashboard.ended]);
     client.close();
 
-    // What was on its way on a connection that ended at that moment was never taken, nor was one
-    // that the system had opened for a process which did not accept it any more.
+    // The node never accepted a request that was in transit on a closing connection, nor one on a
+    // connection that the kernel opened after the process had stopped accepting.
     const lost = answers.filter(({ status, reused }) => typeof status === 'string' && !reused);
     const reasons = new Set(lost.map(({ status }) => status));
     reasons.delete('ECONNRESET');
@@ -155,7 +155,7 @@ describe('a node that is stopped', () => {
     expect(messages.at(-1)).toContain('NODE_STOPPING');
   });
 
-  it('ends also while the broker is away', async () => {
+  it('exits even while the broker is unreachable', async () => {
     const own = await startBroker({ port: await testPort() });
     node = await start({ NATS_URL: own.url });
     await own.close();
@@ -182,14 +182,14 @@ describe('a node whose database hangs', () => {
       body: JSON.stringify(body),
     }).catch(() => undefined);
 
-  /** Rows to be written, and lists that wait. */
+  /** Gives the node a row to write and list queries that block on the database. */
   const keepBusy = async (): Promise<void> => {
     const data = { tenantId: 'acme', cell: 'c' };
     await post('commands/prod/PlaceTenant', { commandId: randomUUID(), data });
     for (let asked = 0; asked < 4; asked += 1) void post('queries/prod/ListTenants', {});
   };
 
-  it('ends while all processes of the server stand still', async () => {
+  it('exits while all PostgreSQL processes are suspended', async () => {
     await whileStopped(postgres.processes(), async () => {
       await keepBusy();
       node.signal('SIGTERM');
@@ -197,7 +197,7 @@ describe('a node whose database hangs', () => {
     });
   });
 
-  it('ends while somebody holds a lock on all that it writes', async () => {
+  it('exits while another session locks the tables that it writes', async () => {
     const other = new Client({ connectionString: postgres.url });
     await other.connect();
     await other.query('BEGIN; LOCK TABLE metad.projection_checkpoint, metad.audit');
@@ -208,7 +208,7 @@ describe('a node whose database hangs', () => {
   });
 });
 
-/** Loaded before the node's own code: syncing fails as soon as the file is there. */
+/** Returns a Node option that preloads a module which makes fdatasync fail once `file` exists. */
 const failingSync = (file: string): string => {
   const source = `import fs from 'node:fs';
     import { syncBuiltinESMExports } from 'node:module';
@@ -221,7 +221,7 @@ const failingSync = (file: string): string => {
 };
 
 describe('a node whose log fails', () => {
-  it('serves nothing from that moment on, and ends', async () => {
+  it('stops serving immediately and exits', async () => {
     const broken = join(folder, 'broken');
     node = await start({ NODE_OPTIONS: failingSync(broken) });
     const client = new KeptAlive(node.http);

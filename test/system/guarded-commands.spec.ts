@@ -6,7 +6,7 @@ import { MetadClient, type MetadError } from '@metad/client';
 import { patienceMs } from '../fixtures/eventually.js';
 import { RunningCluster } from '../fixtures/running-cluster.js';
 
-/** An application's own program, as it would import `@metad/server` and `@nestjs/common`. */
+/** `program` below is an application that embeds metad with its own guard and interceptor. */
 const repository = join(import.meta.dirname, '../..');
 const program = `
 import { ForbiddenException } from '@nestjs/common';
@@ -52,7 +52,7 @@ afterAll(async () => {
 
 const place = (tenantId: string) => ({ tenantId, cell: 'eu-1' });
 
-describe("a program's guards and interceptors", () => {
+describe("an application's guards and interceptors", () => {
   it('see every command over NATS, through any node and at its leader', async () => {
     for (const client of clients) {
       const reply = await client.command('PlaceTenant', place('acme'));
@@ -66,7 +66,7 @@ describe("a program's guards and interceptors", () => {
     }
   });
 
-  it('see those over HTTP, and let errors of the service pass', async () => {
+  it('see commands over HTTP, and pass errors of the service through', async () => {
     const send = async (command: string, data: object) => {
       const response = await fetch(`${cluster.http[0]}/api/v1/commands/prod/${command}`, {
         method: 'POST',

@@ -9,8 +9,8 @@ import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.
 import { eventually } from '../fixtures/eventually.js';
 import { OneNode } from '../fixtures/secured/one-node.js';
 
-// More connections than a node takes, all of them idle, and none with a token: that must neither
-// get the node restarted by its probes nor keep others from their answers.
+// Opens more idle, unauthenticated connections than a node accepts. They must neither make its
+// probes fail nor block requests from other addresses.
 
 const idleConnections = 1_100;
 
@@ -38,7 +38,7 @@ async function holdOne(port: number): Promise<void> {
   await once(socket, 'connect');
 }
 
-/** The status and text of an answer, on a connection of its own. */
+/** Sends a request on a new connection, and returns the status and body. */
 function ask(url: string, localAddress = '127.0.0.1'): Promise<string> {
   return new Promise((resolve, reject) => {
     const sent = request(url, { localAddress, agent: false }, (response) => {
@@ -50,7 +50,7 @@ function ask(url: string, localAddress = '127.0.0.1'): Promise<string> {
   });
 }
 
-it('a node full of idle connections answers its probes, and other addresses', async () => {
+it('a node flooded with idle connections still serves probes and other addresses', async () => {
   const [, probes = ''] = await node.says(/"probes":"([^"]+)"/);
   const port = Number(new URL(node.http).port);
   await Promise.all(Array.from({ length: idleConnections }, () => holdOne(port)));

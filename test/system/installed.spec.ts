@@ -8,13 +8,13 @@ import { patienceMs } from '../fixtures/eventually.js';
 import { testPort } from '../fixtures/ports.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
 
-/** `@metad/server` and `metactl` as a stranger has them: tarballs, npm, and an empty folder. */
+/** Installs `@metad/server` and `metactl` as a user would: from tarballs into an empty folder. */
 const repository = fileURLToPath(new URL('../..', import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), 'metad-installed-'));
 const packages = join(folder, 'packages');
 const modules = join(folder, 'node_modules');
 
-/** Of this test run only what finds programs, without those of the repository. */
+/** A minimal environment whose PATH excludes the repository's own tools. */
 const env: NodeJS.ProcessEnv = {
   HOME: process.env['HOME'],
   PATH: (process.env['PATH'] ?? '')
@@ -42,7 +42,7 @@ beforeAll(() => {
   const files = readdirSync(packages).filter((name) => name.endsWith('.tgz'));
   const quiet = ['--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund'];
   const tarballs = files.map((name) => `./packages/${name}`);
-  // With the whole environment: it may name npm's registry, proxy and certificates.
+  // npm gets the full environment, which may configure its registry, proxy and certificates.
   const options = { cwd: folder, timeout: patienceMs };
   execFileSync('npm', ['install', '--loglevel=error', ...quiet, ...tarballs], options);
 });
@@ -53,7 +53,7 @@ afterAll(async () => {
 });
 
 describe('the packages @metad/server and metactl', () => {
-  it('have their licence, and bring no tools of development along', () => {
+  it('include their licence and install no development tools', () => {
     for (const name of ['@metad/server', 'metactl']) {
       const licence = readFileSync(join(modules, name, 'LICENSE'), 'utf8');
       expect(licence).toMatch(/Apache License\s+Version 2\.0[^]*END OF TERMS AND CONDITIONS/);
@@ -73,7 +73,7 @@ describe('the packages @metad/server and metactl', () => {
     expect(paths.filter((path) => /^src\/cli\/(metactl|mirror|undo)$/.test(path))).toEqual([]);
   });
 
-  it('know their version', () => {
+  it('print their version', () => {
     const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as {
       readonly version: string;
     };
@@ -83,7 +83,7 @@ describe('the packages @metad/server and metactl', () => {
     expect(run(join(modules, '.bin/metad'), '--version')).toBe(`${version}\n`);
   });
 
-  it('run a cluster that takes a command and answers', async () => {
+  it('run a cluster that accepts a command and answers a query', async () => {
     const program = join(modules, '@metad/server/src/cli/bin/metad.mjs');
     const port = String(await testPort());
     const data = join(folder, 'data');

@@ -8,12 +8,13 @@ import {
 } from '../../dist/libs/raft/src/index.js';
 import { MemoryHub } from '../../dist/libs/raft/src/testing/memory/memory-transport.js';
 
-// A process to be killed: one replica on the real file system, which proposes numbers one after
-// another and tells each on a line when it is acknowledged. First of all it tells what it holds.
+// The process that kill-loop.spec.ts kills: one replica on the real file system. It prints the
+// highest number that it recovered, then proposes consecutive numbers and prints each acknowledged
+// one.
 
 const directory = process.argv[2];
 
-/** Counts, and refuses a number that does not follow the one before it. */
+/** State machine that keeps the highest applied number, and throws if a number is skipped. */
 class Counter {
   held = 0;
   #applied = 0;

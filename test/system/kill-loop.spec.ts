@@ -7,21 +7,21 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { seededRandom } from '@metad/foundation';
 import { testSeed } from '../fixtures/share.js';
 
-// KILLS=500 npm run jest -- test/system/kill-loop.spec.ts     the long form
+// For a long run: KILLS=500 npm run jest -- test/system/kill-loop.spec.ts
 const kills = Number(process.env['KILLS'] ?? 10);
-/** How many of its promises a life hears at most before it ends. */
+/** Maximum number of acknowledgements to wait for before killing the writer. */
 const promisesMax = 150;
 const writer = 'test/system/kill-loop-writer.mjs';
 
 interface Life {
-  /** The highest number it held when it came up; −1 when it never did. */
+  /** Highest number that the writer recovered at startup, or −1 if it never started. */
   readonly holds: number;
-  /** The highest that it acknowledged; 0 for none. */
+  /** Highest number that the writer acknowledged, or 0 if none. */
   readonly acknowledged: number;
   readonly complaint: string;
 }
 
-/** Starts the writer and kills it when it has acknowledged so many numbers, or some more. */
+/** Starts the writer and kills it after it has acknowledged at least `promises` numbers. */
 async function live(directory: string, promises: number): Promise<Life> {
   const child = spawn(process.execPath, [writer, directory], { stdio: 'pipe' });
   let holds = -1;
@@ -47,7 +47,7 @@ describe('a replica on a real disk', () => {
   });
   afterEach(() => rm(directory, { recursive: true }));
 
-  it(`has every acknowledged entry after each of ${kills} times that it was killed`, async () => {
+  it(`keeps every acknowledged entry through ${kills} kills`, async () => {
     const random = seededRandom(testSeed);
     let promised = 0;
     for (let at = 0; at <= kills; at += 1) {

@@ -6,8 +6,8 @@ import { pageStatement } from '../../src/query/page/page-reader.js';
 import { openTestReadModel } from '../fixtures/projection/read-model.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// A page of labelled rows is found in the order of the list, or by the index of labels: which of
-// both is right depends on how many rows have the label.
+// PostgreSQL can find a page of labelled rows by scanning in list order or by using the label
+// index. The better plan depends on how many rows have the label.
 
 const rows = 120_000;
 const pageRows = 250;
@@ -49,7 +49,7 @@ interface Plan {
 
 const steps = (plan: Plan): readonly Plan[] => [plan, ...(plan.Plans ?? []).flatMap(steps)];
 
-/** How a page of `ListResources` is found, and how many rows are looked at for it. */
+/** Returns the plan nodes for a page of `ListResources`, and the number of rows examined. */
 async function found(label: string) {
   const [list] = queriesOf(resource).queries.filter(({ mode }) => mode === 'list');
   const request = { namespace: 'prod', params: { label } };
@@ -64,13 +64,13 @@ async function found(label: string) {
 }
 
 describe('a page of labelled rows', () => {
-  it('is read in the order of the list where many have the label', async () => {
+  it('is read in list order when many rows have the label', async () => {
     const { names, seen } = await found('app=web');
     expect(names).toEqual(['Limit', 'Index Scan']);
     expect(seen).toBeLessThan(rows / 20);
   });
 
-  it('is found by the index of labels where few have it, also when the sample does', async () => {
+  it('uses the label index for a rare label, even one that appears in the statistics', async () => {
     const sampled =
       await query(`SELECT (regexp_matches(histogram_bounds::text, 'i\\d+', 'g'))[1] AS id
       FROM pg_stats WHERE tablename = 'resource_v1' AND attname = 'labels'

@@ -8,8 +8,8 @@ import { connectTo, openTestBroker, type TestBroker } from '../fixtures/broker/t
 import { patienceMs } from '../fixtures/eventually.js';
 import { OneNode } from '../fixtures/secured/one-node.js';
 
-// What the settings allow works: more nodes than voters, as many partitions as there may be, and
-// names as long as they may be, so that every message has its largest size.
+// Tests the extremes that the settings allow: more nodes than voters, the maximum number of
+// partitions and the longest node names, so that every message has its maximum size.
 
 const partitions = 4_096;
 const members = Array.from({ length: 6 }, (_, at) => `${at + 1}`.padEnd(64, 'n'));

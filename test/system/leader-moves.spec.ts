@@ -6,9 +6,9 @@ import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { whileStopped } from '../fixtures/process-under-test.js';
 import { WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
 
-// Who asks once, as `nats req` and `curl` do, sees a change of leader as a delay. Whatever the door
-// that took the request believes about who leads is wrong all the time here: leaders are moved and
-// killed while bare requests come in over NATS and HTTP.
+// A client that does not retry, such as `nats req` or `curl`, must see a leader change only as a
+// delay. These tests move and kill leaders while raw requests arrive over NATS and HTTP, so the
+// receiving node's view of the leader is constantly out of date.
 
 const callers = 8;
 const partitions = 4;
@@ -25,12 +25,12 @@ function isHasty({ error }: Reply): boolean {
   return isLeaderless && !(Number(error.details['searchedMs']) >= searchMsMax);
 }
 
-/** What bare requests were answered, and how often. */
+/** Counts the replies to raw requests by result. */
 class Answers {
   readonly counts = new Map<string, number>();
-  /** Errors that say there is no leader, from a door that has not looked for one. */
+  /** Errors that reported no leader before the node had searched for the full time. */
   readonly hasty: Reply[] = [];
-  /** Records that were read as they had been before a change that was acknowledged. */
+  /** Records that were read at a version older than an acknowledged write. */
   readonly stale: unknown[] = [];
 
   add(reply: Reply): void {
@@ -46,7 +46,7 @@ class Answers {
 
 const resource = (at: number) => ({ tenantId: `t-${at}`, resourceId: 'db-1' });
 
-/** One request after the other, each sent once; one whose door died has no answer. */
+/** Sends requests in sequence without retries. A request to a node that dies gets no reply. */
 async function ask(answers: Answers, at: number, isOver: () => boolean): Promise<void> {
   for (let turn = 0; !isOver(); turn += 1) {
     const data = { ...resource(at), node: `node-${turn}` };
@@ -85,14 +85,14 @@ async function askByHttp(answers: Answers, http: string, isOver: () => boolean):
   }
 }
 
-/** Moves the leadership of one partition to the next node, with one bare request to any node. */
+/** Moves the leadership of one partition to the next node, with one raw request to any node. */
 async function move(answers: Answers, turn: number): Promise<void> {
   const partition = 1 + (turn % partitions);
   const to = cluster.nodes[turn % cluster.nodes.length];
   answers.add(await cluster.requestOnce('admin._any.partition.transfer', { partition, to }));
 }
 
-describe('while leaders move all the time, a bare request', () => {
+describe('while leaders change constantly, a raw request', () => {
   it(
     'is answered by the new leader, never with NOT_LEADER',
     async () => {
@@ -115,7 +115,7 @@ describe('while leaders move all the time, a bare request', () => {
   );
 
   it(
-    'nor when leaders are killed',
+    'gets no premature leader error and no stale record when leaders are killed',
     async () => {
       const { http } = await cluster.admin<{ http: string }>('n1', 'node.describe');
       const answers = new Answers();
@@ -142,7 +142,7 @@ describe('while leaders move all the time, a bare request', () => {
   );
 });
 
-describe('a bare request whose leader never answers', () => {
+describe('a raw request whose leader never answers', () => {
   /** Waits until `node` knows a leader of the partition other than `former`. */
   const leaderOf = (partition: number, node: string, former: string | null = null) =>
     eventually(`${node} knows a leader of partition ${partition}`, async () => {
@@ -193,7 +193,7 @@ describe('a bare request whose leader never answers', () => {
   });
 });
 
-/** The connection of the cluster's fixture, and the longest list of requests that went over it. */
+/** Wraps the cluster's NATS connection to record the most requests sent in one message. */
 function overheard(): { readonly connection: WireConnection; longest(): number } {
   const { nats } = cluster;
   let longest = 0;
@@ -211,7 +211,7 @@ function overheard(): { readonly connection: WireConnection; longest(): number }
 }
 
 describe('requests that share messages', () => {
-  /** Writes and looks, again and again. Returns the ids of the commands, in order. */
+  /** Repeatedly writes a record and reads it back. Returns the command ids in order. */
   async function writeAndLook(client: MetadClient, at: number, isOver: () => boolean) {
     const key = { tenantId: `shared-${at % 16}`, resourceId: `r-${at}` };
     const commandIds: string[] = [];
@@ -229,7 +229,7 @@ describe('requests that share messages', () => {
   }
 
   it(
-    'each take effect once, and see it, while leaders are moved and killed',
+    'take effect once and are visible to the next read, while leaders move and are killed',
     async () => {
       const { connection, longest } = overheard();
       const options = { namespace: 'shared', subjectPrefix: cluster.broker.prefix };

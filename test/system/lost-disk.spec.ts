@@ -4,8 +4,8 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { eventually } from '../fixtures/eventually.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 
-// A name is not a disk: what two nodes have acknowledged must survive that one of them comes back
-// with an empty disk, or with its own as it was earlier, in whatever order the others come back.
+// A node's name does not identify its disk. Writes that two nodes acknowledged must survive when
+// one of them returns with an empty or outdated disk, in whatever order the others restart.
 
 const count = 20;
 const members = ['n1', 'n2', 'n3'];
@@ -37,8 +37,8 @@ beforeEach(async () => {
 });
 afterEach(() => nodes.close());
 
-describe('a node that comes back', () => {
-  it('with an empty disk waits, and says what to do', async () => {
+describe('a node that restarts', () => {
+  it('with an empty disk waits, and logs how to replace it', async () => {
     await nodes.stop('n2');
     await placeAll();
     await nodes.stop('n1', 'n3');
@@ -54,7 +54,7 @@ describe('a node that comes back', () => {
     await place(count);
   });
 
-  it('with its disk as it was earlier takes no part until the others refilled it', async () => {
+  it('with an outdated copy of its disk does not participate until it has caught up', async () => {
     await nodes.stop('n3');
     await cp(nodes.disk('n3'), join(nodes.folder, 'copy'), { recursive: true });
     // n2 can recognise the copy only if it has heard from n3 since the copy was made. Being ready

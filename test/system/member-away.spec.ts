@@ -14,11 +14,12 @@ beforeEach(async () => {
 });
 afterEach(() => nodes.close());
 
-describe('a member that was away while another one came', () => {
-  it('takes the word of that one, also where it leads partition 0 by now', async () => {
+describe('a member that was down while another one joined', () => {
+  it('accepts the new member, even as the leader of partition 0', async () => {
     await nodes.stop('n1');
     await nodes.admin('_any', 'member.add', { node: 'n4' });
-    nodes.launch('n4', first, { METAD_LEADERS: 'apart' }); // It is to keep partition 0.
+    // This setting lets n4 remain the leader of partition 0.
+    nodes.launch('n4', first, { METAD_LEADERS: 'apart' });
     await nodes.ready('n4');
     await nodes.admin('n2', 'partition.pin', { partition: 0, voters });
     await eventually('n4 leads partition 0', async () => {
@@ -33,7 +34,7 @@ describe('a member that was away while another one came', () => {
 });
 
 describe('drained nodes', () => {
-  it('serve again when the last one that served is gone', async () => {
+  it('serve again when the last undrained node dies', async () => {
     for (const name of ['n1', 'n2']) {
       expect(await nodes.admin(name, 'node.drain')).toMatchObject({ state: 'drained' });
     }

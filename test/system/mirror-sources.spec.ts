@@ -155,14 +155,14 @@ describeWith(missingMicromamba(), 'a mirror', () => {
       await expectNoRemoval(target, consulAt(page), /not a list of keys/);
     });
 
-    it('removes nothing when an empty Consul has taken the place of the old one', async () => {
+    it('removes nothing when an empty Consul has replaced the old one', async () => {
       const consul = await started(startConsul);
       const target = await mirrored(consul, consulAt(consul.url));
       const empty = await started(startConsul);
       await expectNoRemoval(target, consulAt(empty.url), /lost data/);
     });
 
-    it('reports that ACLs hide keys, which only newer versions of Consul tell', async () => {
+    it('reports that ACLs hide keys, which only newer versions of Consul indicate', async () => {
       const headers = { 'x-consul-index': '7', 'x-consul-results-filtered-by-acls': 'true' };
       const body = JSON.stringify([{ Key: 'tenants/acme', Value: null, ModifyIndex: 7 }]);
       const url = await serve((_request, response) => response.writeHead(200, headers).end(body));

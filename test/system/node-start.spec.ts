@@ -8,7 +8,7 @@ import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.
 import { testPort } from '../fixtures/ports.js';
 import { OneNode } from '../fixtures/secured/one-node.js';
 
-// What a node that cannot start says, to whoever reads its log.
+// Checks what a node logs when it cannot start.
 
 let folder: string;
 let node: OneNode;
@@ -33,7 +33,7 @@ afterEach(async () => {
 });
 
 describe('a node that starts', () => {
-  it('names a variable that holds no URL of a broker, and ends', async () => {
+  it('names the variable with an invalid broker URL, and exits', async () => {
     node = OneNode.launch(folder, { NATS_URL: '::::' });
     expect(await node.exited()).toBe(1);
     expect(linesOf(node)).toEqual([
@@ -41,7 +41,7 @@ describe('a node that starts', () => {
     ]);
   });
 
-  it('warns of a broker it cannot reach, without its password, until it can', async () => {
+  it('warns about an unreachable broker without showing its password, until it connects', async () => {
     const port = await testPort();
     const away = await testPort();
     const password = 'sesame-opens';
@@ -63,7 +63,7 @@ describe('a node that starts', () => {
     expect(node.text).not.toMatch(/ at .*\.js/);
   });
 
-  it.each(['METAD_HTTP_PORT', 'METAD_PROBE_PORT'])('names %s whose port is taken', async (own) => {
+  it.each(['names %s when its port is in use', 'METAD_PROBE_PORT'])('names %s whose port is taken', async (own) => {
     broker = await startBroker();
     const port = await testPort();
     const server = createServer();
@@ -76,7 +76,7 @@ describe('a node that starts', () => {
     expect(String(fatal[0]?.['msg'])).toContain(`127.0.0.1:${port}`);
   });
 
-  it('names the setting of an address that this machine does not have', async () => {
+  it('names the setting whose address does not belong to this machine', async () => {
     broker = await startBroker();
     const tokens = { METAD_HTTP_TOKENS_FILE: join(folder, 'tokens.yaml') };
     await writeFile(tokens.METAD_HTTP_TOKENS_FILE, 'tokens: []');
@@ -91,14 +91,14 @@ describe('a node that starts', () => {
     ]);
   });
 
-  it('goes by snapshots of single entries if it is told so', async () => {
+  it('starts without errors when it takes a snapshot after every entry', async () => {
     broker = await startBroker();
     node = await OneNode.start(folder, { NATS_URL: broker.url, METAD_SNAPSHOT_ENTRIES: '1' });
     expect(node.text).not.toMatch(/"level":"(error|fatal)"/);
   });
 });
 
-it('a trace of the bundled program names its sources', () => {
+it('a stack trace of the bundled program names the source files', () => {
   const program = join(import.meta.dirname, '../../dist/src/main.js');
   const trace = 'process.stdout.write = () => process.stderr.write(new Error("here").stack)';
   const flags = ['--import', `data:text/javascript,${trace}`];

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { describeWith, installed, missingMicromamba } from '../fixtures/needs.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 
-// One node on each version of Node that is kept up, from the oldest that package.json allows on.
+// Runs one node on each supported Node.js version, from the oldest that package.json allows.
 
 const majors = [20, 22, 24];
 const members = majors.map((major) => `v${major}`);
@@ -20,7 +20,7 @@ interface Package {
 
 const launch = (name: string) => nodes.launch(name, members, {}, undefined, programs.get(name));
 
-/** The newest of that version. */
+/** Installs the newest release of a major Node.js version, and returns the path of its binary. */
 async function programOf(major: number): Promise<string> {
   const bin = await installed(join(nodes.folder, `node-${major}`), `nodejs=${major}`);
   const program = join(bin, 'node');
@@ -28,7 +28,7 @@ async function programOf(major: number): Promise<string> {
   return program;
 }
 
-describeWith(missingMicromamba(), 'nodes on all versions of Node that are kept up', () => {
+describeWith(missingMicromamba(), 'nodes on all supported Node.js versions', () => {
   beforeAll(async () => {
     nodes = await NamedNodes.open('versions');
     for (const major of majors) programs.set(`v${major}`, await programOf(major));
@@ -37,7 +37,7 @@ describeWith(missingMicromamba(), 'nodes on all versions of Node that are kept u
   });
   afterAll(() => nodes.close());
 
-  it('are one cluster, whichever are left', async () => {
+  it('form one cluster that survives the loss of any one of them', async () => {
     const { engines } = createRequire(import.meta.url)('../../package.json') as Package;
     expect(engines.node).toMatch(new RegExp(`^>=${majors[0]}\\.`));
     for (const name of members) {

@@ -6,18 +6,18 @@ import { testSeed } from '../fixtures/share.js';
 import { WholeCluster } from '../fixtures/whole-cluster.js';
 import { randomCommand, type RandomCommand } from './random-commands.js';
 
-// Sixty-four clients repeat every command two to five times, through any node, while leaders are
-// killed: each must have taken effect once, and every repetition must tell the same story.
+// Sixty-four clients send every command two to five times, through any node, while leaders are
+// killed. Each command must take effect once, and all its repetitions must get the same reply.
 
 const clients = 64;
 const commandsEach = 12;
-/** An answer may be lost with the node that owed it: after so long the client asks again. */
+/** Time after which the client retries, because a reply is lost when its node is killed. */
 const answerMsMax = 5_000;
 
 interface Told {
   readonly commandId: string;
   readonly sent: RandomCommand;
-  /** What each repetition answered, in order; only definite answers. */
+  /** The definite reply to each repetition, in order. */
   readonly answers: readonly Record<string, unknown>[];
 }
 
@@ -30,7 +30,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/** Sends until the answer says what became of the command. */
+/** Retries a command until the reply states its outcome. */
 function definite(command: string, body: string): Promise<Record<string, unknown>> {
   return eventually(`an outcome of ${body}`, async () => {
     const reply = await cluster.requestOnce(`cmd.prod.${command}`, body, answerMsMax);
@@ -61,7 +61,7 @@ async function client(seed: number): Promise<Told[]> {
   return told;
 }
 
-/** Kills the busiest leader, waits until it is back, and again, until told to stop. */
+/** Repeatedly kills the busiest leader and waits for its restart, until `isOver` is true. */
 async function killLeaders(isOver: () => boolean): Promise<void> {
   do {
     const said = cluster.launcher.text.length;
@@ -77,7 +77,7 @@ function story(answer: Record<string, unknown>): unknown {
 }
 
 describe('a command that is repeated', () => {
-  it('takes effect once, and tells every client the same', async () => {
+  it('takes effect once, and gets the same reply every time', async () => {
     let over = false;
     const killing = killLeaders(() => over);
     const all = Array.from({ length: clients }, (_, at) => client(testSeed + at));
@@ -96,7 +96,7 @@ describe('a command that is repeated', () => {
     for (const node of cluster.nodes) await expectOnce(node, told);
   });
 
-  it('has been of every kind, accepted and refused', async () => {
+  it('was tested with at least twelve types of accepted commands', async () => {
     const rows = await cluster.rows('n1', 'SELECT DISTINCT command FROM history ORDER BY 1');
     const accepted = rows.map(({ command }) => String(command));
     expect(accepted).toEqual(expect.arrayContaining(['Batch', 'AssignResource', 'PutRoute']));
@@ -105,8 +105,8 @@ describe('a command that is repeated', () => {
 });
 
 /**
- * History tells each event once: as many for a command as its answer named. A renewal changes
- * nothing that history tells of; its answer only reports.
+ * Asserts that history has exactly as many events for each command as its reply listed. Renewals
+ * are the exception: their reply has an event, but they write no history.
  */
 async function expectOnce(node: string, told: readonly Told[]): Promise<void> {
   const sql = 'SELECT command_id, count(*)::int AS events FROM history GROUP BY 1';

@@ -6,8 +6,8 @@ import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { testPort } from '../fixtures/ports.js';
 import { WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
 
-// The nodes, the database and the broker stop and start again, one after another, while the client
-// library keeps the cluster busy. Broker and database are this test's own.
+// The nodes, the database and the broker stop and restart in turn, while the client library keeps
+// the cluster busy. This test runs its own broker and database.
 
 const writers = 8;
 
@@ -32,9 +32,9 @@ afterAll(async () => {
 
 const portOf = (url: string): number => Number(new URL(url).port);
 
-/** One resource per writer, moved to and fro. */
+/** Concurrent writers, each moving its own resource back and forth between two nodes. */
 class Load {
-  /** The versions that its moves were answered with, by the resource's id. */
+  /** Versions returned for the moves of each resource, by resource id. */
   readonly versions = new Map<string, number[]>();
   private answers = 0;
   private isOver = false;
@@ -43,10 +43,10 @@ class Load {
   constructor(mark: string) {
     const ids = Array.from({ length: writers }, (_, at) => `${mark}-${at}`);
     this.writing = Promise.all(ids.map((id) => this.write(id)));
-    this.writing.catch(() => undefined); // `end` tells.
+    this.writing.catch(() => undefined); // `end` rethrows the error.
   }
 
-  /** Resolves when more commands have been answered than were under way. */
+  /** Resolves once more commands have been answered than were in flight at the call. */
   async goesOn(): Promise<void> {
     const wanted = this.answers + 3 * writers;
     await Promise.race([this.writing, eventually('answers', () => this.answers >= wanted)]);
@@ -64,7 +64,7 @@ class Load {
     while (!this.isOver) {
       const data = { tenantId, resourceId, node: `node-${versions.length % 2}` };
       const reply = await cluster.client.command('AssignResource', data);
-      // A retry of what had been applied says so, and brings the first answer.
+      // A retry of an applied command returns `duplicate` with the original result.
       expect(['applied', 'duplicate']).toContain(reply.outcome);
       versions.push(reply.version);
       this.answers += 1;
@@ -73,7 +73,7 @@ class Load {
   }
 }
 
-/** Every command is answered, and every node's tables tell of each of them once. */
+/** Runs `during` under load, then asserts that every node's history has each command once. */
 async function expectNothingLost(mark: string, during: (load: Load) => Promise<void>) {
   const load = new Load(mark);
   await load.goesOn();
@@ -90,7 +90,7 @@ async function expectNothingLost(mark: string, during: (load: Load) => Promise<v
   }
 }
 
-/** Answers of one node over HTTP, which needs no other to take the request. */
+/** Lists resources on one node over HTTP, so that no other node can receive the request. */
 async function listAt(node: string, more: object): Promise<Reply> {
   const response = await fetch(`${cluster.httpOf(node)}/api/v1/queries/prod/ListResources`, {
     method: 'POST',
@@ -101,7 +101,7 @@ async function listAt(node: string, more: object): Promise<Reply> {
 }
 
 describe('a node that is left without a quorum', () => {
-  it('lists nothing as the newest, names the partition, and answers who takes less', async () => {
+  it('rejects a default list, naming the partition, but answers with consistency any', async () => {
     const record = { tenantId: 'cut-off', resourceId: 'r', node: 'node-a' };
     const { position } = await cluster.client.command('AssignResource', record);
     const [node, ...others] = cluster.nodes;
@@ -131,10 +131,10 @@ describe('a node that is left without a quorum', () => {
 });
 
 describe('no command is lost and none takes effect twice', () => {
-  it('when the nodes restart one after another, as an upgrade does it', async () => {
+  it('when the nodes restart one after another, as in a rolling upgrade', async () => {
     await expectNothingLost('restart', async () => {
       for (const node of cluster.nodes) {
-        // One of them is drained by its operator first, the others by the signal alone.
+        // An operator drains n2 first. The other nodes drain when they receive the signal.
         if (node === 'n2') {
           expect(await cluster.admin(node, 'node.drain')).toEqual({ state: 'drained' });
         }
@@ -143,7 +143,7 @@ describe('no command is lost and none takes effect twice', () => {
     });
   });
 
-  it('when the database is away: commands go on, and the tables catch up', async () => {
+  it('when the database is down: commands continue, and the tables catch up', async () => {
     await expectNothingLost('database', async (load) => {
       await postgres.stop();
       await load.goesOn();
@@ -161,14 +161,14 @@ describe('no command is lost and none takes effect twice', () => {
     await cluster.settled();
     await postgres.goesBack();
     const request = { params: { tenantId: 'burst' } };
-    // Any node may answer; none of them writes anything unless it finds out.
+    // Any node may answer. No write follows, so each node must detect the rollback itself.
     for (let asked = 0; asked < 12; asked += 1) {
       const { items } = await cluster.request('query.prod.ListResources', request);
       expect(items).toHaveLength(resourceIds.length);
     }
   });
 
-  it('when the broker is away until no node knows a leader any more', async () => {
+  it('when the broker is down until no node knows a leader', async () => {
     await expectNothingLost('broker', async () => {
       const port = portOf(broker.url);
       await broker.close();

@@ -36,7 +36,7 @@ const [acme, ann] = [userOf('acme'), userOf('ann')];
 const [ops, witness] = [userOf('ops'), userOf('witness')];
 const nodeUser: User = { name: 'node', open: () => broker.connectAsNode() };
 
-/** What the broker says about one act: `allowed`, or which operation it refused. */
+/** Attempts a publish or subscription. Returns `allowed`, or the operation that was denied. */
 async function verdictOn(
   user: User,
   act: 'publish' | 'subscription',
@@ -119,7 +119,7 @@ const flat = (rows: readonly Row[]) =>
     subjects.map((subject) => ({ user, act, subject, name: user.name })),
   );
 
-/** Where a node wants the answer to a message of a watch: an inbox of its own. */
+/** Opens a watch and returns the reply subject of its messages, which is a node's inbox. */
 async function answerSubject(connection: NatsConnection): Promise<string> {
   const inbox = '_INBOX.acme.watch';
   const first = new Promise<string>((resolve) => {
@@ -150,7 +150,7 @@ describeWith(missingNatsServer(), 'each user', () => {
     expect(await verdictOn(user, act, subject)).toBe(`${act} refused`);
   });
 
-  it('can do its work: a tenant service through the client library', async () => {
+  it('can use the client library as a tenant service', async () => {
     const connection = await acme.open();
     const options = { namespace: 'acme', timeoutMs: patienceMs };
     const client = await MetadClient.over(connection, options);
@@ -172,7 +172,7 @@ describeWith(missingNatsServer(), 'each user', () => {
     await connection.close();
   });
 
-  it('is answered among its own inboxes alone, whatever a request names', async () => {
+  it('gets replies only on its own inboxes, whatever reply subject a request names', async () => {
     const [all, connection] = [await witness.open(), await acme.open()];
     const heard: string[] = [];
     all.subscribe('_INBOX.>', { callback: (_error, { subject }) => void heard.push(subject) });
@@ -218,7 +218,7 @@ describeWith(missingNatsServer(), 'each user', () => {
     expect(heard.length).toBeGreaterThan(places.length);
   });
 
-  it('has its share of watches, and leaves the others theirs', async () => {
+  it('is limited in its number of watches, without affecting other namespaces', async () => {
     const openWatches = async (user: User, namespace: string, count: number) => {
       const connection = await user.open();
       const inbox = `_INBOX.${namespace}.many`;
@@ -235,7 +235,7 @@ describeWith(missingNatsServer(), 'each user', () => {
     expect(await openWatches(witness, 'bolt', 100)).toEqual(new Set([undefined]));
   });
 
-  it('acts in its own name: the log, history and watches say who was proved to', async () => {
+  it("has its authenticated identity reported in watches, and cannot use another's", async () => {
     const connection = await ann.open();
     const own = { namespace: 'acme', inboxPrefix: '_INBOX.acme.ann', timeoutMs: patienceMs };
     const client = await MetadClient.over(connection, { ...own, user: 'ann', actor: 'bob' });
@@ -259,7 +259,7 @@ describeWith(missingNatsServer(), 'each user', () => {
     await connection.close();
   });
 
-  it('can do its work: an operator', async () => {
+  it('can send administration requests as an operator', async () => {
     const connection = await ops.open();
     const reply = await connection.request('metad.v1.admin.n1.node.describe', '{}', {
       timeout: patienceMs,

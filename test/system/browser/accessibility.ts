@@ -2,8 +2,8 @@ import type { Page } from 'playwright-core';
 
 /**
  * Returns the accessibility problems that can be detected automatically: landmarks, headings,
- * names, tables, unique ids, and the contrast of all text against its actual background (WCAG 2
- * AA).
+ * names, table headers, unique ids, and the contrast of all text against its actual background
+ * (WCAG 2.2, 1.4.3).
  */
 export async function accessibilityFaults(page: Page): Promise<string[]> {
   return [

@@ -1,9 +1,9 @@
 /**
- * What the public contract names, written down once more by hand: whoever changes the service
- * without this page finds out. Every line here must have been met by the end of `contract.spec.ts`.
+ * A second, independent list of the names in the public contract, so that changing the contract
+ * without updating this file fails a test. `contract.spec.ts` must exercise every name here.
  */
 
-/** Parameters by query; `?` marks the ones that may be left out. */
+/** Parameters of each query. `?` marks an optional parameter. */
 export const QUERIES = {
   GetTenant: ['tenantId'],
   ListTenants: ['cell?', 'node?', 'tier?', 'label?'],
@@ -74,7 +74,7 @@ export const OUTCOMES = ['applied', 'noop', 'duplicate'] as const;
 interface ErrorRow {
   readonly status: number;
   readonly retryable: boolean;
-  /** What `details` must hold. */
+  /** Keys that the error's `details` must contain. */
   readonly details: readonly string[];
 }
 
@@ -114,13 +114,13 @@ export const ERRORS: Readonly<Record<string, ErrorRow>> = {
   DEADLINE_EXCEEDED: row(504, false),
 };
 
-/** Codes that nobody can bring about from outside in a test, and the spec that shows each. */
+/** Error codes that these tests cannot provoke from outside, and the spec that covers each. */
 export const SHOWN_ELSEWHERE: Readonly<Record<string, string>> = {
   QUOTA_EXCEEDED: 'libs/state-machine/src/checks/quota.spec.ts',
   STORAGE_FULL: 'src/command/command-proposer.spec.ts',
 };
 
-/** Messages of a watch with their fields; `?` marks what not every message has. */
+/** Fields of each watch message. `?` marks an optional field. */
 export const WATCH_MESSAGES = {
   snapshot: ['record', 'position'],
   'snapshot-end': ['position'],
@@ -139,7 +139,7 @@ export const WATCH_MESSAGES = {
   reset: ['reason', 'available'],
 } as const satisfies Record<string, readonly string[]>;
 
-/** What a watch does beside its messages. */
+/** Watch behaviours that the tests must cover, in addition to the message types. */
 export const WATCH_WAYS = [
   'from now',
   'from snapshot',
@@ -159,7 +159,7 @@ export const WATCH_WAYS = [
   'Catchup',
 ] as const;
 
-/** Fields of what operators and tests read, by act; of each item where there are `items`. */
+/** Reply fields of each administration request, or of each item if the reply has `items`. */
 export const ADMIN_READS = {
   'partition.describe': [
     'partition',
@@ -212,7 +212,7 @@ export const SQL_NAMES = [
 
 export const DISCOVERY = ['PING', 'INFO', 'STATS'] as const;
 
-/** Every name above as the ledger writes it. */
+/** Returns every name of the contract in the format that the ledger records. */
 export function everyName(): string[] {
   const lines: string[] = [];
   const add = (topic: string, names: Iterable<string>): void => {

@@ -10,7 +10,7 @@ const body = (value: Fields): RequestInit => ({
   body: JSON.stringify(value),
 });
 
-/** How each path is asked, and what its answer must hold. */
+/** For each HTTP path, the request to send and a pattern that the response must match. */
 const ASKED: Readonly<Record<(typeof HTTP_PATHS)[number], [string, RequestInit, RegExp]>> = {
   '/livez': ['/livez', {}, /ok/],
   '/readyz': ['/readyz', {}, /ok/],
@@ -34,7 +34,7 @@ const ASKED: Readonly<Record<(typeof HTTP_PATHS)[number], [string, RequestInit, 
   '/': ['/', { headers: { accept: 'text/html' } }, /<html/],
 };
 
-/** The text of a response; of one without an end, until `wanted` is in it. */
+/** Reads a response body until it ends or matches `wanted`, so that streams work too. */
 async function textOf(response: Response, wanted: RegExp): Promise<string> {
   const decoder = new TextDecoder();
   let text = '';
@@ -60,13 +60,13 @@ export function doorsChapter(bench: () => Bench): void {
       ledger.note('http', path);
     });
 
-    it.each(['PING', 'INFO', 'STATS'] as const)('is found as service metad by %s', async (verb) => {
+    it.each(['is discovered as the NATS service metad by %s', 'INFO', 'STATS'] as const)('is found as service metad by %s', async (verb) => {
       const { wire, ledger } = bench();
       const found: Fields[] = [];
       const messages = await wire.nats.requestMany(`$SRV.${verb}.metad`, '', { maxWait: 30_000 });
       for await (const message of messages) {
         const answer: Fields = message.json();
-        // The broker may be shared with other clusters, who answer as well.
+        // Other clusters may share the broker and reply too.
         const { cluster } = (answer['metadata'] ?? {}) as Fields;
         if (cluster === bench().cluster.broker.cluster) found.push(answer);
         if (found.length === 3) break;
@@ -88,7 +88,7 @@ export function doorsChapter(bench: () => Bench): void {
       ledger.note('sql', name);
     });
 
-    it('lets a reader wait for a write of its own', async () => {
+    it('lets a SQL reader wait for its own write with wait_for', async () => {
       const { cluster, wire, ledger } = bench();
       const data = { tenantId: 'sql', cell: 'eu-9' };
       const { position } = await wire.done('PlaceTenant', data, {}, 'sql');

@@ -9,7 +9,7 @@ import type { Answer, Fields, Wire } from './wire.js';
 
 const resource = { tenantId: 'errors', resourceId: 'r' };
 
-/** A command over HTTP, read like any other answer: its status must be the error's. */
+/** Sends a request over HTTP, and checks that the HTTP status matches the error's status. */
 async function overHttp(
   wire: Wire,
   address: string,
@@ -28,8 +28,8 @@ async function overHttp(
 }
 
 export function errorsChapter(bench: () => Bench): void {
-  describe('errors of the door', () => {
-    it('say that a name is not known', async () => {
+  describe('errors for invalid requests', () => {
+    it('report an unknown command, query or kind', async () => {
       const { wire } = bench();
       const command = await wire.command('PaintFence', { data: {} });
       const query = await wire.query('Catchupp', { params: {} });
@@ -42,7 +42,7 @@ export function errorsChapter(bench: () => Bench): void {
       expect(kind.error).toMatchObject({ code: 'UNKNOWN_KIND', details: { nearest: 'tenant' } });
     });
 
-    it('name the limit: of a request, a record, a key, labels', async () => {
+    it('name the exceeded limit of a request, a record, a key or labels', async () => {
       const { wire } = bench();
       const assign = { ...resource, node: 'n' };
       const large = (bytes: number) => ({ note: 'x'.repeat(bytes) });
@@ -76,9 +76,9 @@ export function errorsChapter(bench: () => Bench): void {
       }
     });
 
-    it('say where a position may still be read', async () => {
+    it('report the earliest available position after log compaction', async () => {
       const { wire, cluster } = bench();
-      // More than METAD_SNAPSHOT_ENTRIES in one partition, so that its beginning leaves the log.
+      // Write more than METAD_SNAPSHOT_ENTRIES to one partition, so that its log is compacted.
       const data = { ...resource, tenantId: 'compacted' };
       for (let round = 0; round < 8; round += 1) {
         const sent = Array.from({ length: 50 }, (_, at) =>
@@ -97,8 +97,8 @@ export function errorsChapter(bench: () => Bench): void {
     });
   });
 
-  describe('a node that is kept short', () => {
-    it('refuses what is too much at once, surely without effect', async () => {
+  describe('a node with restrictive settings', () => {
+    it('rejects commands beyond its in-flight limit with OVERLOADED', async () => {
       const { wire } = bench().narrow;
       const answers = await Promise.all(
         Array.from({ length: 60 }, (_, at) => {
@@ -115,13 +115,13 @@ export function errorsChapter(bench: () => Bench): void {
       expect(answers.length - refused.length).toBeGreaterThan(0);
     });
 
-    it('has the limit of a request that it was given', async () => {
+    it('enforces its configured request size limit', async () => {
       const { wire } = bench().narrow;
       const { error } = await wire.query('GetTenant', { params: { tenantId: 'x'.repeat(3_000) } });
       expect(error).toMatchObject({ code: 'TOO_LARGE', details: { max: 2_048 } });
     });
 
-    it('answers look-ups without a database, and lists with RESTORING', async () => {
+    it('answers lookups without a database, and rejects lists with RESTORING', async () => {
       const { wire } = bench().narrow;
       const { error } = await wire.askOnce('query.prod.ListTenants', { params: {} });
       expect(error).toMatchObject({ code: 'RESTORING' });
@@ -129,7 +129,7 @@ export function errorsChapter(bench: () => Bench): void {
       expect((await wire.query('GetTenant', { params })).error?.code).toBe('NOT_FOUND');
     });
 
-    it('lets in over HTTP whom it knows, and him only where he may', async () => {
+    it('authenticates and authorizes HTTP requests, and rate-limits invalid tokens', async () => {
       const { wire, node, token } = bench().narrow;
       const body = { commandId: randomUUID(), data: { tenantId: 'x', cell: 'y' } };
       const path = 'commands/prod/PlaceTenant';
@@ -153,15 +153,15 @@ export function errorsChapter(bench: () => Bench): void {
 const isCompacted = (one: DescribedPartition): boolean =>
   one.partition > 0 && (one as unknown as { firstIndex: number }).firstIndex > 1;
 
-/** The last chapter: it takes the quorum away, and gives it back. */
+/** Defines the tests that suspend a quorum of nodes. They must run last. */
 export function lostQuorumChapter(bench: () => Bench): void {
   const leaderOf = async (partition: number): Promise<string> => {
     const { leader } = (await bench().cluster.partitions('n1'))[partition] ?? {};
     return leader ?? '';
   };
 
-  describe('a node that does not lead', () => {
-    it('names the one that does', async () => {
+  describe('a follower', () => {
+    it('names the leader in its NOT_LEADER error', async () => {
       const { wire, cluster } = bench();
       await eventually('a refusal that names the leader', async () => {
         const leader = await leaderOf(1);
@@ -174,11 +174,11 @@ export function lostQuorumChapter(bench: () => Bench): void {
   });
 
   describe('without a quorum', () => {
-    it('a command is unknown or refused, by what may have become of it', async () => {
+    it('a command fails with OUTCOME_UNKNOWN if a leader accepted it, otherwise with NO_LEADER', async () => {
       const { wire, cluster, http } = bench();
       const pidOf = async (node: string): Promise<number> =>
         (await cluster.admin<{ pid: number }>(node, 'node.describe')).pid;
-      // A leader that is alone soon steps down: one that did so before it was asked says nothing.
+      // An isolated leader soon steps down. Retry if it did so before the command arrived.
       await eventually('a command that a leader took when it was alone', async () => {
         const leader = await leaderOf(1);
         const others = cluster.nodes.filter((node) => node !== leader);
@@ -187,7 +187,7 @@ export function lostQuorumChapter(bench: () => Bench): void {
         return whileStopped(await Promise.all(others.map(pidOf)), async () => {
           const unknown = await wire.askOnce('p.1.cmd', command);
           if (unknown.error?.code !== 'OUTCOME_UNKNOWN') return false;
-          // Now nobody listens on the leader's subject, which NATS says at once.
+          // No node subscribes to the leader's subject now, which NATS reports immediately.
           await expect(wire.askOnce('p.1.cmd', command)).rejects.toThrow(/no responders/i);
           const { commandId, data } = command;
           const body = { commandId, data };
@@ -199,7 +199,7 @@ export function lostQuorumChapter(bench: () => Bench): void {
   });
 }
 
-/** A command whose key lies in this partition, by the contract's rule. */
+/** Returns a command whose key hashes to `partition`, by the rule in the contract. */
 async function ofPartition(partition: number): Promise<Fields> {
   await loadHasher();
   const isHere = (tenantId: string): boolean => {

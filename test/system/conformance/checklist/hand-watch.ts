@@ -5,14 +5,14 @@ import { replyOf, type Fields, type Wire } from './wire.js';
 
 type Message = Fields & { readonly event: string };
 
-/** A watch by hand: an inbox, the request that opens it, and what came. */
+/** A watch that uses raw NATS messages instead of the client library, and records them. */
 export class HandWatch {
   readonly messages: Message[] = [];
   readonly watchId = randomUUID();
   opened: Fields = {};
   private subscription: Subscription | null = null;
 
-  /** `answers`: tells the service that it is there when it is asked to. */
+  /** If `answers` is true, the watch replies when the service checks that it is alive. */
   constructor(
     private readonly wire: Wire,
     private readonly namespace: string,
@@ -38,7 +38,7 @@ export class HandWatch {
     return eventually(`${event} of a watch`, () => this.of(event)[0]);
   }
 
-  /** So many changes, once they are here. */
+  /** Waits for at least `count` changes and returns them. */
   changes(count: number): Promise<Message[]> {
     return eventually(`${count} changes`, () => {
       const seen = this.of('change');

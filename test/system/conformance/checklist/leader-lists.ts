@@ -12,9 +12,9 @@ interface Listed extends Fields {
 const namespace = 'lists';
 const tenantId = 'lists';
 
-/** Many requests in one message, on the own subject of the partition's leader. */
+/** Defines the tests of several requests in one message to a partition leader's subject. */
 export function leaderListsChapter(bench: () => Bench): void {
-  /** The answer to one message, once there is a leader who gives it. */
+  /** Sends one message, retrying on transient errors, and returns the leader's reply. */
   const ask = async (what: 'cmd' | 'query', body: string): Promise<unknown> => {
     await loadHasher();
     const point = getPrefixPartitionKey(`tenants/${tenantId}/resources`);
@@ -45,7 +45,7 @@ export function leaderListsChapter(bench: () => Bench): void {
     JSON.stringify({ namespace, query: 'GetResource', params: { tenantId, resourceId } });
 
   describe('a list of requests to a leader', () => {
-    it('has each answered in its place, as if it had come alone', async () => {
+    it('gets one reply per request, in order, as if each were sent alone', async () => {
       const odd = assign('"],[{ö\\', { meta: { reason: '}]' } });
       const list = [
         assign('a'),
@@ -68,7 +68,7 @@ export function leaderListsChapter(bench: () => Bench): void {
       ]);
       expect(answers[1]?.error?.details).toMatchObject({ record: { id: `${tenantId}/a` } });
       expect(answers[3]).toMatchObject({ record: { data: { resourceId: '"],[{ö\\' } } });
-      // The log has the command's own bytes: alone it is the same one.
+      // The log stores the command's exact bytes, so the same command sent alone is a duplicate.
       expect(await ask('cmd', odd)).toEqual({ ...answers[3], outcome: 'duplicate' });
       const seen = await askList('query', [look('a'), look('b'), '7']);
       expect(seen.map(({ item, error }) => (item as Fields)?.['id'] ?? error?.code)).toEqual([
@@ -78,7 +78,7 @@ export function leaderListsChapter(bench: () => Bench): void {
       ]);
     });
 
-    it('is refused as a whole when it is too long, or none; empty, it asks', async () => {
+    it('is rejected as a whole if too long or malformed, and returns leader timings if empty', async () => {
       const many = Array.from({ length: 129 }, (_, at) => assign(`many-${at}`));
       expect(await ask('cmd', `[${many.join()}]`)).toMatchObject({
         error: { code: 'TOO_LARGE', details: { limit: 'listRequestsMax', max: 128 } },
@@ -97,7 +97,7 @@ export function leaderListsChapter(bench: () => Bench): void {
       expect(new Set(kept.map(({ outcome }) => outcome))).toEqual(new Set(['applied']));
     });
 
-    it('has its last answers in brief where all of them are too large', async () => {
+    it('has its last replies abbreviated when the full replies would be too large', async () => {
       const labels = (at: number): Fields =>
         Object.fromEntries(Array.from({ length: 60 }, (_, no) => [`l${no}`, `${at}`.repeat(120)]));
       const list = Array.from({ length: 60 }, (_, at) =>

@@ -6,10 +6,10 @@ import { replyOf, type Fields } from './wire.js';
 interface List {
   readonly query: string;
   readonly rows: readonly Fields[];
-  /** A row's id within its namespace, as the list is ordered by. */
+  /** Fields that identify a row within its namespace, in the sort order of the list. */
   readonly id: readonly string[];
   readonly filters: Fields;
-  /** Of a kind made of parts, which are listed without a record around them. */
+  /** True if the list returns parts of records, such as shards, without the enclosing record. */
   readonly ofParts?: true;
 }
 
@@ -48,7 +48,7 @@ const LISTS: readonly List[] = [
   },
 ];
 
-/** All ways to leave some of the filters out. */
+/** Returns every subset of the filters. */
 function subsets(filters: Fields): Fields[] {
   return Object.entries(filters).reduce<Fields[]>(
     (all, [name, value]) => [...all, ...all.map((some) => ({ ...some, [name]: value }))],
@@ -56,7 +56,7 @@ function subsets(filters: Fields): Fields[] {
   );
 }
 
-/** What a parameter means, told without any part of the product. */
+/** True if the row matches the filter parameter. Implemented independently of the product. */
 function passes(row: Fields, name: string, wanted: unknown): boolean {
   if (name === 'label') return labelPasses((row['labels'] ?? {}) as Fields, wanted);
   if (name === 'tag') return (row['tags'] as unknown[]).includes(wanted);
@@ -104,7 +104,7 @@ export function listsChapter(bench: () => Bench): void {
     );
 
     it.each([['app=web'], ['app'], [{ app: 'web' }], [{ app: 'web', zone: 'z2' }], ['zone=z9']])(
-      'takes a label as %j',
+      'accept a label filter written as %j',
       async (label) => {
         const { wire } = bench();
         const list = LISTS[1] as List;
@@ -159,7 +159,7 @@ export function listsChapter(bench: () => Bench): void {
       expect(items.length).toBeGreaterThan(0);
     });
 
-    it('Facets tells the most frequent values of each field, among what is selected', async () => {
+    it('Facets returns the most frequent values of each field among the selected records', async () => {
       const { wire } = bench();
       const told = async (params: Fields, namespace: string): Promise<Fields> => {
         const items = await wire.list('Facets', params, namespace, { limit: 3 });
@@ -178,7 +178,7 @@ export function listsChapter(bench: () => Bench): void {
       expect(both['namespace prod']).toBeGreaterThan(0);
     });
 
-    it('ends a page at 512 KiB, and goes on behind it', async () => {
+    it('end a page at 512 KiB and continue from the cursor', async () => {
       const { wire } = bench();
       const labels = Object.fromEntries(
         Array.from({ length: 60 }, (_, at) => [`label-${at}`, 'x'.repeat(240)]),
@@ -212,12 +212,12 @@ export function listsChapter(bench: () => Bench): void {
       ['cursor', { cursor: 'nonsense' }],
       ['maxLagMs', { consistency: 'bounded' }],
       ['consistency', { consistency: 'eventual' }],
-    ])('names %s when %j is asked', async (field, more) => {
+    ])('report an invalid %s for %j', async (field, more) => {
       const { error } = await bench().wire.query('ListTenants', { params: {}, ...more });
       expect(error?.details['faults']).toEqual([expect.objectContaining({ field })]);
     });
 
-    it('takes no cursor of another list', async () => {
+    it('reject a cursor from a different list', async () => {
       const { wire } = bench();
       const request = { params: {}, limit: 1 };
       const { cursor } = replyOf(await wire.query('ListTenants', request));

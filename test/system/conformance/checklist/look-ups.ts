@@ -17,7 +17,7 @@ export function lookUpsChapter(bench: () => Bench): void {
     return replyOf(await wire.query(query, request))['item'];
   };
 
-  describe('look-ups', () => {
+  describe('lookups', () => {
     it('find each kind of record by its key', async () => {
       const standing = { version: expect.any(Number), createdAt: time, updatedAt: time };
       const { namespace, ...data } = tenant as Fields;
@@ -49,7 +49,7 @@ export function lookUpsChapter(bench: () => Bench): void {
       });
     });
 
-    it('resolve a key of a range map by its UTF-8 bytes, the end excluded', async () => {
+    it('resolve a key of a range map by its UTF-8 bytes, with an exclusive range end', async () => {
       const shardOf = (key: string) => item('ResolveShard', { map: 'ranged', key });
       expect(await shardOf('')).toMatchObject({ shardId: 'low', node: 'node-a' });
       expect(await shardOf('lzzz')).toMatchObject({ shardId: 'low' });
@@ -79,7 +79,7 @@ export function lookUpsChapter(bench: () => Bench): void {
       expect(await item('ResolveRoute', { table: 'web', ...request })).toMatchObject({ routeId });
     });
 
-    it('tell what became of a command', async () => {
+    it('return the outcome of an earlier command', async () => {
       const { wire } = bench();
       const commandId = randomUUID();
       const data = { tenantId: 't-1', resourceId: 'outcome', node: 'x' };
@@ -99,7 +99,7 @@ export function lookUpsChapter(bench: () => Bench): void {
       expect(error?.code).toBe('NOT_FOUND');
     });
 
-    it('are about one namespace', async () => {
+    it('reject the namespace _all', async () => {
       const { wire } = bench();
       const { error } = await wire.query('GetTenant', { params: { tenantId: 't-1' } }, '_all');
       expect(error).toMatchObject({ code: 'INVALID_ARGUMENT' });
@@ -107,7 +107,7 @@ export function lookUpsChapter(bench: () => Bench): void {
   });
 
   describe('history', () => {
-    it('has every version, from and to a time or a position, and a record as it was', async () => {
+    it('returns versions by time or position range, and the state of a record at a past time', async () => {
       const { wire } = bench();
       const id = { tenantId: 't-0', resourceId: 'aged' };
       const meta = { actor: 'suite', reason: 'ages', correlationId: 'c1', causationId: 'c0' };
@@ -170,7 +170,7 @@ export function lookUpsChapter(bench: () => Bench): void {
         const resourceId = `fresh-${consistency}`;
         const data = { tenantId: 'fresh', resourceId, node: 'node-f' };
         const { position } = await wire.done('AssignResource', data);
-        // Only linearizable needs no position to be sure of it.
+        // Only a linearizable read sees the write without being given its position.
         const where = consistency === 'linearizable' ? {} : { position };
         const request = { ...where, consistency, maxLagMs: 60_000 };
         const one = { tenantId: 'fresh', resourceId };
@@ -183,7 +183,7 @@ export function lookUpsChapter(bench: () => Bench): void {
       },
     );
 
-    it('answers with a position that later queries may be held to', async () => {
+    it('returns a position that later queries can require', async () => {
       const { wire } = bench();
       const params = { tenantId: 't-1' };
       const first = replyOf(await wire.query('GetTenant', { params, consistency: 'linearizable' }));
@@ -193,7 +193,7 @@ export function lookUpsChapter(bench: () => Bench): void {
       expect(String(listed['position']).split(',')).toHaveLength(4);
     });
 
-    it('refuses rather than wait for ever, or serve what is older than was allowed', async () => {
+    it('rejects a read whose position or lag bound cannot be met', async () => {
       const { wire, written } = bench();
       const [first = ''] = written.split(',');
       const ahead = first.replace(/\d+$/, '999999999');
@@ -207,7 +207,7 @@ export function lookUpsChapter(bench: () => Bench): void {
       });
       const bounded = { params, consistency: 'bounded', maxLagMs: 0 };
       const { error, reply } = await wire.askOnce('query.prod.GetTenant', bounded);
-      // A leader that has just confirmed itself is not behind at all: then it may answer.
+      // A leader that has just confirmed its leadership has no lag, so it may answer.
       if (error === null) expect(reply['lagMs']).toBe(0);
       else expect(error.code).toBe('POSITION_NOT_REACHED');
       const other = written.replace(/m1\.[^.]+/, 'm1.zzzz');

@@ -1,6 +1,6 @@
 import type { Fields, Wire } from './wire.js';
 
-/** Records of the suite: few, but with every combination of what lists can be asked for. */
+/** A small set of records that covers every combination of list filters. */
 export interface Sample {
   readonly tenants: readonly Fields[];
   readonly resources: readonly Fields[];
@@ -105,7 +105,7 @@ export const SAMPLE: Sample = {
   routes: NAMESPACES.flatMap(routesOf),
 };
 
-/** Writes them all; resolves with the position of the last write to each partition. */
+/** Writes the sample records, and returns the position of the last write to each partition. */
 export async function writeSample(wire: Wire): Promise<string> {
   const indexes = new Map<string, string>();
   let history = '';

@@ -10,7 +10,7 @@ const RECORD_FIELDS = { version: expect.any(Number), createdAt: expect.any(Strin
 const positionText = /^m1\.\w+\.\d+\.\d+$/;
 const joinedText = /^m1\.\w+\.\d+\.\d+(,\d+\.\d+){3}$/;
 
-/** Each test in a namespace of its own: what the others do is not seen. */
+/** Defines the watch tests. Each uses its own namespace, so it sees no changes of other tests. */
 export function watchingChapter(bench: () => Bench): void {
   const watch = (namespace: string, from: string, filter: Fields = {}): Promise<HandWatch> =>
     new HandWatch(bench().wire, namespace).open(from, filter);
@@ -20,7 +20,7 @@ export function watchingChapter(bench: () => Bench): void {
   };
 
   describe('a watch', () => {
-    it('from now has every change, with what was before it and who did it', async () => {
+    it('from now delivers every change, with the previous record and the actor', async () => {
       const watcher = await watch('w-now', 'now');
       expect(watcher.opened).toMatchObject({ position: expect.stringMatching(joinedText) });
       const commandId = randomUUID();
@@ -58,10 +58,10 @@ export function watchingChapter(bench: () => Bench): void {
       watcher.leave();
     });
 
-    it('from a snapshot has the records, then where they stand, then what changes', async () => {
+    it('from a snapshot delivers the records, then their position, then changes', async () => {
       await assign('w-snap', 'r1', 'n1');
       await assign('w-snap', 'r2', 'n2');
-      // Any node may answer; one that has not applied the second yet is asked again.
+      // Any node may answer, so retry until one has applied the second write.
       const watcher = await eventually('a node that has applied both', async () => {
         const opened = await watch('w-snap', 'snapshot', { node: 'n2' });
         await opened.first('snapshot-end');
@@ -84,7 +84,7 @@ export function watchingChapter(bench: () => Bench): void {
       watcher.leave();
     });
 
-    it('from a position has everything after it', async () => {
+    it('from a position delivers every later change', async () => {
       const seen = await watch('w-pos', 'now');
       const first = await assign('w-pos', 'r1', 'n1');
       const rest = [await assign('w-pos', 'r2', 'n1'), await assign('w-pos', 'r1', 'n2')];
@@ -99,7 +99,7 @@ export function watchingChapter(bench: () => Bench): void {
     it.each([
       ['kind', { kind: 'tenant' }, ['t1']],
       ['id', { id: 'w/r2' }, ['w/r2']],
-    ])('sees only what its filter by %s lets pass', async (name, filter, expected) => {
+    ])('delivers only changes that match its %s filter', async (name, filter, expected) => {
       const namespace = `w-filter-${name}`;
       const watcher = await watch(namespace, 'now', filter);
       const all = await watch(namespace, 'now');
@@ -117,7 +117,7 @@ export function watchingChapter(bench: () => Bench): void {
       ['cell', { kind: 'resource', cell: 'eu-1' }],
       ['node', { node: '' }],
       ['tenantId', { id: 'w/r1', tenantId: 'x' }],
-    ])('has no filter that nothing can pass, for its %s', async (field, filter) => {
+    ])('rejects a filter whose %s can never match', async (field, filter) => {
       const { wire, ledger } = bench();
       const request = { watchId: 'x', filter, inbox: createInbox() };
       const { error } = await wire.ask('watch.prod', request);
@@ -141,7 +141,7 @@ export function watchingChapter(bench: () => Bench): void {
       for (const one of [watcher, other]) one.leave();
     });
 
-    it('is told now and then how far it is, and is reset only when it is silent', async () => {
+    it('receives periodic progress messages, and is reset only if it stops replying', async () => {
       const { silent, answering, ledger } = bench();
       expect(await answering.first('progress')).toMatchObject({
         position: expect.stringMatching(joinedText),
@@ -160,7 +160,7 @@ export function watchingChapter(bench: () => Bench): void {
       for (const one of [answering, silent]) one.leave();
     });
 
-    it('sends to inboxes alone', async () => {
+    it('is rejected unless its target subject is an inbox', async () => {
       const { wire, ledger } = bench();
       for (const inbox of [`${wire.prefix}.cmd.prod.PlaceTenant`, '$SYS.x', 'mine', '_INBOX.*']) {
         const { error } = await wire.ask('watch.prod', { watchId: 'x', filter: {}, inbox });
@@ -169,7 +169,7 @@ export function watchingChapter(bench: () => Bench): void {
       ledger.note('watch', 'inboxes alone');
     });
 
-    it('sends under the prefix that a node was given, as all of its answers', async () => {
+    it('delivers to inboxes under the configured inbox prefix', async () => {
       const { cluster, narrow, ledger } = bench();
       const nats = await connect({ servers: cluster.broker.url, inboxPrefix });
       const wire = new Wire(nats, narrow.wire.prefix, ledger);
@@ -186,7 +186,7 @@ export function watchingChapter(bench: () => Bench): void {
   });
 
   describe('the event feed', () => {
-    it('has every event on a subject of its own, with its position in the header', async () => {
+    it('publishes each event on the subject of its record, with its position in a header', async () => {
       const { wire, ledger } = bench();
       const came: Msg[] = [];
       const subscription = wire.nats.subscribe(`${wire.prefix}.evt.feed.>`, {
@@ -208,7 +208,7 @@ export function watchingChapter(bench: () => Bench): void {
       expect(came[0]?.headers?.get('Metad-Position')).toBe(position);
       expect(came[0]?.json()).toMatchObject({ type: 'ResourceAssigned', position, actor: null });
       ledger.note('watch', 'the event feed', 'Metad-Position', 'an id in percent-encoding');
-      // Any node answers, also one that has yet to apply what the leader has published.
+      // Any node may answer, including one that has not yet applied the published events.
       const types = await eventually('both events to catch up with', async () => {
         const params = { after: before['position'] };
         const caught = await wire.query('Catchup', { params }, 'feed');

@@ -6,7 +6,7 @@ import { CONSISTENCIES, ERRORS, EXPECTATIONS } from './contract-names.js';
 import type { Ledger } from './ledger.js';
 
 export type Fields = Readonly<Record<string, unknown>>;
-/** What came back: the reply, or the `error` of an error body, already compared with its row. */
+/** A successful reply, or an error that has already been checked against the contract. */
 export type Answer =
   | { readonly reply: Fields; readonly error: null }
   | { readonly reply: null; readonly error: WireError };
@@ -23,8 +23,8 @@ export interface WireError {
 const ERROR_FIELDS = ['code', 'definite', 'details', 'message', 'retryable', 'status'];
 
 /**
- * Bare NATS requests, as any client makes them. Every error that comes back is held against the
- * contract's row for its code, and everything that came back is written into the ledger.
+ * Sends raw NATS requests. Checks every error against the contract's definition of its code, and
+ * records the names that each reply exercised in the ledger.
  */
 export class Wire {
   constructor(
@@ -33,7 +33,7 @@ export class Wire {
     readonly ledger: Ledger,
   ) {}
 
-  /** One request: also its answer may be to try again. */
+  /** Sends one request without retrying, so the result may be a retryable error. */
   async askOnce(subject: string, body: Fields): Promise<Answer> {
     const payload = JSON.stringify(body);
     const options = { timeout: patienceMs };
@@ -49,7 +49,7 @@ export class Wire {
     return answer;
   }
 
-  /** Asks again while the answer is an error that may pass. */
+  /** Sends a request, and retries while it fails with a transient error. */
   async ask(subject: string, body: Fields): Promise<Answer> {
     const last = await lastWord(subject, async () => {
       const { reply, error } = await this.askOnce(subject, body);
@@ -59,7 +59,7 @@ export class Wire {
     return error === undefined ? { reply: last, error: null } : { reply: null, error };
   }
 
-  /** Compares an error with the contract; throws where they differ. */
+  /** Parses a reply body. Throws if it is an error that does not match the contract. */
   read(body: Fields): Answer {
     if (body['error'] === undefined) return { reply: body, error: null };
     const error = body['error'] as WireError;
@@ -79,7 +79,7 @@ export class Wire {
     return { reply: null, error };
   }
 
-  /** `data` alone, or the whole envelope of a command without its id. */
+  /** Sends a command. The envelope needs only `data`; the command id defaults to a new one. */
   async command(name: string, envelope: Fields & { data: Fields }, namespace = 'prod') {
     const body: Fields = { commandId: randomUUID(), ...envelope };
     const answer = await this.ask(`cmd.${namespace}.${name}`, body);
@@ -87,7 +87,7 @@ export class Wire {
     return answer;
   }
 
-  /** As `command`, but the reply itself; throws when the command was refused. */
+  /** Like `command`, but returns the reply and throws if the command was rejected. */
   async done(name: string, data: Fields, more: Fields = {}, namespace = 'prod'): Promise<Fields> {
     return replyOf(await this.command(name, { data, ...more }, namespace));
   }
@@ -98,7 +98,7 @@ export class Wire {
     return answer;
   }
 
-  /** The items of a list, page by page, each of at most `limit`. */
+  /** Fetches every page of a list and returns all items. */
   async list(name: string, params: Fields, namespace: string, more: Fields): Promise<Fields[]> {
     const items: Fields[] = [];
     let cursor: unknown;
@@ -169,7 +169,7 @@ const OPTIONAL = [
   'newestFirst',
 ];
 
-/** `{ "items"|"item", "position", "lagMs", "cursor"? }`, and nothing else. */
+/** Throws unless the reply is exactly `{ "items"|"item", "position", "lagMs", "cursor"? }`. */
 function mustBeReply(name: string, reply: Fields): void {
   const { item, items, position, lagMs, cursor, ...others } = reply;
   const isRight =

@@ -1,6 +1,6 @@
 import type { Body } from './way.js';
 
-/** One call of the script; `tag` keeps the records of one way apart from those of the others. */
+/** One call in the script that is run over every transport. */
 export interface Step {
   readonly what: string;
   readonly kind: 'command' | 'query';
@@ -21,11 +21,14 @@ const query = (what: string, name: string, body: Body): Step => ({
   body,
 });
 
-/** A UUID that is the same for the same step of the same way. */
+/** Returns a deterministic UUID for a step. Each transport has its own `tag`. */
 const idOf = (tag: number, step: number): string =>
   `0199aaaa-${tag.toString(16).padStart(4, '0')}-7000-8000-${step.toString(16).padStart(12, '0')}`;
 
-/** Calls whose answers do not depend on the way they took: every sort of answer there is. */
+/**
+ * Returns calls that produce every type of reply, and whose replies must not depend on the
+ * transport. `tag` keeps the records of one run apart from those of the others.
+ */
 export function script(tag: number): readonly Step[] {
   const tenantId = `tenant-${tag}`;
   const other = `other-${tag}`;
@@ -120,7 +123,7 @@ export function script(tag: number): readonly Step[] {
 
 const nested = (depth: number): unknown => JSON.parse('['.repeat(depth) + ']'.repeat(depth));
 
-/** What no honest client sends: each is refused at the door, by name, and changes nothing. */
+/** Returns malformed commands. Validation must reject each one and name the cause. */
 function hostileCommands(by: (step: number) => Body, assign: Body): readonly Step[] {
   const refused = (what: string, step: number, data: Body): Step =>
     command(what, 'AssignResource', { ...by(step), data: { ...assign, ...data } });

@@ -8,21 +8,21 @@ import { patienceMs } from '../../../fixtures/eventually.js';
 
 export type Body = Readonly<Record<string, unknown>>;
 
-/** What came back: the reply, or the `error` of an error body. */
+/** A successful reply, or the `error` field of an error body. */
 export type Answer = { readonly reply: Body } | { readonly error: Body };
 
-/** One way to reach the service: the same call goes through each of them. */
+/** One transport to the service. The tests send the same calls through each transport. */
 export interface Way {
   readonly name: string;
   call(kind: 'command' | 'query', namespace: string, name: string, body: Body): Promise<Answer>;
-  /** Where it is the client library. */
+  /** Set if the transport is the client library. */
   readonly client?: MetadClient;
-  /** How often it has repeated a call by itself; absent where it never does. */
+  /** Number of automatic retries so far. Absent if the transport never retries. */
   retries?(): number;
   close(): Promise<void>;
 }
 
-/** Where the service is, and under which prefix of its subjects. */
+/** Broker URL and subject prefix of the service. */
 export interface Place {
   readonly url: string;
   readonly prefix: string;
@@ -36,7 +36,7 @@ const answerOf = (body: Body): Answer =>
 const subjectOf = (prefix: string, kind: string, namespace: string, name: string): string =>
   `${prefix}.${kind === 'command' ? 'cmd' : 'query'}.${namespace}.${name}`;
 
-/** The client library, straight to leaders or always through any node. */
+/** Calls through the client library, either directly to leaders or through any node. */
 export async function clientWay(
   { url: servers, prefix: subjectPrefix }: Place,
   routing: 'leader' | 'any',
@@ -45,7 +45,7 @@ export async function clientWay(
   return through(`client, routing ${routing}`, await MetadClient.connect(options));
 }
 
-/** No service at all, but its double for the tests of applications. */
+/** Calls the in-memory test double for applications instead of a real service. */
 export const memoryWay = async (): Promise<Way> =>
   through('the double in memory', await new MemoryMetad().client('prod'));
 
@@ -74,7 +74,7 @@ function through(name: string, client: MetadClient): Way {
   };
 }
 
-/** A bare request, through the NATS client of today and the one before it. */
+/** Sends raw requests with the current or the previous NATS client library. */
 export async function natsWay(
   { url, prefix }: Place,
   library: 'nats 2' | '@nats-io',
@@ -97,7 +97,7 @@ export async function natsWay(
   };
 }
 
-/** Nest's own client, with its packet around every request. */
+/** Calls through Nest's ClientProxy, which wraps every request in its own packet. */
 export function proxyWay({ url, prefix }: Place): Way {
   const proxy = new ClientNats({ servers: [url] });
   return {

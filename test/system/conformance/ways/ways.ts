@@ -8,13 +8,13 @@ import { clientWay, httpWay, memoryWay, natsWay, proxyWay, type Answer, type Way
 
 const namespace = 'ways';
 
-/** What one way answered to the script, and whose records these are. */
+/** The replies to the script over one transport, and the tag of that run's records. */
 interface Transcript {
   readonly tag: number;
   readonly answers: ReadonlyMap<string, Answer>;
 }
 
-/** What may differ between two ways: whose records they are, where they lie, when they changed. */
+/** Masks the values that may differ between transports: tagged ids, positions and times. */
 function comparable(answer: unknown, tag: number): unknown {
   const text = JSON.stringify(answer)
     .replaceAll(new RegExp(`\\b(tenant|other|svc|map|table)-${tag}\\b`, 'g'), '$1-N')
@@ -39,7 +39,7 @@ const faults = (...fields: string[]): object => ({
   },
 });
 
-/** Some of the answers, as the contract has them. */
+/** Expected replies to some steps of the script, according to the contract. */
 const ANSWERS: readonly [step: string, answer: object][] = [
   ['PlaceTenant creates', { reply: { outcome: 'applied', version: expect.any(Number) } }],
   ['PlaceTenant repeats the command', { reply: { outcome: 'duplicate' } }],
@@ -78,8 +78,8 @@ const ANSWERS: readonly [step: string, answer: object][] = [
 ];
 
 /**
- * Asks again what may pass. Null when a command was repeated that may have taken effect: what comes
- * after it is answered otherwise.
+ * Runs the script, retrying transient errors. Returns null if a command that may have taken effect
+ * had to be repeated, because that changes the later replies.
  */
 async function transcriptOf(way: Way, tag: number): Promise<Transcript | null> {
   const answers = new Map<string, Answer>();
@@ -97,7 +97,7 @@ async function transcriptOf(way: Way, tag: number): Promise<Transcript | null> {
   return { tag, answers };
 }
 
-/** What a watch is told of the resources of a script: as they are, then as they change. */
+/** Returns the snapshot and the changes that a watch delivers for the script's resources. */
 async function toldOf(client: MetadClient, tag: number): Promise<unknown> {
   const metad = client.in(namespace);
   const tenantId = `tenant-${tag}`;
@@ -124,14 +124,16 @@ async function toldOf(client: MetadClient, tag: number): Promise<unknown> {
   return comparable([records, changes], tag);
 }
 
-/** After the lists, which know every record there is. */
+/**
+ * Defines the transport tests. They must run after the list tests, which expect only the sample.
+ */
 export function waysChapter(bench: () => Bench): void {
   let ways: Way[];
   let transcripts: Transcript[];
 
   const reference = (step: string): Answer => transcripts[2]?.answers.get(step) as Answer;
 
-  describe('every way to the service', () => {
+  describe('every transport to the service', () => {
     beforeAll(async () => {
       const { cluster, http } = bench();
       const { broker } = cluster;
@@ -153,7 +155,7 @@ export function waysChapter(bench: () => Bench): void {
     });
     afterAll(() => Promise.all(ways.map((way) => way.close())));
 
-    it.each(script(0).map(({ name, what }) => `${name} ${what}`))('answers alike: %s', (step) => {
+    it.each(script(0).map(({ name, what }) => `${name} ${what}`))('returns the same reply: %s', (step) => {
       const seen = transcripts.map(({ tag, answers }, at) => ({
         way: ways[at]?.name,
         answer: comparable(answers.get(step) as Answer, tag),
@@ -162,7 +164,7 @@ export function waysChapter(bench: () => Bench): void {
       expect(seen).toEqual(seen.map(({ way }) => ({ way, answer: expected })));
     });
 
-    it('tells a watch alike, where it is the client library', async () => {
+    it('delivers the same watch messages, if it is the client library', async () => {
       const told = await Promise.all(
         ways.flatMap(({ client }, at) => (client ? [toldOf(client, at + 1)] : [])),
       );
@@ -175,14 +177,14 @@ export function waysChapter(bench: () => Bench): void {
     });
   });
 
-  describe('a bare request', () => {
+  describe('a raw NATS request', () => {
     const body = { params: { tenantId: 't-1' } };
 
     it.each([
       ['namespace', { ...body, namespace: 'other' }],
       ['query', { ...body, query: 'GetResource' }],
       ['colour', { ...body, colour: 1 }],
-    ])('is refused when its %s is not what the subject allows', async (field, request) => {
+    ])('for a query is rejected when its subject does not allow its %s field', async (field, request) => {
       const { error } = await bench().wire.ask('query.prod.GetTenant', request);
       expect(error).toMatchObject(faults(field));
     });
@@ -191,14 +193,14 @@ export function waysChapter(bench: () => Bench): void {
       ['namespace', { namespace: 'other' }],
       ['command', { command: 'EvictTenant' }],
       ['colour', { colour: 1 }],
-    ])('is no command when its %s is not what the subject allows', async (field, more) => {
+    ])('for a command is rejected when its subject does not allow its %s field', async (field, more) => {
       const commandId = '0199aaaa-ffff-7000-8000-000000000001';
       const request = { commandId, data: { tenantId: 'nobody', cell: 'x' }, ...more };
       const { error } = await bench().wire.ask('cmd.prod.PlaceTenant', request);
       expect(error).toMatchObject(faults(field));
     });
 
-    it('is not answered where an answer could do harm', async () => {
+    it('gets no reply if its reply subject is not an inbox', async () => {
       const { nats, prefix } = bench().wire;
       const arrived: string[] = [];
       const [inbox, last] = [createInbox(), createInbox()];
@@ -210,7 +212,7 @@ export function waysChapter(bench: () => Bench): void {
         nats.publish(`${prefix}.query.prod.GetTenant`, JSON.stringify(body), { reply });
       for (const reply of [...harmful, inbox]) ask(reply);
       await eventually('the answer that does no harm', () => arrived.length > 0);
-      // Whichever node got the others has answered something later by then.
+      // After these requests, the nodes that received the earlier ones have replied to later ones.
       for (let at = 0; at < 20; at += 1) ask(last);
       await eventually('later answers', () => arrived.filter((to) => to === last).length === 20);
       expect(new Set(arrived)).toEqual(new Set([inbox, last]));
