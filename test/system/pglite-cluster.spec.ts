@@ -51,7 +51,7 @@ async function expectCompleteTables(): Promise<void> {
 beforeAll(() => cluster.start('--broker', 'embedded', '--database', 'pglite'));
 afterAll(() => cluster.close());
 
-it('rebuilds projections while commands arrive, and audits that', async () => {
+it('rebuilds projections while commands arrive, and audits the rebuilds', async () => {
   let isRebuilt = false;
   const assigning = assignUntil(() => isRebuilt);
   const reports = [
@@ -104,7 +104,7 @@ describeWith(await missingPostgres(), 'a data folder that changes its database',
   it.each([
     ['postgres', 'pglite'],
     ['pglite', 'postgres'],
-  ])('has every row in %s when it is ready, and leaves %s alone', async (database, other) => {
+  ])('has every row in %s when it is ready, and reports that %s is unused', async (database, other) => {
     await cluster.launcher.stop();
     await cluster.start('--database', database);
     expect(cluster.launcher.text).toContain(`${join(data, other)} is not used`);

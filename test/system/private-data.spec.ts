@@ -33,12 +33,12 @@ const entries = (): string[] => [
   ...readdirSync(data, { recursive: true }).map((name) => join(data, String(name))),
 ];
 
-/** What others than the owner may read, write or enter. */
+/** Returns the paths on which anyone but the owner has a permission. */
 const openToOthers = (): string[] =>
   entries().filter((path) => (statSync(path).mode & 0o077) !== 0);
 
-describe('what a node keeps', () => {
-  it('is readable by its owner alone, also where it once was not', async () => {
+describe('the private data of a node', () => {
+  it('is accessible only to its owner, and wider permissions are tightened at startup', async () => {
     const first = await start();
     expect(entries().length).toBeGreaterThan(3);
     expect(openToOthers()).toEqual([]);
@@ -50,13 +50,14 @@ describe('what a node keeps', () => {
     expect(openToOthers()).toEqual([]);
     await second.stop();
     const [, closed] = tightened.exec(second.text) ?? [];
-    expect(Number(closed)).toBeGreaterThanOrEqual(wide.length - 1); // Its lock comes and goes.
+    // One less, because the lock file is removed and recreated.
+    expect(Number(closed)).toBeGreaterThanOrEqual(wide.length - 1);
     const third = await start();
     await third.stop();
     expect(third.text).not.toMatch(tightened);
   });
 
-  it('of secrets in a file follows the file, and is never said', async () => {
+  it('includes node secrets, which are reloaded when their file changes and never logged', async () => {
     const node = await start();
     writeFileSync(secretFile, `${SECRETS[1]},${SECRETS[0]}\n`);
     await node.says(/"count":2.*node secrets read again/);

@@ -8,7 +8,7 @@ import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { ProjectedNode, type ProjectedNodeOptions } from '../fixtures/projection/projected-node.js';
 
-// Kinds come, change and go while the tables of others are written and read.
+// Adds, changes and removes dynamic kinds while the tables of other kinds are written and read.
 
 const pool = {
   kind: 'gpu-pool',
@@ -29,7 +29,7 @@ beforeAll(async () => {
 afterAll(() => postgres.close());
 afterEach(() => node.dispose());
 
-/** What partition 0 says after the next change of the kinds: those that there are now. */
+/** Sets the dynamic kinds to `applied`, as a new generation from partition 0 would. */
 function apply(...applied: Written[]): void {
   const generation = kinds.now.generation + 1;
   const changed = applied.map((written): AppliedKind => {
@@ -45,13 +45,13 @@ function begin(options: Partial<ProjectedNodeOptions> = {}): void {
   node = new ProjectedNode({ url: postgres.url, kinds, ...options });
 }
 
-/** The same node after a restart, which knows what it knew. */
+/** Restarts the node with the same schema, log and known kinds. */
 async function beginAgain(): Promise<void> {
   await node.stop();
   begin({ schema: node.schema, log: node.log });
 }
 
-/** Waits until the tables show all kinds as they are now. */
+/** Waits until the tables reflect the current declarations of all kinds. */
 const shown = (): Promise<boolean> =>
   eventually('the kinds are shown', () => node.projections.shows(kinds.now, patienceMs));
 
@@ -75,7 +75,7 @@ const pools = async (
   return items.map(({ data }) => (data as { readonly pool: string }).pool);
 };
 
-/** Writes and lists resources until it is ended, without one refusal. */
+/** Writes and lists resources, expecting no errors, until the returned function is called. */
 function others(): () => Promise<void> {
   let isOver = false;
   const working = (async () => {
@@ -86,7 +86,7 @@ function others(): () => Promise<void> {
       await pause(1);
     }
   })();
-  // Awaited at the end; a failure before it is not unhandled.
+  // The caller awaits the promise later. Avoid an unhandled rejection until then.
   working.catch(() => undefined);
   return () => {
     isOver = true;
@@ -102,7 +102,7 @@ const left = (): Promise<object[]> =>
     UNION ALL SELECT projection FROM projection_dead_letter WHERE projection = 'gpu_pool'`);
 
 describe('a kind that is applied', () => {
-  it('gets its table while others are used, and takes nothing from them', async () => {
+  it('gets its table without disturbing the tables that are in use', async () => {
     kinds = new KnownKinds();
     begin();
     await node.settled();
@@ -118,14 +118,14 @@ describe('a kind that is applied', () => {
     await ended();
     await node.proven();
     expect(node.troubles).toEqual([]);
-    // Nothing was replayed for it: it had no record before.
+    // Nothing had to be replayed, because the new kind had no earlier records.
     const [job] = await node.sql(`SELECT done > 0 AS done FROM projection_job WHERE version = 1`);
     expect(job).toEqual({ done: true });
     const changes = await node.sql(`SELECT record_id FROM history WHERE kind = 'gpu-pool'`);
     expect(changes).toHaveLength(3);
   });
 
-  it('is there from the start of a node, with the records that it has', async () => {
+  it('gets a table with its existing records when a node starts', async () => {
     kinds = new KnownKinds();
     apply(pool);
     begin({ held: 50 });
@@ -140,7 +140,7 @@ describe('a kind that is applied', () => {
     expect(node.status('gpu_pool')).toMatchObject({ version: 1, state: 'live' });
   });
 
-  it('has its table also where a program brings it', async () => {
+  it('also gets a table when it is compiled into the application', async () => {
     const { registry } = programKinds([pool as RuledKind]);
     kinds = new KnownKinds(registry);
     begin();
@@ -149,7 +149,7 @@ describe('a kind that is applied', () => {
     expect(await pools()).toEqual(['a']);
   });
 
-  it('is shown also by a node that has only begun to open its database', async () => {
+  it('gets its table on a node that is still opening its database', async () => {
     kinds = new KnownKinds();
     apply(pool);
     begin();
@@ -157,7 +157,7 @@ describe('a kind that is applied', () => {
     expect(await pools()).toEqual([]);
   });
 
-  it('waits for the database, and says so', async () => {
+  it('is reported as unavailable until the database is back', async () => {
     kinds = new KnownKinds();
     begin();
     await node.settled();
@@ -183,7 +183,7 @@ describe('a kind that changes', () => {
     indexes: ['node', 'model', 'tags', ['node', 'size']],
   };
 
-  it('is listed all the while, with new fields and indexes as soon as they can be', async () => {
+  it('can be listed throughout, with new fields and indexes as soon as they are built', async () => {
     kinds = new KnownKinds();
     apply(pool);
     begin();
@@ -193,14 +193,14 @@ describe('a kind that changes', () => {
     const ended = others();
     const release = await holdBuilding();
     apply(grown);
-    // The catalog of queries knows the column before the view has it.
+    // The query catalog knows the new column before the view has it.
     const early = pools({ model: 'x' }).catch((error: MetadError) => error.code);
     expect([[], 'RESTORING']).toContainEqual(await early);
     await eventually('the column is shown', async () => (await pools({ model: 'x' })).length === 0);
     expect(await pools()).toHaveLength(300);
     put('plain');
     expect(await pools()).toHaveLength(301);
-    // The present table cannot show this one: who must see it waits for the next.
+    // The current table cannot store this record, so a linearizable list waits for the new table.
     put('new', { model: 'x', tags: ['t'] });
     const newest = pools();
     await node.becomes('gpu_pool', { state: 'detached' });
@@ -219,7 +219,7 @@ describe('a kind that changes', () => {
     await node.proven();
   });
 
-  it('is followed by a node that was away meanwhile', async () => {
+  it('is updated on a node that was down during the change', async () => {
     kinds = new KnownKinds();
     apply(pool);
     begin();
@@ -234,7 +234,7 @@ describe('a kind that changes', () => {
     await node.proven();
   });
 
-  it('goes on with its table when that need not change', async () => {
+  it('keeps its table when the change does not affect the columns', async () => {
     kinds = new KnownKinds();
     apply(pool);
     begin();
@@ -248,7 +248,7 @@ describe('a kind that changes', () => {
   });
 });
 
-describe('a kind that is gone', () => {
+describe('a kind that is removed', () => {
   const another = {
     ...pool,
     key: ['pool'],
@@ -256,7 +256,7 @@ describe('a kind that is gone', () => {
     indexes: [],
   };
 
-  it('leaves its history and nothing else, and a later one begins anew', async () => {
+  it('leaves only its history, and a new kind with the same name starts empty', async () => {
     kinds = new KnownKinds();
     apply(pool, rack);
     begin();
@@ -278,7 +278,7 @@ describe('a kind that is gone', () => {
     await node.proven();
   });
 
-  it('is not shown by a node that was away while it went and another one came', async () => {
+  it('is not served by a node that was down while a new kind took its name', async () => {
     kinds = new KnownKinds();
     apply(pool);
     begin();
@@ -291,7 +291,7 @@ describe('a kind that is gone', () => {
     const { log, schema } = node;
     begin({ schema, log });
     await node.becomes('resource', { state: 'live' });
-    // What the others did meanwhile has not come here yet.
+    // The node has not yet applied the changes that were made while it was down.
     remove('a');
     remove('b', 2);
     await expect(pools()).rejects.toMatchObject({ code: 'RESTORING' });
@@ -303,7 +303,7 @@ describe('a kind that is gone', () => {
     expect(changes).toHaveLength(3);
   });
 
-  it('stays until a node knows that it went', async () => {
+  it('keeps its table until the node knows that the kind was removed', async () => {
     kinds = new KnownKinds();
     apply(rack);
     apply(rack, pool);
@@ -325,7 +325,7 @@ describe('a kind that is gone', () => {
   });
 });
 
-/** Keeps new tables from being put in use, as a query does that holds a view. */
+/** Blocks the activation of new tables, as a query that holds a lock on the view would. */
 async function holdBuilding(): Promise<() => Promise<unknown>> {
   await node.sql(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql
     AS $$ BEGIN RAISE EXCEPTION 'held' USING ERRCODE = 'lock_not_available'; END $$`);

@@ -17,8 +17,8 @@ import {
 } from '../fixtures/projection/projected-node.js';
 import { allDefinitions } from '../fixtures/projection/read-model.js';
 
-// The database is not the node's own: it is restored, replaced, switched and emptied by others.
-// What the node remembers of it counts for nothing then, also while nothing is written.
+// Others can restore, replace, switch or empty the database. The node must then discard what it
+// remembers about the database, even while nothing is being written.
 
 let postgres: OwnPostgres;
 let node: ProjectedNode;
@@ -41,7 +41,7 @@ const heads = (): Record<number, number> =>
 const positionOf = ({ position }: QueryReply): Record<number, number> =>
   Object.fromEntries(parsePosition(position).indexes);
 
-/** The data of the database are of a time when the node had written less. */
+/** Starts a node and then restores its database to an earlier state. */
 async function goneBack(): Promise<void> {
   node = new ProjectedNode({ url: postgres.url });
   node.work(1, 30);
@@ -53,21 +53,21 @@ async function goneBack(): Promise<void> {
   await postgres.goesBack();
 }
 
-describe('a database that went back, while nothing is written', () => {
+describe('a database that is restored to an earlier state while nothing is written', () => {
   const REQUESTS: readonly [string, () => QueryRequest][] = [
     ['linearizable', () => ({ consistency: 'linearizable' })],
     ['session', () => ({ consistency: 'session', position: positions() })],
     ['bounded', () => ({ consistency: 'bounded', maxLagMs: 0 })],
   ];
 
-  it.each(REQUESTS)('gives no old rows to a %s list', async (_consistency, request) => {
+  it.each(REQUESTS)('returns no outdated rows to a %s list', async (_consistency, request) => {
     await goneBack();
     const reply = await eventually('an answer', () => list(request()));
     expect(reply.items).toHaveLength(resources());
     expect(positionOf(reply)).toEqual(heads());
   });
 
-  it('is seen in the position and the lag of whatever is answered from it', async () => {
+  it('is reflected in the position and lag of every reply', async () => {
     await goneBack();
     let reply: QueryReply;
     do {
@@ -79,7 +79,7 @@ describe('a database that went back, while nothing is written', () => {
     } while (reply.lagMs > 0);
   });
 
-  it('is found out where nobody asks either, and filled again', async () => {
+  it('is detected and refilled even without queries', async () => {
     await goneBack();
     await eventually('all rows', async () => {
       const [row] = await node.sql<{ n: number }>('SELECT count(*)::integer AS n FROM resource');
@@ -89,7 +89,7 @@ describe('a database that went back, while nothing is written', () => {
   });
 });
 
-/** Tables that hold everything, and nothing more to write. */
+/** Starts a node and waits until its tables have caught up with the log. */
 async function filled(options: Partial<ProjectedNodeOptions> = {}): Promise<void> {
   node = new ProjectedNode({ url: postgres.url, ...options });
   node.work(1, 300);
@@ -103,14 +103,14 @@ async function expectAllListed(): Promise<void> {
 }
 
 describe('a schema that others change, while nothing is written', () => {
-  it('is made and filled anew where it was dropped', async () => {
+  it('is recreated and refilled after it was dropped', async () => {
     await filled();
     await node.sql(`DROP SCHEMA ${node.schema} CASCADE`);
     await expect(list()).rejects.toMatchObject({ code: 'RESTORING' });
     await expectAllListed();
   });
 
-  it('gets new tables where they are of an earlier declaration', async () => {
+  it('gets new tables if the existing ones match an earlier declaration', async () => {
     await filled();
     await node.sql(`UPDATE projection_version SET shape = '[]' WHERE projection = 'resource';
       DROP VIEW resource CASCADE`);
@@ -119,7 +119,7 @@ describe('a schema that others change, while nothing is written', () => {
     await node.becomes('resource', { version: 2, state: 'live' });
   });
 
-  it('is written where its views look, whoever switched them', async () => {
+  it('is written through the version that its views use, even after a manual switch', async () => {
     await filled();
     await node.finished(await node.projections.jobs.rebuild('resource', fromLog));
     node.work(2, 300);
@@ -131,10 +131,10 @@ describe('a schema that others change, while nothing is written', () => {
     expect(node.status('resource')).toMatchObject({ version: 1, state: 'live' });
   });
 
-  it('does not set a projection going that an operator paused', async () => {
+  it('does not resume a projection that an operator paused', async () => {
     await filled();
     await node.projections.pause('resource');
-    // The schema itself remembers it.
+    // The pause is stored in the schema, so it survives a database restart.
     await postgres.kill();
     await postgres.startAgain();
     node.work(9, 100);
@@ -146,7 +146,7 @@ describe('a schema that others change, while nothing is written', () => {
 describe('a job', () => {
   const options = { source: 'log', activate: true, compareWithLive: true } as const;
 
-  it('goes on from what the database holds of its work when that went back', async () => {
+  it('continues from the restored checkpoint when the database goes back', async () => {
     await filled();
     const job = await node.projections.jobs.rebuild('history', { ...options, throttle: 100 });
     await postgres.keepCopy();
@@ -164,7 +164,7 @@ describe('a job', () => {
     expect(node.status('history')).toMatchObject({ version: 2 });
   });
 
-  it('stops where somebody else ended it', async () => {
+  it('stops when it is cancelled in the database by someone else', async () => {
     await filled();
     const job = await node.projections.jobs.rebuild('history', { ...options, throttle: 20 });
     await node.sql(`UPDATE projection_job SET state = 'cancelled'`);
@@ -173,7 +173,7 @@ describe('a job', () => {
     expect(node.status('history')).toMatchObject({ version: 1 });
   });
 
-  it('that verifies does not call tables equal that lack what was applied', async () => {
+  it('that verifies waits until restored tables have caught up with the log', async () => {
     await goneBack();
     const job = await eventually('a job', () => node.projections.jobs.verify('resource'));
     const report = await eventually('its end', async () => {
@@ -189,7 +189,7 @@ describe('a job', () => {
 });
 
 describe('a change that waits as a dead letter', () => {
-  it('holds up no later one once somebody else has decided it', async () => {
+  it('does not block later changes once someone else has skipped it', async () => {
     let isBroken = true;
     const definitions = allDefinitions().map((definition) => {
       if (definition.name !== 'resource') return definition;

@@ -19,7 +19,7 @@ const owned = (id: string, node: string, owner: string): Edit => ({
   ownership: { owner, fence: 1, lease: null },
 });
 
-/** What changed since, by id: the node before and now, and who else changed it. */
+/** Returns each changed record by id: its earlier node, its current node and any other actor. */
 async function changed(since: AppliedEntry, params: Value = {}): Promise<Record<string, unknown>> {
   const found: [string, unknown][] = [];
   let cursor: string | undefined;
@@ -52,7 +52,7 @@ afterAll(async () => {
 });
 
 describe('ChangedSince', () => {
-  it('tells what each record was at a moment, and what it is', async () => {
+  it('returns the state of each changed record at the given time and now', async () => {
     for (const id of ['moved', 'gone', 'left']) by('ann', assigned('acme', id, 'n1'));
     const noon = by('ann', placed('acme', 'eu-1'));
     by('ann', assigned('acme', 'moved', 'n2'));
@@ -72,7 +72,7 @@ describe('ChangedSince', () => {
     expect(await changed(noon, { kind: 'tenant' })).toEqual({});
   });
 
-  it('tells what one made of records, and what others made of them since', async () => {
+  it('returns the changes of one actor, and reports later changes by others', async () => {
     const noon = by('ann', placed('acme', 'eu-2'));
     by('ann', assigned('acme', 'before', 'n1'));
     by('bob', assigned('acme', 'before', 'n2'));
@@ -96,7 +96,7 @@ describe('ChangedSince', () => {
     });
   });
 
-  it('tells what one was proved to have done, whatever names were claimed', async () => {
+  it('filters by authenticated identity, whatever actor name was claimed', async () => {
     const noon = by('ann', placed('acme', 'eu-3'));
     const proved = (user: string, id: string, node: string): unknown =>
       Object.assign(by('ann', assigned('acme', id, node)), { provedBy: `nats:${user}` });
@@ -112,7 +112,7 @@ describe('ChangedSince', () => {
     });
   });
 
-  it('names what is wrong with a question', async () => {
+  it('names the invalid parameter of a request', async () => {
     const ask = (params: object) => node.query('ChangedSince', { params: { ...params } });
     await expect(ask({ since: 'noon' })).rejects.toThrow(/params.since must be an ISO 8601 time/);
     const since = new Date(0).toISOString();

@@ -30,7 +30,7 @@ const cases: readonly (readonly [ElementType, readonly Cell[]])[] = [
   ['text', []],
 ];
 
-it.each(cases)('a binary array of %s arrives as it was', async (type, cells) => {
+it.each(cases)('a binary array of %s reaches the server unchanged', async (type, cells) => {
   const { rows } = await database.run<{ cell: Cell }>({
     text: `SELECT cell::text AS cell FROM unnest($1::${type}[]) WITH ORDINALITY a(cell, at)
       ORDER BY at`,
@@ -40,13 +40,13 @@ it.each(cases)('a binary array of %s arrives as it was', async (type, cells) => 
   expect(rows.map(({ cell }) => cell)).toEqual(expected);
 });
 
-it('a cell of another type is refused', () => {
+it('a binary array rejects a cell of the wrong type', () => {
   expect(() => binaryArray('text', [1])).toThrow('a number is no text');
   expect(() => binaryArray('bigint', [1.5])).toThrow('is no bigint');
   expect(() => binaryArray('integer', ['1'])).toThrow('is no integer');
 });
 
-it('a COPY that the server refuses leaves the connection usable', async () => {
+it('a COPY that the server rejects leaves the connection usable', async () => {
   await database.run({ text: 'CREATE TEMP TABLE copied (a integer, b text)' });
   const copy = (lines: string) =>
     database.run({ text: 'COPY copied FROM STDIN', rows: Buffer.from(lines) });
@@ -59,7 +59,7 @@ it('a COPY that the server refuses leaves the connection usable', async () => {
   ]);
 });
 
-it('a prepared statement whose columns have changed is prepared anew', async () => {
+it('a prepared statement whose columns have changed is prepared again', async () => {
   await database.run({ text: 'CREATE TABLE shaped (a integer)' });
   await database.run({ text: 'INSERT INTO shaped VALUES (1)' });
   const read = () => database.run({ name: 'read', text: 'SELECT * FROM shaped' });
@@ -70,7 +70,7 @@ it('a prepared statement whose columns have changed is prepared anew', async () 
   }
 });
 
-it('a connection that falls silent is given up, and the next query gets another', async () => {
+it('an unresponsive connection is dropped, and the next query gets a new one', async () => {
   const proxy = await FailingProxy.before(postgres.url);
   const own = new PgDatabase({
     url: proxy.url,

@@ -4,8 +4,8 @@ import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { ProjectedNode, type ProjectedNodeOptions } from '../fixtures/projection/projected-node.js';
 import { execute } from '../fixtures/test-database.js';
 
-// A database that is away, or that answers, but not as it should. What this node applies goes on
-// meanwhile, the reason is told, and in the end the tables hold everything.
+// Tests a database that is unreachable or misbehaves. The node must keep applying entries, report
+// the cause, and eventually write everything to the tables.
 
 let postgres: OwnPostgres;
 let node: ProjectedNode;
@@ -27,7 +27,7 @@ const cutConnections = (): Promise<unknown> =>
     WHERE application_name LIKE 'metad %'`,
   );
 
-/** Runs after every statement that adds rows to the history; `added` are its rows. */
+/** Adds a trigger that runs `body` after each insert into history, with the new rows in `added`. */
 async function afterEveryInsert(body: string): Promise<() => Promise<unknown>> {
   await node.sql(`CREATE FUNCTION trouble() RETURNS trigger LANGUAGE plpgsql AS
     $$ BEGIN ${body}; RETURN NULL; END $$`);
@@ -36,8 +36,8 @@ async function afterEveryInsert(body: string): Promise<() => Promise<unknown>> {
   return () => node.sql('DROP TRIGGER trouble ON history_v1');
 }
 
-describe('a database in trouble', () => {
-  it('may be away when the node starts', async () => {
+describe('projections recover when the database', () => {
+  it('is down while the node starts', async () => {
     await postgres.stop();
     begin();
     node.work(1, 500);
@@ -49,7 +49,7 @@ describe('a database in trouble', () => {
     await node.proven();
   });
 
-  it('may be killed in the middle of batches, again and again', async () => {
+  it('is killed repeatedly in the middle of batches', async () => {
     begin();
     await node.settled();
     for (let round = 0; round < 6; round += 1) {
@@ -63,7 +63,7 @@ describe('a database in trouble', () => {
     await node.proven();
   });
 
-  it('may cut connections while rows are written', async () => {
+  it('drops connections while rows are written', async () => {
     begin();
     await node.settled();
     for (let round = 0; round < 20; round += 1) {
@@ -74,7 +74,7 @@ describe('a database in trouble', () => {
     await node.proven();
   });
 
-  it('may cut the connection of a verification, which then begins again', async () => {
+  it('drops the connection of a verification, which then restarts', async () => {
     begin();
     node.work(1, 300);
     await node.settled();
@@ -89,7 +89,7 @@ describe('a database in trouble', () => {
     expect(await node.finished(job)).toMatchObject({ state: 'done', reason: null });
   });
 
-  it('may lose the whole schema', async () => {
+  it('loses the whole schema', async () => {
     begin({ held: 200 });
     node.work(1, 1_000);
     await node.settled();
@@ -99,7 +99,7 @@ describe('a database in trouble', () => {
     await node.proven();
   });
 
-  it('is found to be older than the log, and catches up', async () => {
+  it('is older than the log', async () => {
     const tables = ['resource_v1', 'tenant_v1', 'history_v1', 'projection_checkpoint'];
     begin({ held: 200 });
     const { schema, log } = node;
@@ -118,20 +118,20 @@ describe('a database in trouble', () => {
     await node.proven();
   });
 
-  it('may be so slow that a full batch takes longer than a statement may', async () => {
+  it('is so slow that a full batch exceeds the statement timeout', async () => {
     begin();
     await node.settled();
     const mend = await afterEveryInsert(`IF (SELECT count(*) FROM added) > 100 THEN
       RAISE EXCEPTION 'too slow' USING ERRCODE = 'query_canceled'; END IF`);
     node.work(1, 1_000);
-    // Smaller batches get through, though the server is as slow as before.
+    // Smaller batches succeed, although the server is as slow as before.
     await node.settled();
     expect(node.troubles).toContain('57014: too slow');
     await mend();
     await node.proven();
   });
 
-  it('may be full', async () => {
+  it('runs out of disk space', async () => {
     begin();
     await node.settled();
     const mend = await afterEveryInsert(
@@ -145,8 +145,8 @@ describe('a database in trouble', () => {
     await node.proven();
   });
 
-  it('may have no connection left to give', async () => {
-    // A superuser is above the limit.
+  it('reaches its connection limit', async () => {
+    // Connection limits do not apply to a superuser, so use an ordinary role.
     await execute(postgres.url, `CREATE ROLE plain LOGIN PASSWORD 'plain'`);
     await execute(postgres.url, 'GRANT CREATE ON DATABASE metad TO plain');
     const url = Object.assign(new URL(postgres.url), { username: 'plain', password: 'plain' });

@@ -36,14 +36,14 @@ const begin = (options: Partial<ProjectedNodeOptions> = {}): ProjectedNode => {
   return node;
 };
 
-/** The same schema under a node that starts anew. */
+/** Restarts the node with the same schema. */
 async function again(options: Partial<ProjectedNodeOptions> = {}): Promise<ProjectedNode> {
   await node.stop();
   return begin({ schema: node.schema, log: node.log, ...options });
 }
 
-describe('tables of another history', () => {
-  it('are left alone when they are of another cluster, until the schema is adopted', async () => {
+describe('tables that do not match the log', () => {
+  it('are left untouched if they belong to another cluster, until the schema is adopted', async () => {
     begin({ incarnation: 'other' });
     node.work(1, 800);
     await node.settled();
@@ -60,12 +60,12 @@ describe('tables of another history', () => {
     await node.projections.adopt();
     await node.becomes('resource', { state: 'live', version: 2 });
     await node.proven();
-    // While they are built anew, some may be found to be ahead of the log.
+    // During the rebuild, some tables may also be reported as ahead of the log.
     const others = node.troubles.filter((trouble) => !trouble.includes(': rows up to index'));
     expect(others).toHaveLength(1);
   });
 
-  it('are not served, and are rebuilt, when they are of an earlier incarnation', async () => {
+  it('are rebuilt, and not served, if they belong to an earlier incarnation', async () => {
     begin({ incarnation: 'other' });
     node.work(1, 800);
     await node.settled();
@@ -85,14 +85,14 @@ describe('tables of another history', () => {
     const log = new AppliedLog(partitionsUpTo(3));
     appendWorkload(log, 1, 300);
     await again({ log });
-    // Each is found out by itself, and can be verified once it is built anew.
+    // Each projection is detected separately, and can be verified only after its rebuild.
     for (const { name } of node.projections.list()) await node.becomes(name, { version: 2 });
     await node.proven();
   });
 });
 
-describe('tables of an earlier program', () => {
-  it('are served as they are, and built anew, when their digests are by another rule', async () => {
+describe('tables written by an earlier release', () => {
+  it('are served while they are rebuilt, if their digests use another algorithm', async () => {
     begin();
     node.work(1, 500);
     await node.settled();
@@ -130,8 +130,9 @@ describe('tables too far behind', () => {
 });
 
 /**
- * The projections of the application, with one that refuses what `refuses` says. If `isFold`, it
- * knows no rows of a record as it stands: a version that lacks a parked change can be put in use.
+ * Returns all projections, with a `resource` handler that throws for each change that `refuses`
+ * selects. If `isFold` is true, the handler has no `rowsOf`, so a version that lacks a parked
+ * change can be activated.
  */
 function refusing(
   policy: FailurePolicy,
@@ -151,7 +152,7 @@ function refusing(
 }
 
 describe('an operator', () => {
-  it('stops one projection and lets it go on', async () => {
+  it('can pause one projection and resume it', async () => {
     begin();
     node.work(1, 300);
     await node.settled();
@@ -181,7 +182,7 @@ describe('a handler that fails', () => {
     await node.becomes('history', { lagEntries: 0 });
     expect(node.status('resource')?.reason).toContain('will not have acme/bad');
     expect(node.status('resource')?.lagEntries).toBeGreaterThan(0);
-    // Who reads one view does not wait for the others.
+    // A reader that waits for one view does not wait for the others.
     const position = `m1.abc.1.${node.log.head(partitionId(1))}`;
     const waits = (more: string) => node.sql(`SELECT wait_for('${position}', ${more}) AS held`);
     expect(await waits("'10 ms'")).toEqual([{ held: false }]);
@@ -232,7 +233,7 @@ describe('a handler that fails', () => {
       node.log.append(partitionId(1), assigned('acme', 'bad', place));
       node.catchUp();
     };
-    /** It cannot make rows of that state at all, neither after a change nor before the next one. */
+    /** True if the record is in the failing state either before or after the change. */
     const isPoison = ({ id: key, before, after }: CommittedEvent): boolean =>
       key === 'acme/bad' && [before, after].some((state) => state?.value['node'] === 'poison');
     const differences = async () => {
@@ -245,7 +246,7 @@ describe('a handler that fails', () => {
         return rows.length === 1 && rows[0]?.['node'] === place;
       });
 
-    it('goes on once that change is skipped, also after a restart', async () => {
+    it('continues once that change is skipped, even after a restart', async () => {
       const definitions = refusing('park', isPoison);
       begin({ definitions });
       to('node-1');
@@ -269,7 +270,7 @@ describe('a handler that fails', () => {
       await node.proven();
     });
 
-    it('goes on with what waited behind the skipped change, up to the next one', async () => {
+    it('retries the changes that waited behind a skipped one, up to the next failure', async () => {
       begin({ definitions: refusing('park', isPoison) });
       for (const place of ['poison', 'node-1', 'poison', 'node-2']) to(place);
       await node.settled();
@@ -299,7 +300,7 @@ describe('a record that is parked', () => {
 
   const definitions = () => refusing('park', ({ id }) => isBroken && id === 'acme/bad', true);
 
-  /** The projections are at the first change of the record, which one of them refused. */
+  /** Starts a node on which the `resource` projection has parked the record's first change. */
   async function parked(): Promise<void> {
     isBroken = true;
     begin({ definitions: definitions() });
@@ -319,7 +320,7 @@ describe('a record that is parked', () => {
     await node.proven();
   }
 
-  it('is handed over once, where two nodes are told to at once', async () => {
+  it('is retried only once when two nodes retry it concurrently', async () => {
     await parked();
     const { schema, log } = node;
     const beside = { schema, log, definitions: definitions(), node: 'n2', leaderOf: () => 'n1' };
@@ -333,7 +334,7 @@ describe('a record that is parked', () => {
     await node.proven();
   });
 
-  it('stays so in a version that a rollback puts back in use', async () => {
+  it('stays parked in a version that a rollback reactivates', async () => {
     await parked();
     isBroken = false;
     const { jobs } = node.projections;
@@ -348,7 +349,7 @@ describe('a record that is parked', () => {
     await retried(1);
   });
 
-  it('stays so in a rebuilt version that is taken up again', async () => {
+  it('stays parked in a rebuilt version that is activated later', async () => {
     await parked();
     const { jobs } = node.projections;
     const job = await jobs.rebuild('resource', { ...fromLog, activate: false });
@@ -361,7 +362,7 @@ describe('a record that is parked', () => {
     await retried(2);
   });
 
-  it('is forgotten with its version, whose number another one gets', async () => {
+  it('is deleted with its version, and does not affect a new version with the same number', async () => {
     await parked();
     const { jobs } = node.projections;
     const job = await jobs.rebuild('resource', { ...fromLog, activate: false });

@@ -5,7 +5,7 @@ import { eventually } from '../fixtures/eventually.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-/** Writes one batch, and then waits for longer than any test. */
+/** Options for a job that writes one batch and is then throttled for longer than any test. */
 const endless: JobOptions = { ...fromLog, throttle: 1 };
 let database: TestDatabase;
 let node: ProjectedNode;
@@ -27,7 +27,7 @@ const tables = async (): Promise<string[]> => {
   return rows.map((row) => row.tablename);
 };
 
-/** A rebuild that finds a row which no record accounts for. */
+/** Runs a rebuild that fails verification because of a row that matches no record. */
 async function failed(): Promise<Job> {
   const { jobs } = node.projections;
   const job = await jobs.rebuild('resource', fromLog);
@@ -51,7 +51,7 @@ describe('jobs of a node', () => {
     expect((await node.projections.jobs.list())[0]).toMatchObject({ jobId: job.jobId });
   });
 
-  it('begin one at a time, however close they are asked for', async () => {
+  it('start one at a time, even when requested concurrently', async () => {
     const { jobs } = node.projections;
     const asked = await Promise.allSettled([
       jobs.rebuild('resource', fromLog),
@@ -63,7 +63,7 @@ describe('jobs of a node', () => {
     expect(await tables()).toEqual(['resource_v1', 'resource_v2']);
   });
 
-  it('stop when ready if they are told to, and follow when they are activated', async () => {
+  it('stop in state ready if asked not to activate, and catch up on activation', async () => {
     const job = await node.projections.jobs.rebuild('resource', { ...fromLog, activate: false });
     expect(await node.finished(job)).toMatchObject({ state: 'ready' });
     expect(node.status('resource')).toMatchObject({ version: 1 });
@@ -73,7 +73,7 @@ describe('jobs of a node', () => {
     expect(node.status('resource')).toMatchObject({ version: 2 });
   });
 
-  it('keep the version before for a rollback, caught up before it is used again', async () => {
+  it('keep the previous version for a rollback, and catch it up before reusing it', async () => {
     await node.finished(await node.projections.jobs.rebuild('resource', fromLog));
     node.work(3, 500);
     const back = await node.finished(await node.projections.jobs.rollback('resource'));
@@ -91,11 +91,11 @@ describe('jobs of a node', () => {
     expect(await tables()).toEqual(['resource_v2', 'resource_v3']);
   });
 
-  it('pause, say so, and go on', async () => {
+  it('can be paused and resumed', async () => {
     const { jobs } = node.projections;
     const job = await jobs.rebuild('resource', fromLog);
     await jobs.pause(job.jobId);
-    // Another one comes to its end meanwhile.
+    // Another job can finish while this one is paused.
     expect(await node.finished(await jobs.rebuild('history', fromLog))).toMatchObject({
       state: 'done',
     });
@@ -112,7 +112,7 @@ describe('jobs of a node', () => {
     expect(await node.projections.jobs.show(job.jobId)).toMatchObject({ state: 'cancelled' });
   });
 
-  it('go on after the node was started again', async () => {
+  it('continue after the node restarts', async () => {
     const { jobs } = node.projections;
     const job = await jobs.rebuild('resource', { ...fromLog, throttle: 1_000 });
     await eventually('a part is done', async () => (await jobs.show(job.jobId)).done > 0);
@@ -124,7 +124,7 @@ describe('jobs of a node', () => {
     expect(node.status('resource')).toMatchObject({ version: 2 });
   });
 
-  it('refuse a second job of the same projection, and names that do not exist', async () => {
+  it('reject a second job for the same projection, and unknown names', async () => {
     const job = await node.projections.jobs.rebuild('resource', endless);
     await expect(node.projections.jobs.rebuild('resource', fromLog)).rejects.toThrow('at work');
     await expect(node.projections.jobs.rebuild('nothing', fromLog)).rejects.toThrow('nothing');
@@ -132,7 +132,7 @@ describe('jobs of a node', () => {
     await node.projections.jobs.cancel(job.jobId);
   });
 
-  it('find a row that somebody changed by hand', async () => {
+  it('detect a row that was changed manually', async () => {
     await node.sql(`UPDATE resource_v1 SET node = 'x' WHERE resource_id =
       (SELECT min(resource_id) FROM resource_v1)`);
     const done = await node.finished(await node.projections.jobs.verify('resource'));
@@ -147,12 +147,12 @@ describe('a verification', () => {
     const done = await node.finished(await node.projections.jobs.verify(projection));
     return (done.report as { verification: VerificationReport }).verification;
   };
-  /** Where the change is that stands at this place of the order in which they were appended. */
+  /** Returns a SQL condition for the history row at offset `place` in log order. */
   const at = (place: number): string => `(partition, valid_from_index, step) =
     (SELECT partition, valid_from_index, step FROM history_v1 ORDER BY 1, 2, 3
       OFFSET ${place} LIMIT 1)`;
 
-  it('names the changes of history that somebody altered, and what of them', async () => {
+  it('reports altered, missing and unexpected history rows, with the changed columns', async () => {
     const [altered] = await node.sql(`UPDATE history_v1 SET actor = 'nobody', command = 'Nothing'
       WHERE ${at(20)} RETURNING record_id`);
     const [removed] = await node.sql(`DELETE FROM history_v1 WHERE ${at(50)} RETURNING record_id`);
@@ -172,7 +172,7 @@ describe('a verification', () => {
     expect(differences).toHaveLength(3);
   });
 
-  it('names no change that was before a history which began with a snapshot', async () => {
+  it('ignores changes from before the snapshot on which a history was rebuilt', async () => {
     node.replayed.snapshotsAt.push(500);
     const { jobs } = node.projections;
     const options = { ...fromLog, source: 'snapshot', compareWithLive: false } as const;
@@ -186,7 +186,7 @@ describe('a verification', () => {
     expect(differences).toMatchObject([{ difference: 'changed', columns: ['actor'] }]);
   });
 
-  it('notices an index that somebody dropped, which a rebuild brings back', async () => {
+  it('detects a dropped index, which a rebuild restores', async () => {
     const indexes = (version: number) =>
       node.sql<{ name: string; definition: string }>(`SELECT indexname AS name,
         substring(indexdef FROM 'USING .*') AS definition FROM pg_indexes
@@ -218,7 +218,7 @@ describe('a rebuild that failed', () => {
     expect(await tables()).toEqual(['resource_v1', 'resource_v2']);
   });
 
-  it('goes without touching a version that waits to be activated', async () => {
+  it('is cleaned up without touching a version that awaits activation', async () => {
     const { jobs } = node.projections;
     await node.finished(await jobs.rebuild('resource', { ...fromLog, activate: false }));
     await failed();
@@ -228,7 +228,7 @@ describe('a rebuild that failed', () => {
     expect(node.status('resource')).toMatchObject({ version: 2, state: 'live' });
   });
 
-  it('is rid of its tables when it is cancelled, and stays failed', async () => {
+  it('has its tables dropped when it is cancelled, and stays failed', async () => {
     const { jobs } = node.projections;
     const job = await failed();
     expect(await jobs.cancel(job.jobId)).toMatchObject({ state: 'failed' });

@@ -4,7 +4,7 @@ import { eventually } from '../fixtures/eventually.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// Somebody else works on one table. The others are written and listed as if nothing were.
+// Another session locks or drops one table. The other tables must still be written and listed.
 
 let postgres: TestDatabase;
 let node: ProjectedNode;
@@ -30,9 +30,9 @@ async function expectOthersServe(): Promise<void> {
   await node.query('ListTenants', fresh);
 }
 
-describe('a table that somebody else', () => {
+describe('a table that another session', () => {
   it.each(['ACCESS EXCLUSIVE', 'SHARE'])(
-    'holds a lock on (%s) stops its own projection alone, until the lock goes',
+    'locks in %s mode blocks only its own projection, until the lock is released',
     async (mode) => {
       const other = new Client({ connectionString: postgres.url });
       await other.connect();
@@ -53,7 +53,7 @@ describe('a table that somebody else', () => {
     },
   );
 
-  it('locks while nothing is written is found out by the list that waits for it', async () => {
+  it('locks while nothing is written fails only the lists of that table', async () => {
     const other = new Client({ connectionString: postgres.url });
     await other.connect();
     await other.query(`BEGIN; LOCK TABLE ${node.schema}.resource_v1`);
@@ -65,7 +65,7 @@ describe('a table that somebody else', () => {
     await eventually('its list', () => node.query('ListResources', fresh));
   });
 
-  it.each([true, false])('drops is built anew (written meanwhile: %s)', async (isWritten) => {
+  it.each([true, false])('drops is rebuilt (with concurrent writes: %s)', async (isWritten) => {
     await node.sql('DROP TABLE resource_v1 CASCADE');
     if (isWritten) node.work(2, 300);
     const listed = node.query('ListResources', { consistency: 'any' });

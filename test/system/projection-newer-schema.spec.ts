@@ -3,7 +3,7 @@ import { eventually } from '../fixtures/eventually.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// During an upgrade the next release has migrated a schema that this one goes on writing.
+// During a rolling upgrade, the next release migrates a schema that this release still writes.
 
 let database: TestDatabase;
 let node: ProjectedNode;
@@ -19,7 +19,7 @@ beforeEach(async () => {
 });
 afterEach(() => node.dispose());
 
-/** A node of this release at the same schema, after the one before has stopped. */
+/** Stops the node and starts another one of this release on the same schema. */
 async function startAgain(): Promise<ProjectedNode> {
   await node.stop();
   const { log, schema } = node;
@@ -46,8 +46,8 @@ const CHANGED = `
   INSERT INTO schema_needs (migration, program) VALUES ('Shades1990000000002', '9.1.0');
   ${migrated('Shades1990000000002')}`;
 
-describe('a schema that a newer program has migrated', () => {
-  it('is written on where that only added, also after a start', async () => {
+describe('a schema that a newer release has migrated', () => {
+  it('is still written if the migration only added to it, even after a restart', async () => {
     await node.sql(ADDED);
     node.work(2, 200);
     await node.proven();
@@ -63,7 +63,7 @@ describe('a schema that a newer program has migrated', () => {
     expect(node.troubles).toEqual([]);
   });
 
-  it('is left alone where it says that it needs that program', async () => {
+  it('is not used if it declares that it needs the newer release', async () => {
     await node.sql(ADDED + CHANGED);
     const reason = `schema ${node.schema} needs metad 9.1.0 or newer`;
     const isRefused = (): Promise<boolean> =>

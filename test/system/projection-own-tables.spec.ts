@@ -14,7 +14,7 @@ import { allDefinitions, schemaName } from '../fixtures/projection/read-model.js
 import { testSeed } from '../fixtures/share.js';
 import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// Tables of an application's own, over the log of a cluster and a real PostgreSQL.
+// Tests an application's custom projections against a real PostgreSQL.
 
 const weightOf = (id: string): number => Number(id.slice(1)) * 2 ** 44 - 7;
 
@@ -66,7 +66,7 @@ afterEach(async () => {
   await nodes[0]?.dispose();
 });
 
-/** A node whose program has these projections. */
+/** Starts a node whose application defines the given projections. */
 function start(
   projections: readonly AnyProjection[] = [load, zones],
   options: Partial<ProjectedNodeOptions> = {},
@@ -77,13 +77,13 @@ function start(
   return node;
 }
 
-/** The other nodes know that the tables are as this one's program has them. */
+/** Waits until the schema records that the tables match this node's projections. */
 const known = (node: ProjectedNode): Promise<unknown> =>
   eventually('its tables are known to be as it has them', async () => {
     return (await node.sql('SELECT FROM schema_node WHERE fits')).length > 0;
   });
 
-/** What the records give, added up without any of the code that is tried here. */
+/** Computes the expected sums from the records, independently of the code under test. */
 function expected(): object[] {
   const sums = new Map<string, [records: bigint, weight: bigint, disks: bigint]>();
   for (const { kind, value } of log.records.values()) {
@@ -118,7 +118,7 @@ async function proven(node: ProjectedNode): Promise<void> {
 }
 
 describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
-  it('equal a fold of the records, whenever their writer is ended', async () => {
+  it('equal a fold of the records, whenever their writer is stopped', async () => {
     const random = seededRandom(testSeed);
     for (let round = 0; round < 6; round += 1) {
       const node = start();
@@ -131,7 +131,7 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
     }
   });
 
-  it('do so where three nodes write them, each of which takes itself for the leader', async () => {
+  it('equal a fold of the records when three nodes all act as the leader', async () => {
     const all = ['n1', 'n2', 'n3'].map((node) =>
       start([load, zones], { node, leaderOf: () => node }),
     );
@@ -160,7 +160,7 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
     await proven(node);
   });
 
-  it('are verified: what somebody changed is named, and a rebuild mends it', async () => {
+  it('are verified: manual changes are reported, and a rebuild fixes them', async () => {
     const node = start();
     node.work(1, 600);
     await node.settled();
@@ -187,7 +187,7 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
     await proven(node);
   });
 
-  it('are built anew for a new version of the function, and serve until then', async () => {
+  it('are rebuilt for a new version of the projection function', async () => {
     const first = start();
     first.work(1, 400);
     await first.settled();
@@ -210,13 +210,13 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
       return { type, records: String(types.filter((one) => one === type).length) };
     });
     expect(await second.sql('SELECT * FROM node_load ORDER BY type')).toEqual(rows);
-    // The program no longer has the other one, and whoever waits for a position is not held up.
+    // The removed projection is dropped, so it cannot block a reader that waits for a position.
     await eventually('the other view is gone', async () => {
       const views = await second.sql(`SELECT to_regclass('used_zone') AS view`);
       expect(views).toEqual([{ view: null }]);
       return true;
     });
-    // A node that still has the program before leaves the tables to this one.
+    // A node that still runs the previous application leaves the tables to the newer node.
     await known(second);
     const older = start([load], { node: 'n2', leaderOf: () => 'n2' });
     await older.becomes('node_load', { version: 2, state: 'detached' });
@@ -225,7 +225,7 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
     await second.becomes('node_load', { version: 2, state: 'live', lagEntries: 0 });
   });
 
-  it('stay as they are until the last node of the program before has gone', async () => {
+  it('stay unchanged until the last node of the previous application has stopped', async () => {
     const leaderOf = (): string => 'n1';
     const earlier = start([load], { node: 'n1', leaderOf });
     earlier.work(1, 300);
@@ -245,20 +245,20 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
     });
   });
 
-  it('stay where a node of a program without them comes beside', async () => {
+  it('are kept when a node whose application lacks them joins', async () => {
     const next = start([load, zones], { node: 'n1', leaderOf: () => 'n1' });
     next.work(1, 300);
     await known(next);
     const earlier = start([load], { node: 'n2', leaderOf: () => 'n1' });
     await earlier.settled();
-    // By then it has looked for tables that nobody needs.
+    // By now the node has checked for unused tables to drop.
     await earlier.stop();
     next.work(2, 300);
     await next.proven();
     expect(next.status('used_zone')).toMatchObject({ version: 1, state: 'live' });
   });
 
-  it('halt alone where the function fails, and say why', async () => {
+  it('halt only the projection whose function fails, and report the reason', async () => {
     const strict = defineProjection({
       name: 'node_load',
       about: 'Disks of each node',
@@ -280,7 +280,7 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
       await first.becomes(name, { state: 'live', lagEntries: 0 });
     }
     await first.stop();
-    // The same is said of a table that is to be filled, and of one that is to be filled anew.
+    // A new table and a table that is being rebuilt report the same reason.
     const second = start([
       { ...strict, version: 2 },
       { ...strict, name: 'disks' },

@@ -7,7 +7,7 @@ import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js
 import { allDefinitions, schemaName } from '../fixtures/projection/read-model.js';
 import { execute } from '../fixtures/test-database.js';
 
-// A DBA makes the schema, and the node's role may use and write it, and nothing else.
+// A DBA creates the schema. The node's role may read and write it, but not create objects.
 
 let postgres: OwnPostgres;
 let nodes: ProjectedNode[] = [];
@@ -38,7 +38,7 @@ async function printed(): Promise<string> {
   return schema;
 }
 
-/** Whatever a schema consists of, but the rows and the time at which they came. */
+/** Describes the structure of a schema, without its data and migration times. */
 const shapeOf = (node: ProjectedNode): Promise<unknown[]> =>
   node.sql(`
     SELECT 'column' AS what, table_name::text AS of, column_name || ' ' || data_type || ' ' ||
@@ -54,8 +54,8 @@ const shapeOf = (node: ProjectedNode): Promise<unknown[]> =>
       FROM projection_version
     UNION ALL SELECT 'migration', name, timestamp::text FROM schema_migration ORDER BY 1, 2, 3`);
 
-describe('a schema that its owner made from what `metad schema print` says', () => {
-  it('serves a node whose role may write it and create nothing', async () => {
+describe('a schema that its owner created from the output of `metad schema print`', () => {
+  it('works for a node whose role may write but not create objects', async () => {
     const node = begin(ofRole(), await printed());
     node.work(1, 300);
     await node.proven();
@@ -64,7 +64,7 @@ describe('a schema that its owner made from what `metad schema print` says', () 
     expect(node.troubles).toEqual([]);
   });
 
-  it('has all that a node makes by itself, and nothing else', async () => {
+  it('is identical to the schema that a node creates itself', async () => {
     const byHand = begin(ofRole(), await printed());
     const byItself = begin(postgres.url, schemaName());
     await Promise.all([byHand.settled(), byItself.settled()]);
@@ -73,7 +73,7 @@ describe('a schema that its owner made from what `metad schema print` says', () 
     expect(text.replaceAll(byHand.schema, byItself.schema)).toBe(wanted);
   });
 
-  it('is built anew by a role that is a member of its owner', async () => {
+  it('can be rebuilt by a role that is a member of the owner role', async () => {
     const node = begin(ofRole(), await printed());
     node.work(1, 100);
     await node.settled();
@@ -85,7 +85,7 @@ describe('a schema that its owner made from what `metad schema print` says', () 
     await node.proven();
   });
 
-  it('serves the other tables where one would have to become another', async () => {
+  it('serves the other tables when one needs a rebuild that the role may not do', async () => {
     const schema = await printed();
     const search = `SET search_path = ${schema}`;
     await execute(

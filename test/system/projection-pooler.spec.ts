@@ -4,8 +4,8 @@ import { missingPgBouncer, PgBouncer } from '../fixtures/projection/pg-bouncer.j
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// Behind PgBouncer in transaction mode each transaction runs on another connection of the server,
-// and other nodes use the same ones.
+// Behind PgBouncer in transaction mode, each transaction may run on a different server connection,
+// which other nodes also use.
 
 describeWith(missingPgBouncer(), 'two nodes behind PgBouncer in transaction mode', () => {
   let postgres: TestDatabase;
@@ -24,7 +24,7 @@ describeWith(missingPgBouncer(), 'two nodes behind PgBouncer in transaction mode
     await postgres.close();
   });
 
-  it('each write their own schema, and nothing into another', async () => {
+  it('each write only to their own schema', async () => {
     for (let round = 0; round < 10; round += 1) {
       nodes.forEach((node, at) => node.work(2 * round + at, 50));
       await Promise.all(nodes.map((node) => node.settled()));
@@ -38,7 +38,7 @@ describeWith(missingPgBouncer(), 'two nodes behind PgBouncer in transaction mode
     expect(tables).toEqual(schemas);
   });
 
-  it('each list their own records, and build their tables anew', async () => {
+  it('each list their own records and rebuild their tables', async () => {
     for (const node of nodes) {
       const job = await node.projections.jobs.rebuild('resource', fromLog);
       expect(await node.finished(job)).toMatchObject({ state: 'done', reason: null });
@@ -48,7 +48,7 @@ describeWith(missingPgBouncer(), 'two nodes behind PgBouncer in transaction mode
     }
   });
 
-  it('leave no setting on the connections of others', async () => {
+  it('leave no settings on pooled connections', async () => {
     for (let connection = 0; connection < 8; connection += 1) {
       const [row] = await execute(bouncer.url, 'SHOW search_path');
       expect(row).toEqual({ search_path: '"$user", public' });

@@ -53,7 +53,7 @@ function startProcessor(log: AppliedLog, database: SqlDatabase): OrderedProcesso
       partitions: () => log.partitions,
       onTrouble: (reason) => troubles.push(reason),
     },
-    // Of its own: a version has the cursors of the one who writes it.
+    // Each processor needs its own version objects, because they hold the writer's cursors.
     model.versions.map(({ definition, version }) => new ProjectionVersion(definition, version)),
   );
   processor.start();
@@ -73,7 +73,7 @@ async function caughtUp(log: AppliedLog, processor: OrderedProcessor): Promise<v
 
 const rowsOf = (text: string): Promise<Record<string, unknown>[]> => model.queries.query(text);
 
-/** The resources as an independent fold of the log has them. */
+/** Returns the expected resources, computed from the log independently of the processor. */
 const expectedResources = (log: AppliedLog) =>
   [...log.records.values()]
     .filter((record) => record.kind === 'resource')
@@ -92,7 +92,7 @@ const storedResources = async () => {
 };
 
 describe('the ordered processor on PostgreSQL', () => {
-  it('makes tables that equal the fold of the log, checkpoints at the head', async () => {
+  it('writes tables that equal the fold of the log, with checkpoints at its head', async () => {
     const log = new AppliedLog(partitionsUpTo(4));
     appendWorkload(log, 7, 6_000);
     await withProcessor(log, async (processor) => {
@@ -151,7 +151,7 @@ describe('the ordered processor on PostgreSQL', () => {
     });
   });
 
-  it('lets two writers of one schema never write an entry twice', async () => {
+  it('never writes an entry twice when two processors share a schema', async () => {
     const log = new AppliedLog(partitionsUpTo(2));
     appendWorkload(log, 1, 2_000);
     await withProcessor(log, async (first) => {
@@ -193,7 +193,7 @@ describe('the ordered processor on PostgreSQL', () => {
     });
   });
 
-  it('waits in plain SQL also where nothing was ever written', async () => {
+  it('supports wait_for before anything has been written', async () => {
     await withProcessor(new AppliedLog([]), async () => {
       expect(await rowsOf('SELECT FROM checkpoint')).toEqual([]);
       const waited = await rowsOf(`SELECT wait_for('m1.abc.1.1', '10 ms') AS reached`);
@@ -201,7 +201,7 @@ describe('the ordered processor on PostgreSQL', () => {
     });
   });
 
-  it('takes the time-out of that wait in milliseconds too, however a driver sends it', async () => {
+  it('accepts the timeout of wait_for in milliseconds, however a driver sends it', async () => {
     const log = new AppliedLog(partitionsUpTo(1));
     await withProcessor(log, async () => {
       const reached = async (timeout: string, values: unknown[] = []) => {

@@ -85,7 +85,7 @@ describe('lists', () => {
     }
   });
 
-  it('show a record as the look-up by its key does', async () => {
+  it('return a record in the same form as a lookup by key', async () => {
     const [item] = (await node.query('ListResources', { limit: 1 })).items ?? [];
     const { tenantId, resourceId } = item?.['data'] as Record<string, unknown>;
     const found = await node.query('GetResource', { params: { tenantId, resourceId } });
@@ -157,7 +157,7 @@ describe('browsing', () => {
   });
 });
 
-/** The plan when reading the whole table is made to look expensive, as it is with many rows. */
+/** Returns the query plan with sequential scans discouraged, as they are on a large table. */
 async function explained(view: string, condition: string): Promise<string> {
   const text = `EXPLAIN SELECT * FROM ${view} WHERE ${condition}`;
   const rows = await node.sql(text, '-c enable_seqscan=off');
@@ -273,7 +273,7 @@ describe('counts and history', () => {
     ]);
   });
 
-  it('tell what a record was, when and why', async () => {
+  it('return the versions of a record, and its state at a time or position', async () => {
     const one = partitionId(1);
     const first = node.log.append(one, assigned('acme', 'h-1', 'node-1'));
     node.log.append(one, assigned('acme', 'h-1', 'node-2'));
@@ -313,7 +313,7 @@ describe('freshness', () => {
     expect(indexes.get(partitionId(2))).toBeGreaterThanOrEqual(entry.index);
   });
 
-  it('is linearizable where nothing else is asked', async () => {
+  it('is linearizable by default', async () => {
     node.log.append(partitionId(3), assigned('acme', 'now', 'node-78'));
     node.catchUp();
     const request = { params: { node: 'node-78' } };
@@ -322,7 +322,7 @@ describe('freshness', () => {
     ]);
   });
 
-  it('refuses to answer from further back than maxLagMs', async () => {
+  it('rejects a bounded read when the lag exceeds maxLagMs', async () => {
     const request = { consistency: 'bounded', maxLagMs: 200, limit: 1 } as const;
     expect((await node.query('ListResources', request)).items).toHaveLength(1);
     node.boundMs = 300;
@@ -335,7 +335,7 @@ describe('freshness', () => {
     node.boundMs = 0;
   });
 
-  it('refuses positions of another history and of partitions that do not exist', async () => {
+  it('rejects positions of another incarnation or of a partition that does not exist', async () => {
     const other = await refusal(node.query('ListResources', { position: 'm1.xyz.1.1' }));
     expect(other.code).toBe('INCARNATION_CHANGED');
     const none = await refusal(node.query('ListResources', { position: 'm1.abc.99.1' }));
@@ -364,14 +364,14 @@ describe('bad requests', () => {
     );
   });
 
-  it('name a position that no partition can have', async () => {
+  it('report a position with an impossible partition number', async () => {
     const params = { kind: 'resource', id: 'acme/h-1', from: 'm1.x.9999999999.1' };
     const error = await refusal(node.query('GetHistory', { params }));
     expect(error.code).toBe('INVALID_ARGUMENT');
     expect(error.details['faults']).toMatchObject([{ field: 'params.from' }]);
   });
 
-  it('name a cursor whose keys are not of the types of their columns', async () => {
+  it('report a cursor whose keys do not match their column types', async () => {
     const changed = [...node.log.records.values()].find(({ kind, namespace, version }) => {
       return kind === 'resource' && namespace === 'prod' && version > 1;
     });
@@ -393,7 +393,7 @@ describe('bad requests', () => {
     }
   });
 
-  it('are no internal fault where only the database knows better', async () => {
+  it('are reported as INVALID_ARGUMENT even when only the database detects them', async () => {
     const text = 'SELECT FROM resource WHERE index = $1';
     const error = await refusal(node.projections.tables.select('resource', text, ['many']));
     expect(error.toBody().error).toMatchObject({
@@ -404,13 +404,13 @@ describe('bad requests', () => {
     expect(error.details['faults']).toMatchObject([{ field: 'params' }]);
   });
 
-  it('say which query has a name like that', async () => {
+  it('suggest the closest query name', async () => {
     const error = await refusal(node.query('ListResource'));
     expect(error.code).toBe('UNKNOWN_QUERY');
     expect(error.details['nearest']).toBe('ListResources');
   });
 
-  it('refuse a cursor of another list', async () => {
+  it('include a cursor from a different list', async () => {
     const { cursor = '' } = await node.query('ListResources', { limit: 1 });
     const error = await refusal(node.query('ListResources', { params: { node: 'x' }, cursor }));
     expect(error.message).toContain('belongs to another query');

@@ -70,7 +70,7 @@ const ports = () => ({
     log.stateAt(partition, source.head(partition), kind),
 });
 
-/** Appends to the log and lets the source see it, as a state machine would. */
+/** Appends to the log and passes the new entries to the source, as a state machine would. */
 function work(seed: number, count: number): void {
   const before = new Map(log.partitions.map((p) => [p, log.head(p)]));
   appendWorkload(log, seed, count);
@@ -114,7 +114,7 @@ const verified = (version: ProjectionVersion) =>
 const query = (text: string): Promise<Record<string, unknown>[]> => model.queries.query(text);
 
 describe('a rebuild', () => {
-  it('replays the log into new tables, proves them equal, and switches', async () => {
+  it('replays the log into new tables, verifies them, and switches to them', async () => {
     work(1, 4_000);
     await caughtUp();
     const run = await begin('resource', { source: 'log' });
@@ -134,7 +134,7 @@ describe('a rebuild', () => {
     ]);
   });
 
-  it('begins with a snapshot when it is told to', async () => {
+  it('can start from a snapshot', async () => {
     work(1, 4_000);
     await caughtUp();
     replayed.snapshotsAt.push(1_000);
@@ -166,7 +166,7 @@ describe('a rebuild', () => {
     expect(live('resource').version).toBe(4);
   });
 
-  it('goes on from its checkpoints after it was cut short', async () => {
+  it('resumes from its checkpoints after an interruption', async () => {
     work(4, 4_000);
     await caughtUp();
     const pace = new Pace(systemClock, 1);
@@ -184,7 +184,7 @@ describe('a rebuild', () => {
     expect(first.progress().rows + second.progress().rows).toBe(changes);
   });
 
-  it('goes on while commands are applied, and ends at the head', async () => {
+  it('runs while commands are applied, and ends at the head of the log', async () => {
     work(5, 2_000);
     await caughtUp();
     const run = await begin('history', { source: 'log', changesMax: 100 });
@@ -207,7 +207,7 @@ describe('a rebuild', () => {
     await caughtUp();
     const run = await begin('history', { source: 'log' });
     await run.build();
-    // The tables in use move on after the run has caught up, just before their writers are held.
+    // The live tables advance after the rebuild has caught up, just before writers are blocked.
     const exclusive = processor.exclusive.bind(processor);
     processor.exclusive = async (body) => {
       processor.exclusive = exclusive;
@@ -230,7 +230,7 @@ describe('a rebuild', () => {
     expect((await verified(live('history'))).equal).toBe(true);
   });
 
-  it('is proved by the state machine as it stands, without a second replay', async () => {
+  it('is verified against the current state machine, without a second replay', async () => {
     work(6, 2_000);
     await caughtUp();
     const run = await begin('resource', { source: 'log' });
@@ -244,7 +244,7 @@ describe('a rebuild', () => {
     expect(await run.activate()).toBe(true);
   });
 
-  it('parks a record while the batch before is being written', async () => {
+  it('parks a record while the previous batch is being written', async () => {
     work(8, 2_000);
     await caughtUp();
     const one = log.partitions[0]!;
@@ -277,7 +277,7 @@ describe('a rebuild', () => {
     expect(version.cursors.get(one)?.index).toBe(log.head(one));
   });
 
-  it('drops what was built when it is given up, and nothing else', async () => {
+  it('drops only its own tables when it is abandoned', async () => {
     work(6, 500);
     await caughtUp();
     const run = await begin('resource', { source: 'log' });
@@ -292,7 +292,7 @@ describe('a rebuild', () => {
 });
 
 describe('verification', () => {
-  it('finds and names rows that somebody changed, removed or added by hand', async () => {
+  it('reports rows that were changed, removed or added manually', async () => {
     work(7, 2_000);
     await caughtUp();
     expect((await verified(live('resource'))).equal).toBe(true);
@@ -323,7 +323,7 @@ describe('verification', () => {
     expect((await verified(live('resource'))).equal).toBe(true);
   });
 
-  it('keeps its view open however long the replay takes, and no other transaction', async () => {
+  it('disables the idle timeout only for its own frozen transaction', async () => {
     const limit = { text: `SHOW idle_in_transaction_session_timeout` };
     const shown = (frozen: boolean) =>
       model.database.transaction(async (session) => (await session.run(limit)).rows, { frozen });

@@ -6,7 +6,7 @@ import { ProjectedNode, type ProjectedNodeOptions } from '../fixtures/projection
 import { allDefinitions, schemaName } from '../fixtures/projection/read-model.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// What nodes that share a schema learn of one another from the schema itself.
+// Tests how nodes that share a schema coordinate through the schema itself.
 
 let postgres: TestDatabase;
 let schema: string;
@@ -28,7 +28,9 @@ afterEach(async () => {
   await nodes[0]?.dispose();
 });
 
-/** Partition 1 is led by n1, 2 by n2, 3 by a node that never comes. */
+/**
+ * Starts a node. n1 leads partition 1, n2 leads partition 2, and partition 3's leader is absent.
+ */
 function begin(node: string, options: Partial<ProjectedNodeOptions> = {}): ProjectedNode {
   const leaderOf = (partition: number): string => `n${partition}`;
   const made = new ProjectedNode({ url: postgres.url, schema, log, node, leaderOf, ...options });
@@ -41,7 +43,7 @@ function work(seed: number): void {
   for (const node of nodes) node.catchUp();
 }
 
-/** As a later program declares them: tenants have no index but their key. */
+/** Returns the projections of a later release, in which tenants have no secondary index. */
 const later = (): readonly ProjectionDefinition[] =>
   allDefinitions().map((definition) => {
     if (definition.name !== 'tenant') return definition;
@@ -67,7 +69,7 @@ const later = (): readonly ProjectionDefinition[] =>
   });
 
 describe('nodes that share a schema', () => {
-  it('write the rows of partitions whose leader is not there', async () => {
+  it('write the rows of partitions whose leader is absent', async () => {
     const [first, second] = [begin('n1'), begin('n2')];
     work(1);
     await first.proven();
@@ -78,7 +80,7 @@ describe('nodes that share a schema', () => {
     await first.proven();
   });
 
-  it('stop together what an operator pauses, until it may go on', async () => {
+  it('all pause and resume a projection when an operator asks one of them', async () => {
     const [first, second] = [begin('n1'), begin('n2')];
     work(1);
     await first.settled();
@@ -90,7 +92,7 @@ describe('nodes that share a schema', () => {
     await first.proven();
   });
 
-  it('keep the tables of the earlier program until its last node has gone', async () => {
+  it('keep the tables of the earlier release until its last node has stopped', async () => {
     const earlier = begin('n1');
     work(1);
     await earlier.settled();
@@ -112,7 +114,7 @@ describe('nodes that share a schema', () => {
 });
 
 describe('a schema that another cluster adopts', () => {
-  it('is left alone by the one that had it', async () => {
+  it('is no longer used by the cluster that owned it', async () => {
     const first = begin('n1');
     work(1);
     await first.settled();

@@ -10,12 +10,12 @@ import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.j
 const names = ['n1', 'n2', 'n3'];
 let database: TestDatabase;
 let nodes: Map<string, ProjectedNode>;
-/** Nodes that do not answer. */
+/** Names of the nodes that are unreachable. */
 let away: Set<string>;
-/** Rebuilds at work at the same moment, at most. */
+/** Highest number of rebuilds that ran at the same time. */
 let atOnceMax: number;
 
-/** What the administrative verbs do, without a broker in between. */
+/** Implements the administration requests with direct calls instead of a broker. */
 const peers: PeerNodes = {
   names: () => names,
   ask: async <Reply>(node: string, noun: string, verb: string, body: object): Promise<Reply> => {
@@ -78,10 +78,10 @@ const stepsOf = (job: Job): string[] =>
   (job.report as { readonly nodes: readonly NodeStep[] }).nodes.map(({ state }) => state);
 
 describe('a rebuild on all nodes', () => {
-  it('is one job of one node, and touches one node after the other', async () => {
+  it('is a single job that rebuilds one node after another', async () => {
     const { jobs } = node('n1').projections;
     const job = await jobs.rebuildAll('resource', fromLog);
-    // This node's own rebuild is a job of its own, and may have begun by now.
+    // This node's own rebuild is a separate job, which may already have started.
     const rollOuts = (await jobs.list()).filter(({ kind }) => kind === 'roll-out');
     expect(rollOuts).toMatchObject([{ jobId: job.jobId }]);
     const done = await node('n1').finished(job);
@@ -91,7 +91,7 @@ describe('a rebuild on all nodes', () => {
     expect(atOnceMax).toBe(1);
   });
 
-  it('waits for a node that is away, says so, and can be cancelled', async () => {
+  it('waits for an unreachable node, reports it, and can be cancelled', async () => {
     away.add('n2');
     const { jobs } = node('n1').projections;
     const job = await jobs.rebuildAll('resource', fromLog);
@@ -105,7 +105,7 @@ describe('a rebuild on all nodes', () => {
     expect(versionsOf()).toEqual([2, 1, 1]);
   });
 
-  it('goes on after its node was started again', async () => {
+  it('continues after its coordinating node restarts', async () => {
     away.add('n3');
     const job = await node('n2').projections.jobs.rebuildAll('resource', fromLog);
     const { schema, log } = node('n2');
@@ -118,7 +118,7 @@ describe('a rebuild on all nodes', () => {
     expect(versionsOf()).toEqual([2, 2, 2]);
   });
 
-  it('stops at a node that refuses', async () => {
+  it('fails at the first node that rejects the rebuild', async () => {
     const { jobs } = node('n1').projections;
     await expect(jobs.rebuildAll('nothing', fromLog)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     nodes.get('n2')!.projections.jobs.rebuild = () =>

@@ -10,8 +10,8 @@ import { schemaName } from '../fixtures/projection/read-model.js';
 import { testSeed } from '../fixtures/share.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// Three nodes over one log write one schema. Who should write a partition changes all the while,
-// and nodes disagree about it: the rows are the fold of the log all the same.
+// Three nodes write one schema from the same log. Leadership keeps changing and the nodes disagree
+// about it, but the rows must still equal the fold of the log.
 
 const random = seededRandom(testSeed);
 const NAMES = ['n1', 'n2', 'n3'];
@@ -20,7 +20,7 @@ let postgres: TestDatabase;
 let log: AppliedLog;
 let nodes: ProjectedNode[];
 let kinds: KnownKinds;
-/** Who leads a partition, as each node sees it. */
+/** True if `node` believes that it leads `partition`. */
 let isLeader: (node: string, partition: PartitionId) => boolean;
 
 beforeAll(async () => {
@@ -30,7 +30,7 @@ afterAll(() => postgres.close());
 
 const pool = { kind: 'gpu-pool', about: 'Pools', key: ['pool'], fields: {}, indexes: [] };
 
-/** Every other hint is lost. */
+/** Hints between the nodes. Half of them are dropped at random. */
 const listeners = new Set<(hint: TableHint) => void>();
 const hints: TableHints = {
   tell: (hint) => {
@@ -59,7 +59,7 @@ afterEach(async () => {
   await nodes[0]?.dispose();
 });
 
-/** Entries that all nodes apply, one after the other and not at once. */
+/** Appends entries and lets the nodes apply them at slightly different times. */
 async function work(seed: number, count: number, spread?: number): Promise<void> {
   appendWorkload(log, seed, count, spread);
   for (const node of nodes) {
@@ -74,7 +74,7 @@ const heads = (): string =>
     log.partitions.map((partition) => [partition, log.head(partition)] as const),
   );
 
-/** One list right after what was written last: its rows are those of the position that it names. */
+/** Lists at the latest position, and checks the rows against the position in the reply. */
 async function listed(node: ProjectedNode): Promise<void> {
   const position = heads();
   const request = { consistency: 'session', position, limit: 1_000 } as const;
@@ -104,7 +104,7 @@ async function proven(): Promise<void> {
 }
 
 describe(`one schema for three nodes (METAD_SEED=${testSeed})`, () => {
-  it('has the rows of the log, while partitions change hands', async () => {
+  it('matches the log while leadership changes', async () => {
     for (let round = 0; round < 40; round += 1) {
       await work(round, 60);
       const shift = random.below(3);
@@ -113,14 +113,14 @@ describe(`one schema for three nodes (METAD_SEED=${testSeed})`, () => {
     await proven();
   });
 
-  it('has them, too, where every node takes itself for the leader of everything', async () => {
+  it('matches the log when every node acts as the leader of every partition', async () => {
     isLeader = () => true;
     for (let round = 0; round < 40; round += 1) await work(round, 60);
     await proven();
     expect(nodes.flatMap(({ troubles }) => troubles)).toEqual([]);
   });
 
-  it('answers on every node with the rows up to the position that it names', async () => {
+  it('answers on every node with the rows up to the position in the reply', async () => {
     for (let round = 0; round < 10; round += 1) {
       await work(round, 40);
       const position = heads();
@@ -134,7 +134,7 @@ describe(`one schema for three nodes (METAD_SEED=${testSeed})`, () => {
     }
   });
 
-  it('is listed without a pause while its versions are replaced and dropped', async () => {
+  it('can be listed without interruption while its versions are replaced and dropped', async () => {
     await work(0, 500, 200);
     await Promise.all(nodes.map((node) => node.settled()));
     let isOver = false;
@@ -150,7 +150,7 @@ describe(`one schema for three nodes (METAD_SEED=${testSeed})`, () => {
     for (let turn = 0; turn < 10; turn += 1) {
       const node = nodes[turn % 3] as ProjectedNode;
       const options = { source: 'log', throttle: null, activate: true } as const;
-      // What is not compared is not kept either.
+      // Without the comparison, the previous version is dropped instead of kept.
       const compareWithLive = turn % 2 === 0;
       const job = await eventually('a job begins', () =>
         node.projections.jobs.rebuild('resource', { ...options, compareWithLive }),
@@ -162,7 +162,7 @@ describe(`one schema for three nodes (METAD_SEED=${testSeed})`, () => {
     await writes;
     expect(Math.min(...(await Promise.all(lists)))).toBeGreaterThan(0);
     for (const node of nodes) await node.becomes('resource', { version: 11, state: 'live' });
-    // A writer that waits for a slow switch says so, and tries again.
+    // A writer that is blocked by a slow switch reports a lock timeout (55P03) and retries.
     const troubles = nodes.flatMap((node) => node.troubles);
     expect(troubles.filter((one) => !one.startsWith('55P03'))).toEqual([]);
     await proven();

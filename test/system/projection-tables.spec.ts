@@ -40,13 +40,13 @@ const rack = defineKind({
 const definitionOf = (kind: KindDeclaration): ProjectionDefinition =>
   projectionOf(new (projectionFor(kind))()) as ProjectionDefinition;
 
-/** Which version is in use, and what holds it back. */
+/** Opens the kind's tables. Returns the live version and the type of its problem, if any. */
 async function open(kind: KindDeclaration): Promise<readonly unknown[]> {
   const [version] = await openVersions(model.database, [definitionOf(kind)]);
   return [version?.version, version?.fault?.kind ?? null];
 }
 
-/** Columns as the view shows them, with their comments. */
+/** Returns the columns of the view, with their types and comments. */
 const columns = async (): Promise<Record<string, string>> =>
   Object.fromEntries(
     (
@@ -69,7 +69,7 @@ const indexes = async (table: string): Promise<string[]> =>
   ).map(({ text }) => text);
 
 describe('the tables of a kind', () => {
-  it('follow from its declaration', async () => {
+  it('are derived from its declaration', async () => {
     expect(await open(rack)).toEqual([1, null]);
     expect(await columns()).toMatchObject({
       namespace: 'text C -- Unit of authorization and quota',
@@ -92,7 +92,7 @@ describe('the tables of a kind', () => {
     expect(about).toEqual({ view: rack.about, table: rack.about });
   });
 
-  it('stay in use when a field comes, until others have taken their place', async () => {
+  it('stay in use when a field is added, until new tables replace them', async () => {
     const about = 'Class of its power supply';
     const tier = { type: 'text', optional: true, index: true, about } as const;
     const grown = { ...rack, fields: { ...rack.fields, tier } };

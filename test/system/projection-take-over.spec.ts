@@ -8,14 +8,14 @@ import { schemaName } from '../fixtures/projection/read-model.js';
 import { testSeed } from '../fixtures/share.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// A leader dies between two statements of a batch, another node goes on from its checkpoints, and
-// then that one dies.
+// A leader dies between two statements of a batch, and another node continues from its checkpoints.
+// The test repeats this with a new leader each time.
 //
 //     KILLS=200 npm run test:system -- test/system/projection-take-over.spec.ts
 
 const kills = Number(process.env['KILLS'] ?? 20);
 const random = seededRandom(testSeed);
-/** Of a batch with rows in every table, and what goes on beside it. */
+/** Number of database messages in a batch that writes every table, including other traffic. */
 const messagesMax = 25;
 
 let postgres: TestDatabase;
@@ -30,7 +30,7 @@ afterEach(async () => {
 });
 
 it(
-  `${kills} take-overs between the statements of a batch leave the rows of the log`,
+  `the rows match the log after ${kills} takeovers in the middle of a batch`,
   async () => {
     const schema = schemaName();
     const log = new AppliedLog(partitionsUpTo(4));

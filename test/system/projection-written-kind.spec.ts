@@ -6,7 +6,7 @@ import { apply } from '../../src/consensus/kinds/testing/applied.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// Every type that an application may declare, through SQL and back.
+// Writes every field type of a dynamic kind to SQL and reads it back.
 const written = {
   kind: 'gpu-pool',
   about: 'Pools of accelerators',
@@ -22,7 +22,7 @@ const written = {
     labels: { type: 'labels' },
     slots: { type: 'list', of: 'integer' },
     zones: { type: 'list' },
-    // Words of SQL.
+    // These field names are reserved words in SQL.
     user: { type: 'text', optional: true },
     order: { type: 'integer', optional: true },
   },
@@ -51,7 +51,7 @@ const full = {
   load: -1.5e-7,
   state: 'ready',
   isOpen: true,
-  // The last moment that there is: many say "for ever" so.
+  // The latest representable time, which is often used to mean "forever".
   since: '9999-12-31T23:59:59.999Z',
   node: 'n1',
   notes: { a: [1, { b: 'x\n"é' }], c: false },
@@ -88,11 +88,11 @@ afterAll(async () => {
   await postgres.close();
 });
 
-/** As it was written before the kind had labels and lists. */
+/** A record that was written before the kind had labels and lists. */
 const old = { region: 'eu', pool: 'c', size: 7, state: 'ready' };
 
-describe('the table of a kind that an application has written', () => {
-  it('holds what the records hold, as a verification proves', () => node.proven());
+describe('the table of a dynamic kind', () => {
+  it('matches the records when verified', () => node.proven());
 
   it.each([
     { region: 'eu', size: 2 ** 40 },
@@ -107,14 +107,14 @@ describe('the table of a kind that an application has written', () => {
     { zone: 'z1' },
     { user: 'ann' },
     { order: 3 },
-  ])('finds the record by %j, as it was written', async (params) => {
+  ])('finds the record by %j and returns it unchanged', async (params) => {
     const { items = [] } = await node.query('ListGpuPools', { params });
     expect(items.map(({ data }) => data)).toEqual([full]);
     const passes = filterTest(kind, params);
     expect([full, bare].filter((value) => passes({ value, ownership: null }))).toEqual([full]);
   });
 
-  it('shows a record that is older than some fields', async () => {
+  it('returns empty labels and lists for a record that predates those fields', async () => {
     const { items = [] } = await node.query('ListGpuPools', { params: { size: 7 } });
     const missing = { labels: {}, slots: [], zones: [] };
     expect(items.map(({ data }) => data)).toEqual([{ ...old, ...missing }]);
@@ -130,7 +130,7 @@ describe('the table of a kind that an application has written', () => {
     expect(Object.fromEntries(items.map(({ value, count }) => [value, count]))).toEqual(counts);
   });
 
-  it('shows no more than was written', async () => {
+  it('omits optional fields that were not written', async () => {
     const { items = [] } = await node.query('ListGpuPools', { params: { state: 'building' } });
     expect(items.map(({ data }) => data)).toEqual([bare]);
   });

@@ -7,7 +7,7 @@ import { runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { lastWord, WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
 
-// What one node has proved of a caller is known to all: it stands in the log.
+// The identity that one node authenticated is stored in the log, so every node can report it.
 
 const ci = createToken(['--name', 'ci', '--role', 'writer', '--namespace', 'prod'], Date.now());
 const tenants = Array.from({ length: 8 }, (_, at) => `t-${at}`);
@@ -37,8 +37,8 @@ function post(node: string, path: string, body: object): Promise<Reply> {
   });
 }
 
-describe('a change by HTTP with a token', () => {
-  it('shows who was proved to have made it, on another node, whoever leads', async () => {
+describe('a change made over HTTP with a token', () => {
+  it('has its authenticated identity in the history on another node', async () => {
     for (const tenantId of tenants) {
       const meta = { actor: 'ann' };
       const placement = { commandId: crypto.randomUUID(), data: { tenantId, cell: 'eu' }, meta };
@@ -53,7 +53,7 @@ describe('a change by HTTP with a token', () => {
     }
   });
 
-  it('stands beside changes of which nothing is proved', async () => {
+  it('differs from an unauthenticated change, which has no provedBy', async () => {
     await cluster.client.command('PlaceTenant', { tenantId: 'plain', cell: 'eu' });
     const params = { kind: 'tenant', id: 'plain' };
     const { items } = await post('n2', 'queries/prod/GetHistory', { params });
@@ -72,10 +72,10 @@ describe('the audit of nodes that share a table', () => {
     const env = { METAD_SUBJECT_PREFIX: cluster.broker.prefix };
     return runMetactl(cluster.broker.url, ['audit', 'verify', ...args], env);
   };
-  /** Refused by the node that is asked. */
+  /** Sends an invalid command, which the receiving node rejects and audits. */
   const refuse = (node: string) => post(node, 'commands/prod/PlaceTenant', { data: {} });
 
-  it('is sent on as it is stored, and shows what was done to it since', async () => {
+  it('publishes rows as they are stored, and verification detects later tampering', async () => {
     const sent: Row[] = [];
     const feed = cluster.nats.subscribe(`${cluster.broker.prefix}.audit.*.command`, {
       callback: (_error, message) => void sent.push(message.json()),
@@ -101,7 +101,7 @@ describe('the audit of nodes that share a table', () => {
     expect((await verify('--node', 'n1')).out).toMatch(/ 2 removed before row \d+ \(place 3\)/);
     expect(await verify('--node', 'n2')).toMatchObject({ code: 0 });
 
-    // Until the next row comes, only who kept them elsewhere can tell that the newest are missing.
+    // Until the next row is written, only an external copy reveals that the newest are missing.
     await cluster.rows('n2', `DELETE FROM audit WHERE node = 'n2' AND kind = 'command'`);
     expect(await verify('--node', 'n2')).toMatchObject({ code: 0 });
     expect(await verify('--node', 'n2', '--against', kept)).toMatchObject({

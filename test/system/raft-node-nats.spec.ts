@@ -15,7 +15,7 @@ import { RaftCluster } from '../integration/raft/raft-cluster.js';
 import { realTime } from '../integration/raft/test-time.js';
 
 const p1 = partitionId(1);
-/** A proposal waits for its fate: after a time-out nobody could tell whether to repeat it. */
+/** Proposals get a long timeout, because a timed-out proposal cannot safely be repeated. */
 const limits = { heartbeatMs: 20, electionMs: 200, proposalTimeoutMs: patienceMs };
 const secrets = ['a secret of sixteen or more'];
 
@@ -70,7 +70,7 @@ describe('three nodes, over a real broker, with real disks', () => {
     rmSync(root, { recursive: true, force: true });
   });
 
-  it('elect, apply everywhere, survive the death of a leader and take it back', async () => {
+  it('elect a leader, replicate, survive its death and let it rejoin', async () => {
     cluster = new RaftCluster({ transport, log, snapshots, time: realTime, limits });
     await cluster.startAll();
     const leader = await cluster.write(p1, 'before');
@@ -82,7 +82,7 @@ describe('three nodes, over a real broker, with real disks', () => {
     await cluster.agreed(p1, ['before', 'during', 'after']);
   });
 
-  it('bring a node back from snapshot and log, its own and then those of others', async () => {
+  it('catch up a lagging node by snapshot, and restart from their own snapshots and logs', async () => {
     rmSync(root, { recursive: true, force: true });
     const few = { ...limits, snapshotEntries: 20, trailingEntries: 5 };
     cluster = new RaftCluster({ transport, log, snapshots, time: realTime, limits: few });

@@ -9,16 +9,16 @@ import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
 import { OneNode } from '../fixtures/secured/one-node.js';
 
-// What a node listens to is kept by the broker, which may refuse it for a while: after a mistake in
-// its configuration, say. The embedded broker has no permissions.
+// The broker may deny a node's subscriptions for a while, for example after a configuration
+// mistake. This test needs nats-server, because the embedded broker has no permissions.
 
 const configuration = (denied: string): string => `authorization { users: [
   { user: node, password: node, permissions: { subscribe: { deny: [${denied}] } } }
   { user: caller, password: caller }
 ] }`;
 
-describeWith(missingNatsServer(), 'a node whose subjects were refused', () => {
-  it('hears commands again once the broker allows it', async () => {
+describeWith(missingNatsServer(), 'a node whose subscriptions were denied', () => {
+  it('receives commands again once the broker allows it', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'metad-regained-'));
     const clientPort = await testPort();
     const start = (denied: string): Promise<NatsServer> =>

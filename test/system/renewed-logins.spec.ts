@@ -10,7 +10,7 @@ import { testPort } from '../fixtures/ports.js';
 import { OneNode } from '../fixtures/secured/one-node.js';
 import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// Who a node is to its broker and its database stands in files. Both are renewed while it runs.
+// A node reads its broker and database credentials from files. Both are rotated while it runs.
 
 let folder: string;
 let port: number;
@@ -57,7 +57,7 @@ async function stop(): Promise<void> {
   rmSync(folder, { recursive: true, force: true });
 }
 
-/** Who is connected to the database of this test, but for this test. */
+/** Returns the database roles that metad is connected as. */
 async function users(): Promise<readonly string[]> {
   const rows = await execute<{ usename: string }>(
     database.url,
@@ -71,7 +71,7 @@ describeWith(missingNatsServer(), 'a node whose logins are renewed', () => {
   beforeAll(start);
   afterAll(stop);
 
-  it('uses the new ones as soon as the old ones are no longer good', async () => {
+  it('uses the new credentials as soon as the old ones stop working', async () => {
     await eventually('tables are written', async () => (await users()).length > 0);
     expect(await users()).toEqual([`${role}_first`]);
     writeLogins('second');

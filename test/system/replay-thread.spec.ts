@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { WholeCluster } from '../fixtures/whole-cluster.js';
 
-// A node that was killed with a long log behind it: a second thread replays half of it.
+// Restarts a killed node that has a long log to replay. A second thread replays half of it.
 
 const partitions = 4;
 const commands = 1_500;
@@ -13,7 +13,7 @@ const settings = {
   METAD_REPLAY_ENTRIES: '100',
   METAD_LOG_LEVEL: 'debug',
 };
-/** Loaded by every thread of a node: the second one dies when it gets its first work. */
+/** Preloaded in every thread of a node. It makes a worker exit at its first message. */
 const deadly =
   `import { isMainThread, parentPort as port } from 'node:worker_threads';` +
   `if (!isMainThread) port.on('message', () => process.exit(9));`;
@@ -37,7 +37,7 @@ async function write(): Promise<void> {
 const stateOf = async (node: string): Promise<readonly unknown[]> =>
   (await cluster.partitions(node)).map(({ partition, digest }) => [partition, digest]);
 
-/** What a node's log says of the thread. */
+/** Returns the node's log messages about the replay thread. */
 const saidBy = (node: string): ReadonlySet<string> =>
   new Set(
     readFileSync(join(cluster.folder, `${node}.log`), 'utf8').match(
@@ -45,7 +45,7 @@ const saidBy = (node: string): ReadonlySet<string> =>
     ),
   );
 
-describe('a node that starts with much behind its snapshots', () => {
+describe('a node that starts with many entries after its snapshots', () => {
   it.each([
     ['works', '', 'replayed by a second thread'],
     ['dies', deadly, 'not replayed by a second thread: it is done here'],

@@ -34,7 +34,7 @@ let credentials: string;
 const tlsOf = ({ ca, cert, key }: Certificates): string =>
   `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", verify: true }`;
 
-/** A broker that speaks TLS alone and takes certified clients only, with `more` on top. */
+/** Starts a broker that requires TLS and client certificates, with the extra settings `more`. */
 async function startBroker(name: string, more: string): Promise<NatsServer> {
   const settings = `${tlsOf(certificates)}\n${more}`;
   return NatsServer.start({ name, directory: folder, clientPort: await testPort(), settings });
@@ -137,7 +137,7 @@ describeWith(missingNatsServer(), 'a secured node', () => {
     expect((await https('/metrics', writer.token)).text).toContain('metad_http_refused_total');
   });
 
-  it('is reached by metactl with the same settings, and by nobody without', async () => {
+  it('is reachable by metactl with the same settings, but not without the credentials', async () => {
     const listed = await runMetactl('get', 'tenant', 'a', '-n', 'prod', '-o', 'json');
     expect([listed.code, listed.err]).toEqual([0, '']);
     expect(JSON.parse(listed.out)).toMatchObject({ item: { id: 'a' } });
@@ -150,7 +150,7 @@ describeWith(missingNatsServer(), 'a secured node', () => {
     expect(refused.code).toBe(2);
   });
 
-  it('takes new tokens on SIGHUP and forgets old ones', async () => {
+  it('reloads its tokens on SIGHUP and rejects the old ones', async () => {
     const admin = '/api/v1/admin/n1/log-level/set';
     expect((await https(admin, operator.token, { level: 'info' })).status).toBe(401);
     writeFileSync(join(folder, 'tokens.yaml'), operator.entry);
@@ -162,7 +162,7 @@ describeWith(missingNatsServer(), 'a secured node', () => {
     expect([set.status, set.body]).toEqual([200, { level: 'info', before: 'trace' }]);
   });
 
-  it('changes what it logs while it runs', async () => {
+  it('changes its log level at run time', async () => {
     const set = await runMetactl('node', 'log-level', 'n1', 'debug', '-o', 'json');
     expect(JSON.parse(set.out)).toEqual({ level: 'debug', before: 'info' });
     const wrong = await runMetactl('node', 'log-level', 'n1', 'loud');
@@ -170,7 +170,7 @@ describeWith(missingNatsServer(), 'a secured node', () => {
     await runMetactl('node', 'log-level', 'n1', 'trace');
   });
 
-  it('has written down who did what, and what was refused', async () => {
+  it('audits who did what, and which requests were rejected', async () => {
     const conflict = place('a', { expect: { version: 77 }, meta: { actor: 'scheduler' } });
     const refused = await https('/api/v1/commands/prod/PlaceTenant', operator.token, conflict);
     expect(refused.status).toBe(409);
@@ -205,7 +205,7 @@ describeWith(missingNatsServer(), 'a secured node', () => {
     expect(forOperators.status).toBe(200);
   });
 
-  it('has written no secret anywhere', async () => {
+  it('prints no secret in its log or in the cluster status', async () => {
     const { out } = await runMetactl('cluster', 'status');
     const everything = `${node.text}${out}`;
     const password = new URL(env['DATABASE_URL'] ?? '').password;
@@ -218,7 +218,7 @@ describeWith(missingNatsServer(), 'a secured node', () => {
     expect(node.text).toContain('"level":"debug"');
   });
 
-  it('runs on an NKey too', async () => {
+  it('also authenticates with an NKey', async () => {
     const user = createUser();
     const seedFile = join(folder, 'node.nk');
     writeFileSync(seedFile, `${Buffer.from(user.getSeed()).toString()}\n`, { mode: 0o600 });

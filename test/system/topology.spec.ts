@@ -12,8 +12,8 @@ import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
 import { OneNode } from '../fixtures/secured/one-node.js';
 
-// What docker-compose.yml describes, without Docker: its three clustered brokers with their
-// configuration file, and its three nodes with their settings. Only addresses and paths are others.
+// Runs the topology of docker-compose.yml without Docker: three clustered brokers with their
+// configuration file, and three nodes with their settings. Only addresses and paths differ.
 
 const root = join(import.meta.dirname, '../..');
 const { services } = composeFile();
@@ -31,7 +31,7 @@ const nodes = new Map<string, OneNode>();
 let nats: NatsConnection;
 let client: MetadClient;
 
-/** Where the file that a service mounts at `path` lies here. */
+/** Returns the local path of the file that a service mounts at `path`. */
 function mountedFrom(service: string, path: string): string {
   const mounts = services[service]?.volumes ?? [];
   const mount = mounts.map((each) => each.split(':')).find(([, inside]) => inside === path);
@@ -40,7 +40,7 @@ function mountedFrom(service: string, path: string): string {
 }
 
 async function startBrokers(): Promise<void> {
-  // A block of ports each: for clients, for the monitor, for the other brokers.
+  // Each broker gets three consecutive ports: for clients, monitoring and cluster routes.
   const ports = await Promise.all(brokerNames.map(() => testPort()));
   const routes = ports.map((port) => `nats://127.0.0.1:${port + 2}`);
   for (const [at, name] of brokerNames.entries()) {
@@ -136,7 +136,7 @@ describeWith(missingNatsServer(), 'the compose file', () => {
     expect((await fetch(url)).status).toBe(401);
   });
 
-  it('goes on when a broker dies, and loses nothing', async () => {
+  it('keeps serving when a broker dies, and loses nothing', async () => {
     const [victim] = brokers.values();
     const acknowledged: string[] = [];
     for (let at = 0; at < 60; at += 1) {

@@ -7,7 +7,7 @@ import { getPartitionKey, loadHasher } from '@metad/contract';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { WholeCluster } from '../fixtures/whole-cluster.js';
 
-// Three real nodes that send their spans to a small OTLP receiver in the place of a collector.
+// Three real nodes send their spans to a small OTLP receiver that stands in for a collector.
 
 interface Span {
   readonly traceId: string;
@@ -48,9 +48,9 @@ beforeAll(async () => {
   const { port } = receiver.address() as AddressInfo;
   cluster = await WholeCluster.start(4, undefined, {
     OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${port}`,
-    // A collector would be told every 5 s.
+    // Export more often than the default of every 5 s.
     OTEL_BSP_SCHEDULE_DELAY: '200',
-    // What is late must not be thrown away.
+    // Use long timeouts, so that a slow export is not dropped.
     OTEL_BSP_EXPORT_TIMEOUT: String(patienceMs),
     OTEL_EXPORTER_OTLP_TIMEOUT: String(patienceMs),
   });
@@ -75,7 +75,7 @@ const uuid = (): string => crypto.randomUUID();
 const traceIdOf = (commandId: string): string => commandId.replaceAll('-', '');
 const callerSpan = 'b7ad6b7169203331';
 
-/** All spans of a trace, once there are so many. */
+/** Waits until a trace has at least `count` spans, and returns them. */
 function spansOf(traceId: string, count: number): Promise<readonly Span[]> {
   return eventually(`${count} spans of ${traceId}`, () => {
     const own = spans.filter((span) => span.traceId === traceId);
@@ -91,8 +91,8 @@ interface Sent {
 }
 
 /**
- * A command that the leader itself applied when it was first asked, as the client library sends
- * them. Leadership may move at any time: then another command tells its story.
+ * Sends new commands until the leader applies one at the first attempt, with no leader change in
+ * between. Returns the ids of that command.
  */
 function applied(send: (sent: Sent, partition: number) => Promise<unknown>): Promise<Sent> {
   return eventually('a command is applied at once', async () => {
@@ -125,7 +125,7 @@ async function leaderOf(partition: number): Promise<string> {
   return all.find((one) => one.partition === partition)?.leader ?? '';
 }
 
-/** Four partitions, each a quarter of the points. */
+/** Returns the partition of the test's key. Each of the four owns a quarter of the hash range. */
 async function partitionOf(): Promise<number> {
   const point = getPartitionKey('tenants/acme/resources/any');
   return Math.floor((point / 2 ** 31) * 4) + 1;
@@ -134,7 +134,7 @@ async function partitionOf(): Promise<number> {
 const parentOf = (traceId: string): string => `00-${traceId}-${callerSpan}-01`;
 
 describe('a traced command', () => {
-  it("goes through the leader in the caller's trace, and to all tables in its own", async () => {
+  it("has leader spans in the caller's trace, and the projection span in its own trace", async () => {
     const { commandId, traceId } = await toLeader(parentOf);
     const own = await spansOf(traceId, 4);
     const byName = new Map(own.map((span) => [span.name, span]));
@@ -159,7 +159,7 @@ describe('a traced command', () => {
     expect(namesOf(await spansOf(traceIdOf(commandId), 1))).toEqual(['project']);
   });
 
-  it('is traced under its id when the caller has no trace, or one that is none', async () => {
+  it('is traced under its command id when the traceparent header is missing or invalid', async () => {
     for (const parent of [null, '00-ffff-zz-01\u00e9']) {
       const { commandId } = await toLeader(() => parent);
       expect(namesOf(await spansOf(traceIdOf(commandId), 5))).toEqual(
@@ -168,7 +168,7 @@ describe('a traced command', () => {
     }
   });
 
-  it("has its way in the caller's trace over HTTP too", async () => {
+  it("joins the caller's trace over HTTP too", async () => {
     const { traceId } = await applied(async (sent, partition) => {
       const address = cluster.httpOf(await leaderOf(partition));
       const response = await fetch(`${address}/api/v1/commands/prod/AssignResource`, {
@@ -181,7 +181,7 @@ describe('a traced command', () => {
     expect(namesOf(await spansOf(traceId, 4))).toEqual(['apply', 'commit', 'propose', 'receive']);
   });
 
-  it('shows a refusal as an error', async () => {
+  it('has an error span when it is rejected', async () => {
     const traceId = traceIdOf(uuid());
     const header = headers();
     header.set('traceparent', parentOf(traceId));

@@ -11,8 +11,8 @@ import { OneNode } from '../fixtures/secured/one-node.js';
 import { TenantBroker } from '../fixtures/secured/tenant-broker.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-// Two tenants of one cluster, each with the documented permissions. One attacks; the other goes on
-// with its work all the while, and notices nothing. How fast: `npm run bench -- tenants`.
+// Two tenants share a cluster, each with the documented permissions. One misbehaves, and the other
+// must keep working unaffected. For the effect on speed, run `npm run bench -- tenants`.
 
 const MEMBERS = ['n1', 'n2', 'n3'];
 const asked = { timeout: patienceMs };
@@ -22,7 +22,7 @@ interface Answer {
   readonly error?: { readonly code: string; readonly details?: Readonly<Record<string, unknown>> };
 }
 
-/** What acme does: it moves its tenants about, one by one, and watches what becomes of them. */
+/** The well-behaved tenant, acme. It repeatedly updates a record and watches the changes. */
 class Service {
   readonly done: string[] = [];
   readonly seen: string[] = [];
@@ -32,7 +32,7 @@ class Service {
 
   private constructor(
     readonly client: MetadClient,
-    /** Why a call had to be made again. */
+    /** Error codes that caused the client to retry. */
     readonly retries: readonly string[],
   ) {
     const changes = client.watch({ kind: 'tenant' }, { from: 'snapshot' });
@@ -50,7 +50,7 @@ class Service {
     return new Service(client, retries);
   }
 
-  /** It does some more, and is answered. */
+  /** Waits until 20 more commands have succeeded. */
   async goesOn(): Promise<void> {
     const before = this.done.length;
     await eventually('acme goes on', () => this.done.length >= before + 20);
@@ -127,10 +127,10 @@ const codesOf = (answers: readonly Answer[]): string[] => [
 const times = <Made>(count: number, make: (at: number) => Made): Made[] =>
   Array.from({ length: count }, (_, at) => make(at));
 
-/** About 15 KB. */
+/** Labels of about 15 KB in total. */
 const labels = Object.fromEntries(times(60, (at) => [`l${at}`, 'x'.repeat(240)]));
 
-/** Smaller shares than usual: what is limited is the same, and the test stays small. */
+/** Sets a quota for bolt. Low limits exercise the same checks and keep the test small. */
 async function allow(limits: object): Promise<void> {
   for (const quota of [null, limits]) {
     const body = JSON.stringify({ namespace: 'bolt', quota });
@@ -139,7 +139,7 @@ async function allow(limits: object): Promise<void> {
   }
 }
 
-/** Those that are under way count for nothing yet: so they come in waves. */
+/** Sends commands in waves, because commands in flight do not yet count towards a quota. */
 async function inWaves(make: (at: number) => Promise<Answer>): Promise<string[]> {
   const answers: Answer[] = [];
   for (let wave = 0; wave < 5; wave += 1) {
@@ -152,7 +152,7 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
   beforeAll(start);
   afterAll(stop);
 
-  it('cannot use up the ids of another’s commands', async () => {
+  it('cannot use up the command ids of another tenant', async () => {
     const ids = times(20, () => randomUUID());
     await Promise.all(ids.map((commandId) => place('a', { commandId })));
     for (const [at, commandId] of ids.entries()) {
@@ -162,21 +162,21 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
     }
   });
 
-  it('has its share of the commands under way', async () => {
+  it('is limited in its number of commands in flight', async () => {
     await allow({ commands: 16 });
     const answers = await Promise.all(times(2_000, (at) => place(`t${at % 10}`)));
     expect(codesOf(answers)).toEqual(expect.arrayContaining(['OVERLOADED']));
     await acme.goesOn();
   });
 
-  it('begins as many commands a second as it may', async () => {
+  it('is limited in its commands per second', async () => {
     await allow({ commandsPerSecond: 10 });
     const answers = await Promise.all(times(500, (at) => place(`t${at % 10}`)));
     expect(codesOf(answers)).toEqual(expect.arrayContaining(['RATE_LIMITED']));
     await acme.goesOn();
   });
 
-  it('has its share of watches, and of what lists and replays read', async () => {
+  it('is limited in its watches, and cannot starve others with lists and replays', async () => {
     await allow({ watches: 8 });
     const watches = times(60, (at) =>
       answer('metad.v1.watch.bolt', {
@@ -200,7 +200,7 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
     await acme.goesOn();
   });
 
-  it('grows as far as it may, and no node for it', async () => {
+  it('cannot exceed its quotas for records and bytes', async () => {
     await allow({ records: 20 });
     expect(await inWaves((at) => place(`more-${at}`))).toContain('QUOTA_EXCEEDED');
     await allow({ records: 1_000, recordBytes: 100_000 });
@@ -210,7 +210,7 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
     await acme.goesOn();
   });
 
-  it('cannot hold a node with few bytes that make much work', async () => {
+  it('cannot overload a node with small requests that cause much work', async () => {
     await allow({ records: 1_000 });
     const owned = { tenantId: 'fat', resourceId: 'r', labels, node: 'n' };
     await send('AssignResource', owned);
@@ -224,7 +224,7 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
     await acme.goesOn();
   });
 
-  it('cannot be taken for somebody else', async () => {
+  it('cannot impersonate another identity or namespace', async () => {
     for (const actor of ['token:ops', 'person:ann@example.com', 'certificate:ops']) {
       const { error } = await place('a', { meta: { actor } });
       expect(error?.code).toBe('INVALID_ARGUMENT');
@@ -233,7 +233,7 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
     expect(error).toBeDefined();
   });
 
-  it('is answered nothing where others listen', async () => {
+  it('cannot direct replies to the inboxes of others', async () => {
     const witness = await broker.connect('witness');
     const heard: string[] = [];
     witness.subscribe('_INBOX.>', { callback: (_e, { subject }) => void heard.push(subject) });
@@ -247,7 +247,7 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
     expect(heard.filter((subject) => subject.endsWith('.x'))).toEqual([]);
   });
 
-  it('has harmed nobody: the other was answered everything, and saw it in its order', async () => {
+  it('has not affected the other tenant, which was never throttled and saw its changes in order', async () => {
     await acme.goesOn();
     await acme.end();
     expect(acme.retries.filter((code) => /OVERLOADED|QUOTA|LIMITED/.test(code))).toEqual([]);

@@ -12,8 +12,8 @@ import {
 } from '../fixtures/releases.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 
-// Three nodes of the latest release are upgraded one by one while a client writes: forward, back and
-// forward again. The current code runs with one extra feature level planted, so there is always a
+// Upgrades three nodes of the latest release one by one while a client writes, with one downgrade
+// in between. The current code runs with an extra feature level injected, so that there is always a
 // level to raise.
 
 const members = ['n1', 'n2', 'n3'];
@@ -60,7 +60,7 @@ describeWith(missingHistory(latestRelease.commit), 'a rolling upgrade', () => {
   }, buildTimeoutMs);
   afterEach(() => nodes.close());
 
-  it('goes forward, back and forward, and raises the level once all know it', async () => {
+  it('upgrades, downgrades and upgrades, and raises the level once all nodes support it', async () => {
     let isOver = false;
     let written = 0;
     const writing = (async (): Promise<void> => {

@@ -3,7 +3,7 @@ import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { RunningCluster } from '../fixtures/running-cluster.js';
 
-// The wall clock of n1 is a year ahead from its first moment on, so it leads everything at first.
+// The wall clock of n1 is a year ahead from startup, so n1 initially leads every partition.
 const YEAR_MS = 365 * 86_400_000;
 const WRONG = `if (process.env.METAD_NODE === 'n1') {
   const { now } = Date;
@@ -21,7 +21,7 @@ interface Reply {
   readonly items?: readonly { readonly leader: string | null }[];
 }
 
-describe('a cluster in which one node is a year ahead', () => {
+describe('a cluster in which the clock of one node is a year ahead', () => {
   let cluster: RunningCluster;
   let nats: NatsConnection;
 
@@ -37,7 +37,7 @@ describe('a cluster in which one node is a year ahead', () => {
     await cluster?.stop();
   });
 
-  /** Asks again, as every client must, while the answer is an error that may pass. */
+  /** Sends a request, and retries while the reply is a retryable error. */
   const request = (subject: string, body: unknown): Promise<Reply> =>
     eventually(`a last word on ${subject}`, async () => {
       const payload = typeof body === 'string' ? body : JSON.stringify(body);
@@ -53,7 +53,7 @@ describe('a cluster in which one node is a year ahead', () => {
       deadline: new Date(Date.now() + deadlineMs).toISOString(),
     });
 
-  it('says so on that node, which leads nothing any more', async () => {
+  it('reports the clock offset on that node, which gives up all leadership', async () => {
     await eventually('n1 leads nothing', async () => {
       const { items = [] } = await request('admin.n1.partition.describe', {});
       const leaders = items.map(({ leader }) => leader);
@@ -67,13 +67,13 @@ describe('a cluster in which one node is a year ahead', () => {
     expect(metrics).toMatch(/metad_clock_offset_seconds\{[^}]*\} 3153\d{4}/);
   });
 
-  it('keeps deadlines in every partition, whoever led it before', async () => {
+  it('accepts normal deadlines in every partition, whichever node led it before', async () => {
     for (let nth = 0; nth < 4 * PARTITIONS; nth += 1) {
       expect(await place(`t${nth}`, 600_000)).toMatchObject({ outcome: 'applied' });
     }
   });
 
-  it('refuses a number that no replica can keep, also in a packet of ClientProxy', async () => {
+  it('rejects a number that replicas cannot store, even inside a ClientProxy packet', async () => {
     const command = `{"commandId":"${crypto.randomUUID()}",
       "data":{"tenantId":"t0","cell":"us"},"expect":{"cell":1e400}}`;
     const packet = `{"pattern":"metad.v1.cmd.prod.PlaceTenant","id":"7","data":${command}}`;
