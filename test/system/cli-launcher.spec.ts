@@ -242,7 +242,7 @@ describeWith(missingNatsServer(), 'npm start with nats-server installed', () => 
     return Number([...log.matchAll(/^\[(\d+)\].*Server is ready/gm)].at(-1)?.[1]);
   }
 
-  it.each(['runs nats-server on loopback until %s', 'SIGKILL'] as const)('runs it on loopback until %s', async (signal) => {
+  it.each(['SIGINT', 'SIGKILL'] as const)('runs it on loopback until %s', async (signal) => {
     const run = launch();
     await run.says(/metad ready/);
     expect(run.text).toContain(`metad: nats-server at nats://127.0.0.1:${natsPort}\n`);

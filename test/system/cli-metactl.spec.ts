@@ -221,7 +221,7 @@ describe('metactl', () => {
     expect(run.out).toMatch(/^- node: n2\n {2}partition: 1\n {2}role: leader$/m);
   });
 
-  it.each(['prints a completion script for %s', 'zsh', 'fish'])('completes in %s', async (shell) => {
+  it.each(['bash', 'zsh', 'fish'])('prints a completion script for %s', async (shell) => {
     const run = await metactl('completion', shell);
     expect(run.out).toMatch(/rebuild/);
     expect(run.out).toMatch(

@@ -63,7 +63,7 @@ describe('a node that starts', () => {
     expect(node.text).not.toMatch(/ at .*\.js/);
   });
 
-  it.each(['names %s when its port is in use', 'METAD_PROBE_PORT'])('names %s whose port is taken', async (own) => {
+  it.each(['METAD_HTTP_PORT', 'METAD_PROBE_PORT'])('names %s if its port is taken', async (own) => {
     broker = await startBroker();
     const port = await testPort();
     const server = createServer();

@@ -114,7 +114,7 @@ export function nodesChapter(operator: () => Operator): void {
       });
     });
 
-    it.each(['check %s passes on a healthy cluster', 'lag', 'digest'])('finds nothing by check %s', async (what) => {
+    it.each(['health', 'lag', 'digest'])('passes check %s on a healthy cluster', async (what) => {
       await succeeds('check', what);
       expect((await metactl('check', what, '-o', 'json')).out).toMatch(/"ok": true/);
     });

@@ -60,7 +60,7 @@ export function doorsChapter(bench: () => Bench): void {
       ledger.note('http', path);
     });
 
-    it.each(['is discovered as the NATS service metad by %s', 'INFO', 'STATS'] as const)('is found as service metad by %s', async (verb) => {
+    it.each(['PING', 'INFO', 'STATS'] as const)('answers service discovery by %s', async (verb) => {
       const { wire, ledger } = bench();
       const found: Fields[] = [];
       const messages = await wire.nats.requestMany(`$SRV.${verb}.metad`, '', { maxWait: 30_000 });
