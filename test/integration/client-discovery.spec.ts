@@ -14,7 +14,7 @@ import { patienceMs } from '../fixtures/eventually.js';
 let broker: EmbeddedBroker;
 let connection: NatsConnection;
 let discovery: ServiceDiscovery;
-/** The client that has NATS' own services client and service in it. */
+/** A connection made with the `nats` package, which includes the official services API. */
 let official: OfficialConnection;
 
 beforeAll(async () => {
@@ -44,7 +44,7 @@ afterAll(async () => {
 const ask = async (subject: string): Promise<Record<string, unknown>> =>
   (await connection.request(subject, '', { timeout: patienceMs })).json();
 
-describe('discovery by NATS (ADR-32)', () => {
+describe('NATS service discovery', () => {
   it.each([['$SRV.PING'], ['$SRV.PING.metad']])('%s finds the node', async (subject) => {
     expect(await ask(subject)).toEqual({
       type: 'io.nats.micro.v1.ping_response',
@@ -84,24 +84,25 @@ describe('discovery by NATS (ADR-32)', () => {
     });
   });
 
-  it('stays silent on what it does not know', async () => {
+  it('does not answer an unknown discovery request', async () => {
     const answers: unknown[] = [];
     const reply = '_INBOX.schema';
     connection.subscribe(reply, { callback: (_error, message) => void answers.push(message) });
     connection.publish('$SRV.SCHEMA', '', { reply });
-    await ask('$SRV.PING'); // It hears both in order, and answers in order.
+    // The node handles requests in order, so a reply to SCHEMA would have arrived before this one.
+    await ask('$SRV.PING');
     expect(answers).toEqual([]);
   });
 });
 
-/** All answers that the official client gets. */
+/** Collects all replies that the official client receives. */
 async function all<T>(answers: Promise<AsyncIterable<T>>): Promise<T[]> {
   const found: T[] = [];
   for await (const answer of await answers) found.push(answer);
   return found;
 }
 
-/** Every field by its path, with the sort of what it holds; lists by what they consist of. */
+/** Lists the path and type of every field in `value`. An array is described by its elements. */
 function shapeOf(value: unknown, path = ''): string[] {
   if (Array.isArray(value)) {
     return [...new Set(value.flatMap((each) => shapeOf(each, `${path}[]`)))].sort();
@@ -113,8 +114,11 @@ function shapeOf(value: unknown, path = ''): string[] {
     .sort();
 }
 
-describe("NATS' own services client", () => {
-  /** Its answers end with the first one, or when no more have come for a while. */
+describe('the official NATS services client', () => {
+  /**
+   * Creates a services client. By default it stops after the first reply; with the timer strategy
+   * it stops when replies cease.
+   */
   const services = (strategy = RequestStrategy.Count) =>
     official.services.client({ strategy, maxMessages: 1, maxWait: patienceMs });
 
@@ -137,7 +141,7 @@ describe("NATS' own services client", () => {
     expect(stats?.endpoints?.[0]).toMatchObject({ num_requests: 2, num_errors: 1 });
   });
 
-  it('gets answers of the same shape as from a service of that library', async () => {
+  it('receives replies of the same shape from metad and from a service built with the NATS library', async () => {
     const name = 'exemplar';
     const service = await official.services.add({
       name,
@@ -146,7 +150,7 @@ describe("NATS' own services client", () => {
       queue: 'metad',
       metadata: { node: 'n1' },
     });
-    // The library refuses endpoints whose names or subjects break the specification.
+    // The library rejects endpoints whose names or subjects violate the specification.
     const [ours] = await all(services().info('metad'));
     for (const endpoint of ours?.endpoints ?? []) {
       const { name: called, subject } = endpoint;

@@ -35,7 +35,7 @@ async function start(options: Partial<MetadataClientOptions> = {}): Promise<Meta
   return application.get<MetadClient>(METADATA_CLIENT);
 }
 
-/** A broker where every look-up is answered, and a watch is told of one record. */
+/** Starts a broker and a stub service that answers every query and sends each watch one record. */
 async function startService(): Promise<void> {
   broker = await startBroker({ port });
   const connection = await connect({ servers: broker.url });
@@ -56,8 +56,8 @@ async function startService(): Promise<void> {
   await connection.flush();
 }
 
-describe('an application whose broker is away', () => {
-  it('starts; its calls say why they fail, and work once the broker is there', async () => {
+describe('an application whose broker is unreachable', () => {
+  it('starts, reports why calls fail, and completes pending calls once the broker is up', async () => {
     const metad = await start();
     await expect(metad.query('GetTenant', { tenantId }, { timeoutMs: 1 })).rejects.toMatchObject({
       code: 'NO_LEADER',
@@ -73,14 +73,14 @@ describe('an application whose broker is away', () => {
     await records.return();
   });
 
-  it('can be closed before it ever was there', async () => {
+  it('can be closed before it has ever connected', async () => {
     const metad = await start();
     const waiting = metad.query('GetTenant', { tenantId }, { timeoutMs: patienceMs });
     await application?.close();
     await expect(waiting).rejects.toMatchObject({ details: { reason: 'closed' } });
   });
 
-  it('does not start where it is to wait for the connection', async () => {
+  it('fails to start when waitForConnection is set', async () => {
     await expect(start({ waitForConnection: true })).rejects.toThrow(/refused/i);
   });
 });

@@ -15,7 +15,7 @@ import { WatchService } from '../../src/watch/watch.service.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { informed } from '../../src/consensus/kinds/testing/applied.js';
 
-/** The watch stage of one node on a broker, over a log that the test writes. */
+/** The watch service of one node, connected to a broker and reading a log that the test writes. */
 class WatchingNode {
   readonly stage: WatchedNode;
   private constructor(
@@ -75,7 +75,7 @@ afterEach(async () => {
 
 const watching = (): number => nodes.reduce((sum, node) => sum + node.stage.sessions.size, 0);
 
-/** A bare watch: an inbox, and the events that came to it. */
+/** Opens a watch without the client library and collects the record ids of its change events. */
 async function bareWatch(filter: object): Promise<{ ids: unknown[]; watchId: string }> {
   const watchId = randomUUID();
   const inbox = `_INBOX.${watchId}`;
@@ -92,7 +92,7 @@ async function bareWatch(filter: object): Promise<{ ids: unknown[]; watchId: str
   return { ids, watchId };
 }
 
-describe('one node', () => {
+describe('the watch service of one node', () => {
   it('serves a thousand watchers', async () => {
     const filters = Array.from({ length: 1_000 }, (_, at) =>
       at % 2 === 0 ? {} : { id: `r${at}` },
@@ -109,7 +109,7 @@ describe('one node', () => {
     }
   });
 
-  it('drops a watch at once when nobody listens to its inbox any more', async () => {
+  it('drops a watch as soon as its inbox has no subscriber', async () => {
     const watchId = randomUUID();
     const inbox = `_INBOX.${watchId}`;
     const subscription = connection.subscribe(inbox, { callback: () => undefined });
@@ -122,7 +122,7 @@ describe('one node', () => {
     await eventually('the watch is dropped', () => watching() === 0);
   });
 
-  it('lets nobody answer for the consumer of another watch', async () => {
+  it('does not let one consumer reply on behalf of another watch', async () => {
     const told: string[] = [];
     for (const watchId of ['w1', 'w2']) {
       const inbox = `_INBOX.${watchId}`;
@@ -161,7 +161,7 @@ describe('one node', () => {
     },
   );
 
-  it('tells its watchers when its link broke, since something may be lost', async () => {
+  it('loses no event when its connection to the broker breaks', async () => {
     const client = await MetadClient.over(connection, { namespace: 'prod', timeoutMs: patienceMs });
     const watch = client.watch();
     const seen: unknown[] = [];
@@ -182,7 +182,7 @@ describe('one node', () => {
 });
 
 describe('a watch', () => {
-  it('is closed through whichever node hears it', async () => {
+  it('is closed regardless of which node receives the close request', async () => {
     nodes.push(await WatchingNode.start(broker.url, 'n2', log));
     const watches = await Promise.all(Array.from({ length: 20 }, () => bareWatch({})));
     expect(watching()).toBe(20);
@@ -196,7 +196,7 @@ describe('a watch', () => {
     await eventually('all are closed', () => watching() === 0);
   });
 
-  it('of another namespace is not closed by guessing its id', async () => {
+  it('cannot be closed from another namespace', async () => {
     const { watchId } = await bareWatch({});
     await connection.request('metad.v1.watch.test', JSON.stringify({ close: watchId }), {
       timeout: patienceMs,
@@ -204,7 +204,7 @@ describe('a watch', () => {
     expect(watching()).toBe(1);
   });
 
-  it('works over the NATS client of before, too', async () => {
+  it('also works with the legacy nats package', async () => {
     const old = await connectOld({ servers: broker.url });
     const client = await MetadClient.over(old, { namespace: 'prod', timeoutMs: patienceMs });
     const changes = client.watch()[Symbol.asyncIterator]();

@@ -39,7 +39,7 @@ interface Started {
 describe('an upgrade of three nodes', () => {
   let cluster: RaftCluster;
   let time: VirtualTime;
-  /** What each node's program knows, from its next start on. */
+  /** The feature levels that each node's binary supports, effective from the node's next start. */
   let programs: Map<NodeName, FeatureLevels>;
   let machines: Map<NodeName, PartitionMachines>;
   let nodes: Map<NodeName, Started>;
@@ -87,7 +87,7 @@ describe('an upgrade of three nodes', () => {
     nodes.set(name, { machines: own, consensus, levels });
   }
 
-  /** Stops a node and starts it with a program that knows these levels. */
+  /** Restarts a node with a binary that supports the given feature levels. */
   async function replace(name: NodeName, levels: FeatureLevels): Promise<void> {
     await cluster.kill(name);
     nodes.delete(name);
@@ -103,7 +103,7 @@ describe('an upgrade of three nodes', () => {
     await cluster.until(consensus.propose(SYSTEM_PARTITION, entry));
   }
 
-  /** Has a command decided; returns the code of its refusal, or null. */
+  /** Submits a command and returns `accepted` or the code of the rejection. */
   async function take(id: string): Promise<string | null> {
     nextId += 1;
     const commandId = `00000000-0000-4000-8000-${String(nextId).padStart(12, '0')}`;
@@ -120,7 +120,10 @@ describe('an upgrade of three nodes', () => {
   const raise = async () =>
     cluster.until(of(await cluster.leader(SYSTEM_PARTITION)).levels.raise(false));
 
-  /** Waits until all have the same state, at that index or behind it; returns where. */
+  /**
+   * Waits until all nodes have applied the same index, at least `from`, and checks that their
+   * states are equal. Returns that index.
+   */
   const agree = (from = 0): Promise<number> =>
     cluster.eventually(() => {
       const own = cluster.names.map((name) => of(name).machines.user(p1));
@@ -130,7 +133,7 @@ describe('an upgrade of three nodes', () => {
       return first;
     });
 
-  it('raises the level once all programs know it, and each entry keeps its own', async () => {
+  it('raises the feature level once all nodes support it, and replays each entry at its original level', async () => {
     const [n1, n2, n3] = cluster.names as [NodeName, NodeName, NodeName];
     expect(await take('long-ago')).toBe('accepted');
     for (const name of [n1, n2]) await replace(name, NEXT_LEVELS);
@@ -138,14 +141,14 @@ describe('an upgrade of three nodes', () => {
     await expect(raise()).rejects.toMatchObject({
       details: { rule: 'members-know-level', unaware: [n3], silent: [] },
     });
-    // Back and forward again, as long as it is not raised.
+    // A node can be downgraded and upgraded again until the level is raised.
     await replace(n1, LAST_LEVELS);
     for (const name of [n1, n3]) await replace(name, NEXT_LEVELS);
     expect(await raise()).toMatchObject({ outcome: 'raised', before: 1, featureLevel: 2 });
     expect(await take('too-long')).toBe('RULE_VIOLATED');
     expect(await take('new')).toBe('accepted');
 
-    // From the log first, then from a snapshot and what follows it.
+    // Restart the nodes twice: first from the log alone, then from a snapshot and the log after it.
     for (const entries of [0, 50]) {
       for (let at = 0; at < entries; at += 1) await take(`${at}`);
       const index = await agree();
@@ -157,7 +160,7 @@ describe('an upgrade of three nodes', () => {
     }
   });
 
-  it('stops a node that goes back behind the level, and lets it come forward again', async () => {
+  it('stops a node that is downgraded below the feature level, and lets it be upgraded again', async () => {
     const [, , n3] = cluster.names as [NodeName, NodeName, NodeName];
     for (const name of cluster.names) await replace(name, NEXT_LEVELS);
     await raise();
@@ -169,7 +172,7 @@ describe('an upgrade of three nodes', () => {
     await replace(n3, NEXT_LEVELS);
     for (let at = 0; at < 50; at += 1) await take(`${at}`);
     await agree();
-    // Now from a snapshot.
+    // This time the downgraded node starts from a snapshot.
     await expect(replace(n3, LAST_LEVELS)).rejects.toThrow(/feature level 2 .*: upgrade this node/);
     await replace(n3, NEXT_LEVELS);
     await agree();

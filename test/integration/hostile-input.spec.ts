@@ -44,7 +44,9 @@ interface Reply {
   readonly [field: string]: unknown;
 }
 
-/** Asks again while the answer is that nobody knows, which a slow machine may make it. */
+/**
+ * Sends a request, and retries while the reply is OUTCOME_UNKNOWN, as can happen on a slow machine.
+ */
 function ask(subject: string, body: Uint8Array | string): Promise<Reply> {
   return eventually(`a last word on ${subject}`, async () => {
     const options = { timeout: patienceMs };
@@ -81,7 +83,7 @@ const COMMANDS: readonly [command: string, data: object][] = [
   ['Batch', { commands: [{ command: 'PlaceTenant', data: { tenantId: 'x', cell: 'c' } }] }],
 ];
 
-/** A number or text that some code somewhere takes for something else. */
+/** Generators of edge-case values that code commonly mishandles. */
 const STRANGE: readonly ((random: Random) => unknown)[] = [
   () => null,
   () => -1,
@@ -110,7 +112,7 @@ const KEYS = ['__proto__', 'constructor', 'prototype', 'toString', 'labels', 'tt
 const nested = (depth: number): unknown => (depth === 0 ? 1 : { deeper: nested(depth - 1) });
 const pick = <T>(items: readonly T[], random: Random): T => items[random.below(items.length)] as T;
 
-/** Replaces, adds or removes something anywhere in the envelope. */
+/** Replaces, adds or removes a value at a random position in the envelope. */
 function twist(value: unknown, random: Random, depth = 0): unknown {
   if (typeof value !== 'object' || value === null || random.below(4) === 0 || depth > 4) {
     return pick(STRANGE, random)(random);
@@ -130,7 +132,7 @@ function twist(value: unknown, random: Random, depth = 0): unknown {
   return Object.fromEntries(twisted) as unknown;
 }
 
-/** The bytes of an envelope: twisted as a value, or spoiled as text. */
+/** Encodes an envelope with a random defect: either a mutated value or corrupted bytes. */
 function spoiled(envelope: object, random: Random): Uint8Array {
   if (random.below(2) === 0) return Buffer.from(JSON.stringify(twist(envelope, random)));
   const bytes = Buffer.from(JSON.stringify(envelope));
@@ -142,7 +144,7 @@ function spoiled(envelope: object, random: Random): Uint8Array {
 
 const OUTCOMES = ['applied', 'noop', 'duplicate'];
 
-/** Neither answered by the contract nor refused by it. */
+/** True if the reply has neither a documented outcome nor a documented error code. */
 function isOdd(reply: Reply): boolean {
   if (reply.error === undefined) return !OUTCOMES.includes(reply.outcome ?? '');
   return !Object.hasOwn(ERROR_CODES, reply.error.code);
@@ -181,8 +183,8 @@ function shown({ subject, body }: { subject: string; body: Uint8Array }, reply: 
   return `${subject} ${asked} → ${JSON.stringify(reply).slice(0, 200)}`;
 }
 
-describe('a node', () => {
-  it(`answers ${envelopes} spoiled commands by the contract, and stays well`, async () => {
+describe('a node that receives malformed input', () => {
+  it(`answers ${envelopes} mutated commands with documented outcomes or errors, and stays healthy`, async () => {
     const seen = new Map<string, number>();
     const odd = await askAll(
       envelopes,
@@ -205,7 +207,7 @@ describe('a node', () => {
       },
     );
     expect(odd).toEqual([]);
-    // Not everything died at the first check.
+    // Some commands must have passed validation and reached the state machine.
     expect([...seen.keys()]).toEqual(
       expect.arrayContaining(['INVALID_ARGUMENT', 'VERSION_CONFLICT']),
     );
@@ -214,12 +216,12 @@ describe('a node', () => {
 
   it.each([
     ['leader commands', 'p.1.cmd', { namespace: 'prod', command: 'PlaceTenant', data: {} }],
-    ['lists of them', 'p.1.cmd', [1, 2, 3].map((at) => ({ command: 'PlaceTenant', data: { at } }))],
+    ['lists of leader commands', 'p.1.cmd', [1, 2, 3].map((at) => ({ command: 'PlaceTenant', data: { at } }))],
     ['queries', 'query.prod.ListResources', { params: { node: 'a' }, limit: 5, cursor: 'x' }],
     ['look-ups', 'query.prod.GetTenant', { params: { tenantId: 'a' }, position: 'm1.a.1.1' }],
     ['watches', 'watch.prod', { watchId: 'w', filter: { kind: 'resource' }, from: 'now' }],
     ['administration', 'admin.n1.log.read', { partition: 1, from: 1, limit: 10 }],
-  ])(`answers ${others} spoiled %s likewise`, async (_what, subject, envelope) => {
+  ])(`answers ${others} mutated requests without an undocumented error: %s`, async (_what, subject, envelope) => {
     const odd = await askAll(
       others,
       (random) => ({ subject, body: spoiled(envelope, random) }),
@@ -233,7 +235,7 @@ describe('a node', () => {
     await isHealthy();
   });
 
-  it('refuses frames that nobody of the cluster sealed, and counts them', async () => {
+  it('rejects and counts frames that are not signed with the cluster secret', async () => {
     const subject = `${broker.prefix}.raft.${broker.cluster}.n1`;
     for (let sent = 0; sent < 100; sent += 1) {
       nats.publish(subject, Buffer.alloc(sent * 10, sent), { reply: '_INBOX.forger.1' });
@@ -247,13 +249,13 @@ describe('a node', () => {
 
   it.each([
     ['malformed', '{"commandId": '],
-    ['no object', '[1, 2, 3]'],
-    ['nested without end', `${'{"a":'.repeat(5_000)}1${'}'.repeat(5_000)}`],
-    ['brackets without end', '['.repeat(100_000)],
-    ['of a prototype', '{"__proto__": {"isAdmin": true}, "data": {}}'],
-    ['of a prototype, escaped', '{"\\u005f_proto__": {"isAdmin": true}, "data": {}}'],
+    ['not an object', '[1, 2, 3]'],
+    ['deeply nested', `${'{"a":'.repeat(5_000)}1${'}'.repeat(5_000)}`],
+    ['a long run of opening brackets', '['.repeat(100_000)],
+    ['an object with a __proto__ key', '{"__proto__": {"isAdmin": true}, "data": {}}'],
+    ['an object with an escaped __proto__ key', '{"\\u005f_proto__": {"isAdmin": true}, "data": {}}'],
     ['not UTF-8', Buffer.from([0x7b, 0xff, 0xfe, 0x7d])],
-  ])('refuses a body by HTTP that is %s', async (_what, body) => {
+  ])('rejects an HTTP body that is %s', async (_what, body) => {
     const options = { method: 'POST', body, headers: { 'content-type': 'application/json' } };
     const response = await fetch(`${node.http}/api/v1/commands/prod/PlaceTenant`, options);
     expect(response.status).toBe(400);
@@ -262,7 +264,7 @@ describe('a node', () => {
     expect(({} as { isAdmin?: boolean }).isAdmin).toBeUndefined();
   });
 
-  it('refuses a body by HTTP above the limit, announced or not', async () => {
+  it('rejects an HTTP body that exceeds the size limit', async () => {
     const body = JSON.stringify({ data: 'x'.repeat(300 * 1024) });
     const options = { method: 'POST', body, headers: { 'content-type': 'application/json' } };
     const response = await fetch(`${node.http}/api/v1/commands/prod/PlaceTenant`, options);
@@ -276,7 +278,7 @@ describe('a node', () => {
     '/api/v1/watch/..%2f..',
     '//',
     '/api/v1/../../x',
-  ])('answers the path %s without a fault', async (path) => {
+  ])('answers the path %s without a server error', async (path) => {
     const response = await fetch(`${node.http}${path}`);
     expect(response.status).toBeLessThan(500);
     expect(response.headers.get('x-content-type-options')).toBe('nosniff');

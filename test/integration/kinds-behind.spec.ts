@@ -33,7 +33,7 @@ const poolOf = (sizeMax: number) => ({
 const wide = poolOf(4096);
 const narrow = poolOf(100);
 
-/** What a node of the cluster knows of kinds, and what can be asked of it. */
+/** The components of one node that track and administer kinds. */
 class Knowing {
   readonly kinds = new KnownKinds();
   readonly directory = new PartitionDirectory();
@@ -55,13 +55,16 @@ class Knowing {
   }
 }
 
-describe('a node that stood still while a kind changed', () => {
+describe('a node that was stalled while a kind changed', () => {
   let cluster: RaftCluster;
   let hub: MemoryHub;
   let time: VirtualTime;
   let nodes: Map<NodeName, Knowing>;
   let loops: Map<NodeName, BusyLoop>;
-  /** Whether records are looked at: until then a change stays under way. */
+  /**
+   * Whether nodes check their records against a changed kind. While false, the change stays
+   * pending.
+   */
   let isChecking: boolean;
 
   const of = (name: NodeName): Knowing => nodes.get(name) as Knowing;
@@ -142,7 +145,10 @@ describe('a node that stood still while a kind changed', () => {
     );
   }
 
-  /** The last that it has learned is that the kind becomes narrower; by now that is done. */
+  /**
+   * Stalls a node while a change that narrows the kind is pending, and completes the change without
+   * that node. Returns the stalled node's administration service.
+   */
   async function late(role: 'follower' | 'leader'): Promise<KindAdministration> {
     const leader = await cluster.leader(SYSTEM_PARTITION);
     const [one, another] = cluster.names.filter((name) => name !== leader) as [NodeName, NodeName];
@@ -164,19 +170,19 @@ describe('a node that stood still while a kind changed', () => {
   }
 
   describe.each(['follower', 'leader'] as const)('as a %s', (role) => {
-    it('changes it again', async () => {
+    it('can change the kind again', async () => {
       const administration = await late(role);
       const changed = await cluster.until(administration.apply(asked(wide)));
       expect(changed).toMatchObject({ outcome: 'changed', silent: [] });
     });
 
-    it('tells what would change', async () => {
+    it('evaluates a dry run against the current kind', async () => {
       const administration = await late(role);
       const dry = await cluster.until(administration.apply(asked(narrow, true)));
       expect(dry).toMatchObject({ outcome: 'unchanged', changes: [] });
     });
 
-    it('removes it', async () => {
+    it('can remove the kind', async () => {
       const administration = await late(role);
       const removed = await cluster.until(
         administration.remove({ kind: 'gpu-pool', withRecords: false }),

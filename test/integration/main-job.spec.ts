@@ -4,8 +4,8 @@ import { seededRandom } from '@metad/foundation';
 import { eventually } from '../fixtures/eventually.js';
 import { WholeCluster } from '../fixtures/whole-cluster.js';
 
-// The main job on three node processes, a broker and a database (see `openTestDatabase`). The tests
-// run in order, and each uses the rows that the previous ones wrote.
+// End-to-end tests on three node processes, a broker and a database (see `openTestDatabase`). The
+// tests run in order, and each uses the rows that the previous ones wrote.
 
 interface Step {
   readonly command: 'AssignResource' | 'ReleaseResource';
@@ -14,7 +14,7 @@ interface Step {
   readonly node: string;
 }
 
-/** Assignments and releases in order; a release names only what is assigned. */
+/** Generates a sequence of assignments and releases. Only assigned resources are released. */
 function workload(count: number): Step[] {
   const random = seededRandom(42);
   const assigned: Step[] = [];
@@ -34,7 +34,7 @@ function workload(count: number): Step[] {
   });
 }
 
-/** What must remain, folded without any part of the product. */
+/** Computes the rows expected after the steps, without using any product code. */
 function foldOf(steps: readonly Step[]): string[] {
   const rows = new Map<string, string>();
   for (const { command, tenantId, resourceId, node } of steps) {
@@ -59,7 +59,7 @@ async function send({ command, tenantId, resourceId, node }: Step): Promise<void
   }
 }
 
-/** Keeps `width` commands under way; a release waits for the assignment of its resource. */
+/** Keeps `width` commands in flight. A release waits for the assignment of its resource. */
 async function sendAll(all: readonly Step[], width: number): Promise<void> {
   const assigned = new Map<string, Promise<void>>();
   const steps = all.values();
@@ -75,7 +75,8 @@ async function sendAll(all: readonly Step[], width: number): Promise<void> {
 
 describe('three nodes, a broker and a database', () => {
   beforeAll(async () => {
-    // Small enough that every partition has compacted its log after a few hundred commands.
+    // The snapshot interval is small so that every partition compacts its log within a few hundred
+    // commands.
     cluster = await WholeCluster.start(4, undefined, { METAD_SNAPSHOT_ENTRIES: '30' });
   });
   afterAll(() => cluster.stop());
@@ -108,7 +109,7 @@ describe('three nodes, a broker and a database', () => {
     });
   });
 
-  it('decide a precondition where it is applied, and show what stands in the way', async () => {
+  it('check a precondition at apply time and return the conflicting record', async () => {
     const data = { tenantId: 'acme', resourceId: 'once', node: 'node-c' };
     const request = { commandId: randomUUID(), data, expect: { version: 7 } };
     expect(await cluster.request('cmd.prod.AssignResource', request)).toMatchObject({
@@ -120,7 +121,7 @@ describe('three nodes, a broker and a database', () => {
     });
   });
 
-  it('say what a command would do, and do nothing', async () => {
+  it('report the effect of a dry run without applying it', async () => {
     const data = { tenantId: 'acme', resourceId: 'once', node: 'node-dry' };
     const ask = (fields: object) =>
       cluster.request('cmd.prod.AssignResource', { commandId: randomUUID(), data, ...fields });
@@ -137,7 +138,7 @@ describe('three nodes, a broker and a database', () => {
     });
   });
 
-  it('end a time to live by themselves', async () => {
+  it('expire a record when its time to live ends', async () => {
     const instance = { service: 'api', instanceId: 'i-1', address: '10.0.0.1', port: 80 };
     await cluster.client.command('RegisterInstance', { ...instance, ttlMs: 100 });
     const types = await eventually('it has expired', async () => {
@@ -150,7 +151,7 @@ describe('three nodes, a broker and a database', () => {
     expect(await cluster.request('query.prod.ListInstances', asked)).toMatchObject({ items: [] });
   });
 
-  it('refuse what is malformed, naming the field, and go on', async () => {
+  it('reject malformed commands, name the invalid field, and keep serving', async () => {
     const valid = { tenantId: 'acme', resourceId: 'x', node: 'node-a' };
     const ask = (body: unknown, command = 'AssignResource') =>
       cluster.request(`cmd.prod.${command}`, body);
@@ -179,7 +180,7 @@ describe('three nodes, a broker and a database', () => {
     expect(await ask(faulty(valid))).toMatchObject({ outcome: 'applied' });
   });
 
-  it('refuse an administrative act as they refuse a command', async () => {
+  it('reject invalid administrative requests with the same error codes as commands', async () => {
     const refused = async (act: string, body: object) => {
       const { error } = await cluster.admin<{ error?: { code: string } }>('n1', act, body);
       return error?.code;
@@ -194,7 +195,7 @@ describe('three nodes, a broker and a database', () => {
     expect(await refused('moon.land', {})).toBe('UNKNOWN_COMMAND');
   });
 
-  it('read their own writes in a session, and everybody’s when linearizable', async () => {
+  it('return a completed write in session reads and linearizable reads', async () => {
     const written = await cluster.client.command('AssignResource', {
       tenantId: 'acme',
       resourceId: 'fresh',
@@ -212,7 +213,7 @@ describe('three nodes, a broker and a database', () => {
     });
   });
 
-  it('show in lists until when a record lasts, and later once it was renewed', async () => {
+  it('list the expiry time of a record, and a later time after a renewal', async () => {
     const beat = { service: 'beat', instanceId: 'i-1', address: 'a', port: 1, ttlMs: 2_000 };
     const listed = async () => {
       await cluster.request('cmd.prod.RegisterInstance', { commandId: randomUUID(), data: beat });
@@ -250,7 +251,7 @@ describe('three nodes, a broker and a database', () => {
     expect(items).toEqual([]);
   });
 
-  it('use an index for each filter that is listed', async () => {
+  it('use an index for the node, tenant, type and label filters', async () => {
     const filters: Record<string, string> = {
       node: `SELECT * FROM resource WHERE namespace = 'prod' AND node = 'node-1'`,
       tenant: `SELECT * FROM resource WHERE namespace = 'prod' AND tenant_id = 'tenant-1'`,
@@ -263,7 +264,7 @@ describe('three nodes, a broker and a database', () => {
     }
   });
 
-  it('rebuild a projection while it is asked, and prove it equal', async () => {
+  it('rebuild a projection while it is being queried, and verify the result', async () => {
     const expected = (await cluster.rows('n2', KEYS)).length;
     let over = false;
     const counts: number[] = [];

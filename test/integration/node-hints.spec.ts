@@ -18,7 +18,7 @@ afterAll(async () => {
   await broker.close();
 });
 
-it('a hint reaches the other nodes, and what is none reaches nobody', async () => {
+it('delivers a valid hint to the other nodes and drops malformed hints', async () => {
   const subject = subjectsUnder(broker.prefix).hints(broker.cluster, 'metad');
   const schema = z.object({ partitions: z.array(z.int()).max(2) });
   const [one, other] = connections.map((each) => new NodeHints(each, subject, schema));

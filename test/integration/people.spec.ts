@@ -14,7 +14,7 @@ import { callerName } from '../../src/http/access/caller.js';
 import { FrontDoor } from '../../src/http/access/front-door.js';
 import { TestProvider } from '../fixtures/secured/open-id-provider.js';
 
-// Everything but the network's distance is real: keys, signatures, the provider's answers.
+// These tests use real keys, real signatures and an OpenID provider that runs locally.
 
 const minuteMs = 60_000;
 const static_ = newToken();
@@ -64,8 +64,8 @@ function open(issuer = provider.issuer): void {
 const write = (file: object) => writeFileSync(join(folder, 'tokens.json'), JSON.stringify(file));
 const rolesOf = (holder: Holder) => holder.rights().map(({ role }) => role);
 
-describe('a person', () => {
-  it('may do what any group of theirs may, as the file stands now', async () => {
+describe('a user', () => {
+  it('has the roles of all their groups, according to the current tokens file', async () => {
     const person = await holders.find(
       await provider.sign({ email: 'ann@example.com', groups: ['billing', 'platform', 'chess'] }),
     );
@@ -85,25 +85,25 @@ describe('a person', () => {
     [{ email: 'boss@example.com', email_verified: false }, 'someone'],
     [{ preferred_username: 'boss@example.com', email_verified: 'false' }, 'someone'],
     [{}, 'someone'],
-  ])('with %j is called %s', async (claims, name) => {
+  ])('with the claims %j is named %s', async (claims, name) => {
     expect((await holders.find(await provider.sign(claims))).name).toBe(name);
   });
 
-  it.each([['platform'], [['platform', 7, null]]])('may be in %j', async (groups) => {
+  it.each([['platform'], [['platform', 7, null]]])('gets a role from the groups claim %j', async (groups) => {
     expect(rolesOf(await holders.find(await provider.sign({ groups })))).toEqual(['operator']);
   });
 });
 
-describe('a token is refused that', () => {
+describe('a token is rejected when it', () => {
   const seconds = (ms: number) => Math.floor((Date.now() + ms) / 1_000);
   const usual = () => ({ iss: provider.issuer, aud: 'metad', sub: 'x', exp: seconds(minuteMs) });
   const cases: readonly [string, () => string | Promise<string>, RegExp][] = [
-    ['is meant for somebody else', () => provider.sign({ aud: 'shop' }), /"aud"/],
-    ['is of another issuer', () => provider.sign({ iss: 'https://evil.example' }), /"iss"/],
+    ['has another audience', () => provider.sign({ aud: 'shop' }), /"aud"/],
+    ['has another issuer', () => provider.sign({ iss: 'https://evil.example' }), /"iss"/],
     ['has expired', () => provider.sign({ exp: seconds(-minuteMs) }), /"exp"/],
-    ['never expires', () => provider.sign({ exp: undefined }), /"exp"/],
-    ['is not good yet', () => provider.sign({ nbf: seconds(minuteMs) }), /"nbf"/],
-    ['is signed by nobody', () => new UnsecuredJWT(usual()).encode(), /"alg"/],
+    ['has no expiry time', () => provider.sign({ exp: undefined }), /"exp"/],
+    ['is not valid yet', () => provider.sign({ nbf: seconds(minuteMs) }), /"nbf"/],
+    ['is unsigned', () => new UnsecuredJWT(usual()).encode(), /"alg"/],
     [
       'is signed with the public key as a secret',
       () =>
@@ -113,22 +113,22 @@ describe('a token is refused that', () => {
       /"alg"/,
     ],
     [
-      'borrows the name of a key',
+      'is signed with another key under a known key id',
       async () => provider.sign({}, (await generateKeyPair('ES256')).privateKey),
       /signature/,
     ],
-    ['is huge', () => provider.sign({ groups: 'x'.repeat(20_000) }), /longer/],
-    ['is none', () => 'eyJ.eyJ.x', /invalid/],
+    ['is too long', () => provider.sign({ groups: 'x'.repeat(20_000) }), /longer/],
+    ['is not a valid JWT', () => 'eyJ.eyJ.x', /invalid/],
   ];
   it.each(cases)('%s', async (_what, make, reason) => {
     await expect(holders.find(await make())).rejects.toThrow(reason);
   });
 });
 
-describe('the provider', () => {
+describe('the OpenID provider', () => {
   const keysAsked = () => provider.asked.filter((path) => path === '/keys').length;
 
-  it('is asked again for a key that is new, and not for each that is invented', async () => {
+  it('is asked for its keys again after a rotation, but not once per unknown key', async () => {
     await holders.find(await provider.sign({}));
     await provider.rotate();
     const token = await provider.sign({});
@@ -141,17 +141,17 @@ describe('the provider', () => {
     expect(keysAsked()).toBe(2);
   });
 
-  it('may withdraw a key', async () => {
+  it('can revoke a key', async () => {
     const token = await provider.sign({ exp: Math.floor(now / 1_000) + 3_600 });
     await holders.find(token);
     await provider.rotate();
     now += 11 * minuteMs;
-    await holders.find(token); // Nobody waits for the answer.
+    await holders.find(token); // This call starts a key refresh but does not wait for it.
     await known.ask();
     await expect(holders.find(token)).rejects.toThrow(/no applicable key/);
   });
 
-  it('can be away: people go on whose key is known, and programs always', async () => {
+  it('can be unreachable: cached keys and static tokens still work', async () => {
     const token = await provider.sign({ exp: Math.floor(now / 1_000) + 3_600 });
     await holders.find(token);
     const { issuer } = provider;
@@ -166,17 +166,17 @@ describe('the provider', () => {
     expect((await holders.find(static_)).name).toBe('ci');
   });
 
-  it('must call itself what it is called here', async () => {
+  it('must report the configured issuer', async () => {
     open(`${provider.issuer}/`);
     await expect(holders.find(await provider.sign({}))).rejects.toThrow(/not known/);
     expect(troubles).toEqual([`it calls itself ${provider.issuer}`]);
   });
 
   it.each([
-    ['endless', 'x'.repeat(300_000)],
-    ['no JSON', '<html>'],
-    ['no keys', '{"keys":7}'],
-  ])('is not believed when what it says is %s', async (_what, text) => {
+    ['too large', 'x'.repeat(300_000)],
+    ['not JSON', '<html>'],
+    ['not a key set', '{"keys":7}'],
+  ])('is not trusted when its response is %s', async (_what, text) => {
     provider.spoiled = text;
     await expect(holders.find(await provider.sign({}))).rejects.toThrow(/not known/);
     expect(troubles).toHaveLength(1);
@@ -187,8 +187,8 @@ describe('the provider', () => {
   });
 });
 
-describe('at the front door', () => {
-  it('a person is let in, refused or unknown, and only the log says why', async () => {
+describe('HTTP authentication', () => {
+  it('answers a user with 200, 403 or 401, and reveals why a token is invalid only in the log', async () => {
     const told: string[] = [];
     const door = new FrontDoor({
       tokens: book,

@@ -3,9 +3,9 @@ import type { NodeName } from '@metad/foundation';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 
-describe('leaderships together, on nodes in virtual time', () => {
+describe('gathering leaders on one node, in virtual time', () => {
   let cluster: RaftCluster;
-  /** What part of a core each node uses. */
+  /** CPU usage of each node, in cores. */
   let use: Record<string, number>;
 
   async function start(given: typeof use): Promise<void> {
@@ -22,7 +22,7 @@ describe('leaderships together, on nodes in virtual time', () => {
   const terms = () => cluster.running.map((name) => cluster.member(name).node.status(ANY)?.term);
   const ANY = 1 as Parameters<RaftCluster['leader']>[0];
 
-  it('elects one node for all partitions, and the next one when that is gone', async () => {
+  it('elects one node for all partitions, and the next node when the first fails', async () => {
     await start({});
     expect(counts()).toEqual([9, 0, 0]);
     await cluster.kill('n1' as NodeName);
@@ -35,7 +35,7 @@ describe('leaderships together, on nodes in virtual time', () => {
     expect(terms().slice(1)).toEqual(before);
   });
 
-  it('lets followers know at once how far a log has come since its node started', async () => {
+  it('promptly sends followers the log mark of a restarted node', async () => {
     await start({});
     const [n2, n3] = ['n2', 'n3'] as NodeName[] as [NodeName, NodeName];
     await cluster.pass(5_000);
@@ -49,13 +49,13 @@ describe('leaderships together, on nodes in virtual time', () => {
     expect(lifeOf(log.keptMarks().get(n3))).toEqual(lifeOf(cluster.member(n3).log.mark()));
   });
 
-  it('leaves them where they are while only nodes that lead nothing are busy', async () => {
+  it('does not move leaders while only nodes that lead nothing are busy', async () => {
     await start({ n1: 0.2, n2: 1.9, n3: 1.9 });
     await cluster.pass(120_000);
     expect(counts()).toEqual([9, 0, 0]);
   });
 
-  it('spreads them when that node is busy, and gathers them when all have had time', async () => {
+  it('spreads leaders when their node is busy, and gathers them after a period of low load', async () => {
     await start({});
     use = { n1: 1.1, n2: 0.3, n3: 0.3 };
     await cluster.pass(20_000);

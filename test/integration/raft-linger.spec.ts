@@ -6,10 +6,10 @@ import { startVirtualCluster } from './raft/virtual-cluster.js';
 const [LEADER, NEAR, FAR] = [nodeName('n1'), nodeName('n2'), nodeName('n3')];
 const ID = partitionId(1);
 const lingerMs = 40;
-/** With the follower that is further away. */
+/** Round-trip time between the leader and the more distant follower. */
 const roundTripMs = 4;
 
-describe('messages that no commit waits for, on nodes in virtual time', () => {
+describe('messages that no commit depends on, in virtual time', () => {
   let cluster: RaftCluster;
   let now: () => number;
   let texts: string[];
@@ -33,7 +33,7 @@ describe('messages that no commit waits for, on nodes in virtual time', () => {
 
   afterEach(() => cluster.stopAll());
 
-  /** One command after the other; returns how long each took. */
+  /** Writes `count` commands sequentially and returns the latency of each. */
   async function write(count: number): Promise<number[]> {
     const times: number[] = [];
     while (times.length < count) {
@@ -47,7 +47,7 @@ describe('messages that no commit waits for, on nodes in virtual time', () => {
 
   const framesTo = (name: NodeName): number => frames.filter((to) => to === name).length;
 
-  it('share frames, and no command takes longer for it', async () => {
+  it('are batched into fewer frames without delaying any command', async () => {
     await start(0);
     const times = await write(100);
     expect(framesTo(FAR)).toBeGreaterThanOrEqual(100);
@@ -58,7 +58,7 @@ describe('messages that no commit waits for, on nodes in virtual time', () => {
     expect(framesTo(FAR)).toBeLessThan(15);
   });
 
-  it('arrive when nothing follows them, long before a heartbeat', async () => {
+  it('are sent long before the next heartbeat, even if no other message follows', async () => {
     await start(lingerMs);
     await write(10);
     expect(cluster.appliedOn(FAR, ID)).not.toEqual(texts);
@@ -76,7 +76,7 @@ describe('messages that no commit waits for, on nodes in virtual time', () => {
     }
   });
 
-  it('delay one command when the faster follower falls silent', async () => {
+  it('delay only one command when the faster follower becomes unreachable', async () => {
     await start(lingerMs);
     await write(10);
     cutOff = NEAR;
@@ -94,7 +94,7 @@ describe('messages that no commit waits for, on nodes in virtual time', () => {
     expect(cluster.appliedOn(FAR, ID)).toEqual(texts);
   });
 
-  it('may die with the leader: no acknowledged command is lost', async () => {
+  it('can be lost with the leader without losing an acknowledged command', async () => {
     await start(lingerMs);
     await write(10);
     await cluster.kill(LEADER);

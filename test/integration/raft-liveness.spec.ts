@@ -8,8 +8,8 @@ import { startVirtualCluster } from './raft/virtual-cluster.js';
 
 const p1 = partitionId(1);
 
-// Whole nodes in virtual time: every run is the same, and a minute takes a second.
-describe('three nodes, when some of them rest, are busy or die', () => {
+// These tests run complete Raft nodes in virtual time, so they are deterministic and fast.
+describe('three nodes that are idle, busy or failing', () => {
   let cluster: RaftCluster;
   let hub: MemoryHub;
 
@@ -25,7 +25,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
   beforeEach(() => start());
   afterEach(() => cluster.stopAll());
 
-  it('hand leadership over on request', async () => {
+  it('transfer leadership on request', async () => {
     const leader = await cluster.leader(p1);
     const to = cluster.follower(p1);
     await cluster.until(cluster.member(leader).node.transferLeadership(p1, to));
@@ -33,7 +33,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     expect(await cluster.write(p1, 'x')).toBe(to);
   });
 
-  it('elect nobody while one of them is merely busy for 700 ms', async () => {
+  it('hold no election while one node is busy for 700 ms', async () => {
     for (const id of cluster.partitions) await cluster.write(id, 'x');
     const before = terms();
     for (const busy of cluster.names) {
@@ -46,7 +46,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     }
   });
 
-  it('elect anew long before the time-out when a process has died, everywhere', async () => {
+  it('elect new leaders for all partitions well before the election timeout when a process dies', async () => {
     await cluster.stopAll();
     await start({ partitions: 9 });
     const dice = seededRandom(7);
@@ -54,7 +54,8 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     for (const victim of cluster.names) {
       for (const id of cluster.partitions) await cluster.write(id, 'x');
       await cluster.pass(dice.below(200));
-      await cluster.kill(victim); // Virtual time: this is no measurement.
+      // The duration below is virtual time, so it does not depend on the machine.
+      await cluster.kill(victim);
       const killedAt = hub.clock.monotonic();
       for (const id of cluster.partitions) await cluster.write(id, 'y');
       expect(hub.clock.monotonic() - killedAt).toBeLessThan(600);
@@ -62,7 +63,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     }
   });
 
-  it('find out that a process has died although requests to it fill the window', async () => {
+  it('detect a dead process even when the window of in-flight requests to it is full', async () => {
     await cluster.stopAll();
     await start({ limits: { framesInFlightMax: 1 } });
     for (const id of cluster.partitions) await cluster.write(id, 'x');
@@ -79,7 +80,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     expect(hub.clock.monotonic() - killedAt).toBeLessThan(600);
   });
 
-  it('let idle partitions rest: no ticks, and beats instead of heartbeats', async () => {
+  it('quiesce idle partitions, which then send few frames', async () => {
     await cluster.write(p1, 'x');
     await cluster.eventually(() => (states().every((state) => state === 'quiet') ? true : null));
     const before = cluster.member(first()).transport.stats().framesSent;
@@ -89,7 +90,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     expect(sent).toBeLessThan(10 * 50);
   });
 
-  it('let them rest again after frames were lost, however many partitions there are', async () => {
+  it('quiesce 40 partitions again after frames were lost', async () => {
     await cluster.stopAll();
     await start({ partitions: 40 });
     for (const id of cluster.partitions) await cluster.write(id, 'x');
@@ -106,12 +107,12 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     await rest();
   });
 
-  it('elect another leader for a resting partition whose leader has stopped there', async () => {
+  it('elect a new leader for a quiescent partition whose leader replica has stopped', async () => {
     await cluster.write(p1, 'a');
     const leader = await cluster.leader(p1);
     await cluster.eventually(() => (states().every((state) => state === 'quiet') ? true : null));
     const { engine } = cluster.member(leader).node as unknown as { engine: Engine };
-    hub.route = () => []; // The first word of it is lost.
+    hub.route = () => []; // Drop the first message that announces the failure.
     engine.fail(engine.partitions.get(p1) as Partition, new Error('a record cannot be read'));
     await cluster.pass(1_500);
     hub.route = () => [0];
@@ -124,7 +125,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     });
   });
 
-  it('wake a resting partition for a proposal, a read, and the death of its leader', async () => {
+  it('wake a quiescent partition for a proposal, a read, or the death of its leader', async () => {
     const rest = () =>
       cluster.eventually(() => (states().every((state) => state === 'quiet') ? true : null));
     await cluster.write(p1, 'a');
@@ -140,7 +141,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     await cluster.agreed(p1, ['a', 'b', 'c']);
   });
 
-  it('let a resting leader that is cut off find out, and the others go on', async () => {
+  it('replace an isolated leader of a quiescent partition, which steps down', async () => {
     await cluster.write(p1, 'a');
     const leader = await cluster.leader(p1);
     await cluster.eventually(() => (states().every((state) => state === 'quiet') ? true : null));
@@ -167,7 +168,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     expect(counts()).toBe('3,3,3');
   });
 
-  it('drain a node: its leaderships move, its proposals end, new ones are refused', async () => {
+  it('drain a node: move its leaderships, complete its pending proposals and reject new ones', async () => {
     const leader = await cluster.leader(p1);
     const { node } = cluster.member(leader);
     const last = cluster.proposeOnly(leader, p1, 'last');
@@ -181,7 +182,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     expect(await cluster.write(p1, 'x')).not.toBe(leader);
   });
 
-  it('a drained node leads nothing, at whatever moment another takes over', async () => {
+  it('leave a drained node with no leadership, whenever the drain starts', async () => {
     hub.route = () => [1];
     for (let moment = 0; moment < 50; moment += 1) {
       const { node } = cluster.member(await cluster.leader(p1));
@@ -192,7 +193,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     }
   });
 
-  it('a node that drains waits for others who are silent for a moment', async () => {
+  it('complete a drain when the other nodes are briefly unreachable', async () => {
     const leader = await cluster.leader(p1);
     const { node } = cluster.member(leader);
     hub.route = (from, to) => (from === leader || to === leader ? [] : [0]);
@@ -206,7 +207,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     expect(await cluster.write(p1, 'x')).not.toBe(leader);
   });
 
-  it('a drained node gives back what it is handed, until it is undrained', async () => {
+  it('move leadership away from a drained node again, until it is undrained', async () => {
     const drained = await cluster.leader(p1);
     const { node } = cluster.member(drained);
     await cluster.until(node.drain(5_000));
@@ -222,7 +223,7 @@ describe('three nodes, when some of them rest, are busy or die', () => {
     expect(await cluster.write(p1, 'y')).toBe(drained);
   });
 
-  it('a node alone in its partition cannot give it away', async () => {
+  it('keep the leadership on a drained node that is the only member', async () => {
     await cluster.stopAll();
     await start({ names: ['n1'] });
     const leader = await cluster.leader(p1);

@@ -9,7 +9,7 @@ import { stillClock } from '../contract/still-clock.js';
 
 const p1 = partitionId(1);
 
-describe('a node whose log was compacted to a snapshot that is gone', () => {
+describe('a node with a compacted log and a missing or damaged snapshot', () => {
   let cluster: RaftCluster;
   const disks = new Map<NodeName, SimulatedDisk>();
   const diskOf = (name: NodeName): SimulatedDisk => {
@@ -59,9 +59,9 @@ describe('a node whose log was compacted to a snapshot that is gone', () => {
 
   it.each([
     ['all its snapshots are removed', all],
-    ['the end of the newest is damaged', newestFooter],
-    ['the body of the newest is damaged', newestBody],
-  ])('says so and is refilled by its peers when %s', async (_what, harm) => {
+    ['the footer of the newest snapshot is damaged', newestFooter],
+    ['the body of the newest snapshot is damaged', newestBody],
+  ])('reports the damage and is refilled by its peers when %s', async (_what, harm) => {
     const { victim, texts } = await compactedCluster();
     harm(diskOf(victim), snapshotsOf(victim));
     const node = await cluster.start(victim);
@@ -78,8 +78,8 @@ describe('a node whose log was compacted to a snapshot that is gone', () => {
 
   it.each([
     ['all its snapshots are removed', all],
-    ['the body of the newest is damaged', newestBody],
-  ])('needs nobody when %s, and its log still has what they held', async (_what, harm) => {
+    ['the body of the newest snapshot is damaged', newestBody],
+  ])('recovers on its own when %s but its log still has the entries', async (_what, harm) => {
     const { victim, texts } = await compactedCluster(true);
     harm(diskOf(victim), snapshotsOf(victim));
     const node = await cluster.start(victim);

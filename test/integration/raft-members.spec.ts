@@ -20,7 +20,7 @@ describe('the members of a partition', () => {
   });
   afterEach(() => cluster.stopAll());
 
-  /** Moves a partition on until it has these voters and learners. */
+  /** Changes a partition's membership step by step until it has these voters and learners. */
   const settle = (partition: PartitionId, voters: NodeName[], learners: NodeName[] = []) =>
     cluster.eventually(async () => {
       const wanted = { voters, learners };
@@ -41,7 +41,7 @@ describe('the members of a partition', () => {
       return others.every((other) => other.join() === first.join()) ? first.length : null;
     });
 
-  it('grow and shrink, while those that come get all there is', async () => {
+  it('can be added and removed, and new members receive the full state', async () => {
     await writeMany(p1, 'a', 50);
     await writeMany(p2, 'short', 3);
     for (const node of [n4, n5]) await cluster.start(node, true);
@@ -57,7 +57,7 @@ describe('the members of a partition', () => {
     expect(cluster.appliedOn(n4, p1).at(-1)).toBe('of the new ones');
   });
 
-  it('get a new disk under an old name', async () => {
+  it('can rejoin under the same name with an empty disk', async () => {
     await writeMany(p1, 'a', 30);
     await cluster.kill(n3);
     cluster.loseDisk(n3);
@@ -71,10 +71,10 @@ describe('the members of a partition', () => {
     await cluster.write(p1, 'with its vote');
   });
 
-  it('do not elect one that missed what an earlier disk of a newcomer knew', async () => {
+  it('do not elect a stale node with the votes of members that lost their disks', async () => {
     for (const node of [n4, n5]) await cluster.start(node, true);
     await settle(p1, [n1, n2, n3, n4, n5]);
-    // n5 hears nothing from here on, and believes in all five of them.
+    // n5 is isolated from here on, so its configuration still has all five voters.
     const cut = (one: NodeName, other: NodeName): boolean => one === n5 || other === n5;
     hub.route = (from, to) => (cut(from, to) ? [] : [0]);
     for (const node of [n3, n4]) {
@@ -84,7 +84,7 @@ describe('the members of a partition', () => {
     }
     await cluster.write(p1, 'acknowledged by n1 and n2');
     for (const node of [n3, n4]) await cluster.start(node, true);
-    // Those that know of the command are cut off instead; three of the five hear one another.
+    // Now isolate the two nodes that have the command. The other three can reach each other.
     const knows = (node: NodeName): boolean => node === n1 || node === n2;
     hub.route = (from, to) => (knows(from) !== knows(to) ? [] : [0]);
     for (let second = 0; second < 60; second += 1) {

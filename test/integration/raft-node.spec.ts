@@ -8,7 +8,7 @@ import { startVirtualCluster } from './raft/virtual-cluster.js';
 const p1 = partitionId(1);
 const p2 = partitionId(2);
 
-// Whole nodes in virtual time: every run is the same, and a minute takes a second.
+// These tests run complete Raft nodes in virtual time, so they are deterministic and fast.
 describe('three nodes', () => {
   let cluster: RaftCluster;
   let hub: MemoryHub;
@@ -20,7 +20,7 @@ describe('three nodes', () => {
   beforeEach(() => start());
   afterEach(() => cluster.stopAll());
 
-  it('elect a leader for every partition and apply what is proposed, everywhere', async () => {
+  it('elect a leader for every partition and apply proposals on every node', async () => {
     for (const partition of cluster.partitions) {
       const leader = await cluster.leader(partition);
       const a = await cluster.propose(leader, partition, 'a');
@@ -30,13 +30,13 @@ describe('three nodes', () => {
     }
   });
 
-  it('tell a proposer on a follower that it does not lead', async () => {
+  it('reject a proposal on a follower with notLeader', async () => {
     await cluster.leader(p1);
     const outcome = await cluster.propose(cluster.follower(p1), p1, 'x');
     expect(outcome).toEqual({ kind: 'dropped', reason: 'notLeader' });
   });
 
-  it('confirm reads on leader and followers, never behind a finished write', async () => {
+  it('return a read index that covers every completed write, on the leader and on followers', async () => {
     const leader = await cluster.leader(p1);
     const written = await cluster.propose(leader, p1, 'seen');
     for (const name of cluster.running) {
@@ -48,7 +48,7 @@ describe('three nodes', () => {
     }
   });
 
-  it('refuse reads when there is no quorum, and waits end at their deadline', async () => {
+  it('reject reads without a quorum, and end waits at their deadline', async () => {
     const leader = await cluster.leader(p1);
     for (const name of cluster.running.filter((other) => other !== leader)) {
       await cluster.kill(name);
@@ -59,7 +59,7 @@ describe('three nodes', () => {
     expect(await cluster.until(far)).toBe(false);
   });
 
-  it('bring every command through frames that are lost, repeated and reordered', async () => {
+  it('replicate every command although frames are lost, duplicated and reordered', async () => {
     let turn = 0;
     hub.route = () => [[], [0], [0, 7], [13], [0], [3, 3]][turn++ % 6] as number[];
     const texts = Array.from({ length: 30 }, (_, at) => `c${at}`);
@@ -68,7 +68,7 @@ describe('three nodes', () => {
     await cluster.agreed(p2, texts);
   });
 
-  it('refuse proposals beyond their limit before an entry exists', async () => {
+  it('reject proposals beyond the in-flight limit before appending them', async () => {
     await cluster.stopAll();
     await start({ limits: { inFlightPerPartitionMax: 3 } });
     const leader = await cluster.leader(p1);
@@ -79,7 +79,7 @@ describe('three nodes', () => {
     expect(await cluster.propose(leader, p1, 'e')).toMatchObject({ kind: 'applied' });
   });
 
-  it('refuse what no frame could bring to the others, and go on', async () => {
+  it('reject a proposal that is too large for a frame, and keep serving', async () => {
     const leader = await cluster.leader(p1);
     const { frameBytesMax } = hub.transport(leader);
     const large = await cluster.propose(leader, p1, 'x'.repeat(frameBytesMax));
@@ -89,7 +89,7 @@ describe('three nodes', () => {
     await cluster.agreed(p1, [largest]);
   });
 
-  it('say unknown when no quorum answers, and again when the node stops', async () => {
+  it('report an unknown outcome when no quorum answers or the node stops', async () => {
     await cluster.stopAll();
     await start({ limits: { proposalTimeoutMs: 300 } });
     const leader = await cluster.leader(p1);
@@ -101,7 +101,7 @@ describe('three nodes', () => {
     expect(await open).toMatchObject({ kind: 'unknown' });
   });
 
-  it('say replaced only when another entry was committed in its place', async () => {
+  it('report a proposal as replaced when another entry was committed at its index', async () => {
     const leader = await cluster.leader(p1);
     hub.route = (from, to) => (from === leader || to === leader ? [] : [0]);
     const lost = cluster.proposeOnly(leader, p1, 'lost');
@@ -117,7 +117,7 @@ describe('three nodes', () => {
     await cluster.agreed(p1, ['kept']);
   });
 
-  it('change members one by one and jointly', async () => {
+  it('remove a member through a configuration change', async () => {
     const leader = await cluster.leader(p1);
     const gone = cluster.follower(p1);
     const change = { steps: [{ action: 'remove', node: gone } as const], autoLeave: true };

@@ -8,11 +8,11 @@ import { startVirtualCluster } from './raft/virtual-cluster.js';
 const p1 = partitionId(1);
 const p2 = partitionId(2);
 
-/** The entry at `index` as it stands: writing it again cuts off what follows. */
+/** Returns the stored entry at `index`. Appending that entry again truncates the log after it. */
 const entryOf = (log: MemoryNodeLog, index: LogIndex): Entry =>
   log.partition(p1).entries(index, logIndex(index + 1), 1)?.[0] as Entry;
 
-/** A log that has lost everything it held, and says so. */
+/** A log that has lost all its entries and reports its partitions as corrupt. */
 class DamagedLog extends MemoryNodeLog {
   private damage: ReturnType<MemoryNodeLog['damageOf']> = 'segment 7, byte 123';
   private readonly lost: ReturnType<MemoryNodeLog['recovered']>;
@@ -50,8 +50,8 @@ class DamagedLog extends MemoryNodeLog {
   }
 }
 
-// Whole nodes in virtual time: every run is the same, and a minute takes a second.
-describe('three nodes, and what their disks remember', () => {
+// These tests run complete Raft nodes in virtual time, so they are deterministic and fast.
+describe('three nodes that recover from their disks', () => {
   let cluster: RaftCluster;
 
   async function start(options: Partial<ClusterOptions> = {}): Promise<void> {
@@ -61,7 +61,7 @@ describe('three nodes, and what their disks remember', () => {
   beforeEach(() => start());
   afterEach(() => cluster.stopAll());
 
-  it('go on when a leader is killed, and the killed one catches up from its log', async () => {
+  it('keep serving when the leader is killed, and let it catch up after a restart', async () => {
     const leader = await cluster.leader(p1);
     await cluster.write(p1, 'before');
     await cluster.kill(leader);
@@ -71,7 +71,7 @@ describe('three nodes, and what their disks remember', () => {
     await cluster.agreed(p1, ['before', 'during', 'after']);
   });
 
-  it('apply everything again when all of them restart', async () => {
+  it('replay the log when all nodes restart', async () => {
     for (const text of ['a', 'b', 'c']) await cluster.write(p1, text);
     await cluster.stopAll();
     await cluster.startAll();
@@ -79,7 +79,7 @@ describe('three nodes, and what their disks remember', () => {
     await cluster.agreed(p1, ['a', 'b', 'c', 'd']);
   });
 
-  it('stop one partition whose state machine fails, and not the others', async () => {
+  it('stop only the partition whose state machine fails', async () => {
     const leader = await cluster.leader(p1);
     expect(await cluster.propose(leader, p1, 'poison')).toMatchObject({ kind: 'unknown' });
     await cluster.pass(1_000);
@@ -92,7 +92,7 @@ describe('three nodes, and what their disks remember', () => {
     await cluster.agreed(p2, ['fine']);
   });
 
-  it('lose a node whose disk fails, at once and loudly, and go on without it', async () => {
+  it('report a disk failure as fatal on that node, and continue without the node', async () => {
     await cluster.stopAll();
     let broken: NodeName | null = null;
     await start({
@@ -114,7 +114,7 @@ describe('three nodes, and what their disks remember', () => {
     await cluster.write(p1, 'y');
   });
 
-  it('bring a node that is behind the log back with a snapshot, and compact the rest', async () => {
+  it('send a snapshot to a node that is behind the compacted log', async () => {
     await cluster.stopAll();
     await start({ limits: { snapshotEntries: 20, trailingEntries: 5 } });
     const late = cluster.names[2] as NodeName;
@@ -131,7 +131,7 @@ describe('three nodes, and what their disks remember', () => {
     expect(cluster.member(late).node.status(p1)?.firstIndex).toBeGreaterThan(70);
   });
 
-  it('refill a follower whose disk forgot what it acknowledged, and count it again', async () => {
+  it('refill a follower that lost acknowledged entries, and count it toward the quorum again', async () => {
     const contents = new Map<NodeName, MemoryLogContent>();
     await cluster.stopAll();
     await start({
@@ -145,7 +145,7 @@ describe('three nodes, and what their disks remember', () => {
     const forgetful = cluster.follower(p1);
     const leader = await cluster.leader(p1);
     await cluster.kill(forgetful);
-    // The last two writes never reached the platter, whatever the disk said.
+    // Simulate a disk that acknowledged the last two writes but did not persist them.
     const log = new MemoryNodeLog(contents.get(forgetful));
     const kept = logIndex(log.partition(p1).lastIndex() - 2);
     await log.append(
@@ -163,7 +163,9 @@ describe('three nodes, and what their disks remember', () => {
   });
 
   describe('with a replica that has lost records', () => {
-    /** Opens the log of `victim` as one that lost everything and knows it. */
+    /**
+     * Kills one node and returns its name. On its next start, its log is empty and marked corrupt.
+     */
     async function startDamaged(): Promise<NodeName> {
       await cluster.stopAll();
       const victim = cluster.names[2] as NodeName;
@@ -179,7 +181,7 @@ describe('three nodes, and what their disks remember', () => {
       return victim;
     }
 
-    it('refill it from the others, after which it takes part again', async () => {
+    it('refill the replica from its peers, after which it participates again', async () => {
       const victim = await startDamaged();
       const { node } = await cluster.start(victim).then(() => cluster.member(victim));
       expect(node.status(p1)).toMatchObject({ state: 'corrupt', reason: 'segment 7, byte 123' });
@@ -191,7 +193,7 @@ describe('three nodes, and what their disks remember', () => {
       await cluster.agreed(p1, ['a', 'b', 'c', 'd']);
     });
 
-    it('give it no vote and no lead before all others have told it their terms', async () => {
+    it('do not let the replica vote or lead until all its peers have reported their terms', async () => {
       const victim = await startDamaged();
       await cluster.kill(cluster.names[0] as NodeName);
       await cluster.start(victim);
@@ -204,7 +206,7 @@ describe('three nodes, and what their disks remember', () => {
       await cluster.agreed(p1, ['a', 'b', 'c']);
     });
 
-    it('let it take over the log of one that cannot lead, if nobody else can', async () => {
+    it('let the replica adopt the log of a learner and lead when no other node can', async () => {
       await cluster.stopAll();
       const [n1, n2, n3] = cluster.names as [NodeName, NodeName, NodeName];
       const steps = [{ action: 'addLearner', node: n3 } as const];
@@ -216,7 +218,7 @@ describe('three nodes, and what their disks remember', () => {
         { ...command, index: logIndex(3), data: Buffer.from('a') },
         { ...command, index: logIndex(4), data: Buffer.from('b') },
       ];
-      // The learner alone has all of it; of the two voters one has lost nearly everything.
+      // Only the learner has the whole log. One of the two voters has lost nearly all of it.
       const held = new Map([
         [n1, 3],
         [n2, 1],
@@ -244,7 +246,7 @@ describe('three nodes, and what their disks remember', () => {
       cluster.member(name).node.status(p1)?.role === 'leader';
   });
 
-  it('keep the log that a subscriber still needs', async () => {
+  it('retain the entries that a subscriber still needs, up to the lag limit', async () => {
     await cluster.stopAll();
     await start({ limits: { snapshotEntries: 20, trailingEntries: 0, lagEntriesMax: 60 } });
     const { node } = cluster.member(await cluster.leader(p1));

@@ -8,14 +8,16 @@ import { startVirtualCluster } from './raft/virtual-cluster.js';
 
 const p1 = partitionId(1);
 
-/** Takes all that is committed upon itself, and hands it over when the test lets it. */
+/**
+ * A replayer that takes on all committed entries and withholds the result until `letGo` is called.
+ */
 class HeldReplayer implements Replayer {
   readonly tasks: ReplayTask[] = [];
   private release!: () => void;
   private readonly released = new Promise<void>((resolve) => {
     this.release = resolve;
   });
-  /** What comes in place of the true image. */
+  /** If set, supplies the snapshot data instead of a real replay. */
   image: (() => AsyncIterable<Uint8Array>) | null = null;
 
   constructor(private readonly log: NodeLog) {}
@@ -46,16 +48,16 @@ class HeldReplayer implements Replayer {
   }
 }
 
-describe('a node whose log is replayed by another thread when it starts', () => {
+describe('a node whose log is replayed by another thread at startup', () => {
   let cluster: RaftCluster;
   const replayers = new Map<NodeName, HeldReplayer>();
   const outcomes: string[] = [];
-  /** So many that the commit index is on disk. */
+  /** Enough commands to ensure that the commit index has been written to disk. */
   const texts = Array.from({ length: 100 }, (_, at) => `c${at}`);
 
   afterEach(() => cluster.stopAll());
 
-  /** Two nodes, and one that has just started and waits for its state. */
+  /** Starts three nodes and restarts one follower, which then waits for its replayed state. */
   async function restarted(): Promise<{ victim: NodeName; replayer: HeldReplayer }> {
     replayers.clear();
     outcomes.length = 0;
@@ -75,7 +77,7 @@ describe('a node whose log is replayed by another thread when it starts', () => 
     return { victim, replayer: replayers.get(victim) as HeldReplayer };
   }
 
-  it('votes and keeps its log meanwhile, then goes on from what it is handed', async () => {
+  it('votes and appends entries during the replay, then continues from the replayed state', async () => {
     const { victim, replayer } = await restarted();
     expect(cluster.member(victim).node.status(p1)).toMatchObject({
       state: 'installing',
@@ -97,19 +99,19 @@ describe('a node whose log is replayed by another thread when it starts', () => 
 
   it.each([
     [
-      'cannot be had',
+      'is unavailable',
       (): never => {
         throw new Error('out of memory');
       },
     ],
     [
-      'breaks off',
+      'is incomplete',
       async function* () {
         yield Buffer.from('c0\n');
         throw new Error('the image is not whole');
       },
     ],
-  ])('applies its log itself when the image %s', async (_what, image) => {
+  ])('applies its log itself when the replayed state %s', async (_what, image) => {
     const { victim, replayer } = await restarted();
     replayer.image = image;
     replayer.letGo();

@@ -5,7 +5,7 @@ import { BusyLoop } from './raft/busy-loop.js';
 import type { ClusterOptions, RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 
-// Leaders stay where they are while nothing is wrong, and are found quickly when something is.
+// Leaders must not move in a healthy cluster, and must be replaced quickly after a failure.
 describe('leadership, on nodes in virtual time', () => {
   let cluster: RaftCluster;
   let hub: MemoryHub;
@@ -36,7 +36,7 @@ describe('leadership, on nodes in virtual time', () => {
     await cluster.pass(5_000);
   }
 
-  /** So many writes a second to each partition, at its leader; nobody waits for them. */
+  /** Proposes `rate(id)` writes per second at each partition's leader, without awaiting them. */
   async function load(seconds: number, rate: (id: PartitionId) => number): Promise<void> {
     for (let step = 0; step < seconds * 10; step += 1) {
       for (const id of cluster.partitions) {
@@ -49,14 +49,14 @@ describe('leadership, on nodes in virtual time', () => {
     }
   }
 
-  it('elects the first leaders evenly, before any time-out', async () => {
+  it('spreads the first leaders evenly, before any election timeout', async () => {
     await start({ partitions: 9 });
     await cluster.pass(990);
     for (const id of cluster.partitions) await cluster.leader(id);
     expect(counts()).toEqual([3, 3, 3]);
   });
 
-  it('does not follow a load that swings', async () => {
+  it('does not move under a fluctuating load', async () => {
     await start({ partitions: 8, limits: { spreadMs: 2_000 } });
     await spread();
     const before = terms();
@@ -68,7 +68,7 @@ describe('leadership, on nodes in virtual time', () => {
     expect(terms()).toEqual(before);
   }, 300_000);
 
-  it('follows a load that lasts, one partition at a time', async () => {
+  it('moves under a sustained load, one partition at a time', async () => {
     await start({ partitions: 4, limits: { spreadMs: 2_000 } });
     await spread();
     const before = terms();
@@ -86,7 +86,7 @@ describe('leadership, on nodes in virtual time', () => {
     expect(moved).toHaveLength(1);
   }, 300_000);
 
-  it('outlasts a loop that is blocked for 700 ms, a leader’s or a follower’s', async () => {
+  it('does not move when the event loop of a leader or follower is blocked for 700 ms', async () => {
     await start({ partitions: 9 });
     const dice = seededRandom(5);
     for (const id of cluster.partitions) await cluster.write(id, 'x');
@@ -103,7 +103,7 @@ describe('leadership, on nodes in virtual time', () => {
     }
   });
 
-  it('passes to the survivor that has the whole log, whoever notices the loss first', async () => {
+  it('passes to the survivor with the complete log, whichever node detects the failure first', async () => {
     await start({ partitions: 9 });
     for (const victim of cluster.names) {
       const behind = cluster.names.find((name) => name !== victim) as NodeName;

@@ -73,7 +73,7 @@ describe('three nodes that compare their states', () => {
   const of = (name: NodeName): Parts => parts.get(name) as Parts;
   const stateOf = (name: NodeName) => cluster.member(name).node.status(p1)?.state;
 
-  /** At whoever leads, until it is applied. */
+  /** Proposes a PlaceTenant command at the current leader, and retries until it is applied. */
   async function place(cell: string): Promise<void> {
     nextId += 1;
     const commandId = `00000000-0000-4000-8000-${String(nextId).padStart(12, '0')}`;
@@ -91,14 +91,16 @@ describe('three nodes that compare their states', () => {
     });
   }
 
-  /** As a fault of memory or of the program would: a record that the others do not have. */
+  /**
+   * Simulates memory corruption or a bug by adding a record that the other replicas do not have.
+   */
   function corrupt(name: NodeName): void {
     const { records } = of(name).machines.user(p1);
     const record = records.get('tenant', 'prod', 'acme') as StoredRecord;
     records.replace(null, { ...record, key: 'ghost' });
   }
 
-  /** Commands now and then, for half a minute: what every partition in use sees. */
+  /** Sends one command per second for 30 seconds, to simulate a partition in normal use. */
   async function work(): Promise<void> {
     for (let at = 0; at < 30; at += 1) {
       await cluster.pass(1_000);
@@ -106,7 +108,7 @@ describe('three nodes that compare their states', () => {
     }
   }
 
-  it.each(['leader', 'follower'])('stop the %s if it is the one that differs', async (role) => {
+  it.each(['leader', 'follower'])('stop the %s if its state has diverged', async (role) => {
     await place('eu');
     const leader = await cluster.leader(p1);
     const wrong = role === 'leader' ? leader : cluster.follower(p1);
@@ -123,7 +125,7 @@ describe('three nodes that compare their states', () => {
     });
   });
 
-  it('leave a partition at rest, once its last state has been compared', async () => {
+  it('let a partition stay quiescent once its latest state has been compared', async () => {
     await work();
     await cluster.eventually(() =>
       cluster.running.every((name) => stateOf(name) === 'quiet') ? true : null,

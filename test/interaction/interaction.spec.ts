@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { purposeOf, runScript } from '@metad/raft/testing';
 
-// Every script is a golden file: commands, `---`, and what happened. To see what a change does to
-// all of them: INTERACTION_REWRITE=1 npm run jest -- test/interaction, then read the difference.
+// Every script is a golden file that contains commands, `---` and the expected output. To see how a
+// change affects the scripts, regenerate them and read the diff:
+//     INTERACTION_REWRITE=1 npm run jest -- test/interaction
 const rewrite = process.env['INTERACTION_REWRITE'] === '1';
 
 const chapters = readdirSync(import.meta.dirname, { withFileTypes: true })

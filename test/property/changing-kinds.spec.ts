@@ -4,9 +4,9 @@ import { MetadError } from '@metad/contract';
 import { decideKinds, type KindCommand } from '@metad/state-machine';
 import { AppliedKinds, KINDS, type KindsState } from '@metad/kinds/rules';
 
-// Partitions take up the kinds when they need them: each from another generation, and after a
-// restart from none. One that cannot stops, on all nodes: whatever was accepted must be readable
-// from everywhere, and come to the same.
+// Partitions load kind declarations on demand, so each may start from a different generation, or
+// from none after a restart. A partition that cannot load them stops on all nodes. Every accepted
+// state must therefore load from any earlier generation, with the same result.
 
 const runs = Number(process.env['METAD_PROPERTY_RUNS'] ?? 150) * 2;
 
@@ -27,7 +27,10 @@ const command = fc.oneof(
   fc.record({ type: fc.constant('RemoveKind'), kind, withRecords: fc.constant(false) }),
 );
 
-/** A change that is being prepared comes about before the next one. */
+/**
+ * Applies a kind command and returns the new state, or null if nothing changed. If an earlier
+ * change is still pending, completes that change instead.
+ */
 function next(now: AppliedKinds, said: object): KindsState | null {
   const changing = now.applied.find((one) => one.next !== undefined);
   const { kind, generation: begun } = changing ?? {};
@@ -42,8 +45,8 @@ function next(now: AppliedKinds, said: object): KindsState | null {
   }
 }
 
-describe('the kinds that applications change', () => {
-  it('are the same from whichever generation they are taken up', () => {
+describe('dynamic kinds', () => {
+  it('load to the same declarations from any earlier generation', () => {
     let changes = 0;
     const property = fc.property(
       fc.array(command, { minLength: 20, maxLength: 30 }),

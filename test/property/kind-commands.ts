@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { CELLS, hashBound, rangeBound } from './shard-map.model.js';
 
-/** Random commands over few names, so that they meet each other. */
+/** A generated command. Names come from small sets, so that commands often hit the same records. */
 export interface RandomCommand {
   readonly command: string;
   readonly data: Record<string, unknown>;
@@ -83,7 +83,9 @@ const map = fc.constantFrom('m1', 'm2');
 const shardId = fc.constantFrom('s1', 's2', 's3', 's4');
 const replicas = fc.constantFrom<string[]>([], ['n3']);
 const cell = fc.integer({ min: 0, max: CELLS });
-/** Mostly complete divisions; sometimes a bound is off, or an id stands twice. */
+/**
+ * Generates mostly valid shard maps, and sometimes one with a wrong bound or a duplicate shard id.
+ */
 const createShardMap = command(
   'CreateShardMap',
   fc
@@ -152,7 +154,7 @@ const removeRoute = command('RemoveRoute', fc.record(route));
 const weighted = (...parts: [number, fc.Arbitrary<RandomCommand>][]) =>
   fc.oneof(...parts.map(([weight, arbitrary]) => ({ weight, arbitrary })));
 
-/** By kind; tenants and resources are told apart by what is more frequent. */
+/** Command generators by kind. Tenants and resources share commands, with different weights. */
 export const COMMANDS: Readonly<Record<string, fc.Arbitrary<RandomCommand>>> = {
   tenant: weighted([4, placeTenant], [3, evictTenant], [2, assignResource], [1, releaseResource]),
   resource: weighted(

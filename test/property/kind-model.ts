@@ -1,29 +1,32 @@
 /**
- * A kind's rules written a second time, as plainly as possible: mutable, no events, no shared code.
- * The property tests run it beside the machine and compare every answer and every record.
+ * A simple reference implementation of a kind's rules. It is mutable, has no events and shares no
+ * code with the product. The property tests run it beside the state machine and compare every
+ * outcome and every record.
  */
 export interface KindModel {
   /**
-   * Carries out one command. Called only when `expect` holds. Returns what the client must see:
-   * `applied`, `noop`, or the code of the error.
+   * Executes one command; called only if the `expect` precondition holds. Returns the outcome that
+   * the client must see: `applied`, `noop` or an error code.
    */
   apply(command: string, data: Fields, at: ModelMoment): string;
-  /** What happens to a record whose time to live is over. */
+  /** Handles a record whose time to live has ended. */
   expire?(record: ModelRecord, at: ModelMoment): void;
-  /** `<kind>:<key>` → the record. */
+  /** The model's records, keyed by `<kind>:<key>`. */
   readonly records: Map<string, ModelRecord>;
-  /** The record that a command is about; null for a command about many. */
+  /**
+   * Returns the key of the record that a command targets, or null if it targets several records.
+   */
   keyOf(command: string, data: Fields): string | null;
 }
 
-/** A command's data; ids are text. */
+/** The `data` object of a command. Ids are strings. */
 export type Fields = Readonly<Record<string, unknown>>;
 
 export const textOf = (data: Fields, name: string): string => data[name] as string;
 
 export interface ModelMoment {
   readonly time: number;
-  /** The version of one more change. */
+  /** Allocates the version number for the next change. */
   nextVersion(): number;
   readonly expect: Readonly<Record<string, unknown>> | null;
 }
@@ -33,13 +36,13 @@ export interface ModelRecord {
   version: number;
   owner: string | null;
   fence: number | null;
-  /** Log time from which the time to live counts. */
+  /** The log time at which the time to live started. */
   since: number;
-  /** Null when there is none. */
+  /** The time to live, or null if the record has none. */
   ttlMs: number | null;
 }
 
-/** A record that nobody owns and that does not end. */
+/** Creates a record with no owner and no time to live. */
 export const plainRecord = (value: Record<string, unknown>, version: number): ModelRecord => ({
   value,
   version,
@@ -52,13 +55,13 @@ export const plainRecord = (value: Record<string, unknown>, version: number): Mo
 export const isOver = ({ since, ttlMs }: ModelRecord, time: number): boolean =>
   ttlMs !== null && since + ttlMs <= time;
 
-/** Without the fields that are undefined or null. */
+/** Returns a copy of `fields` without the properties that are undefined or null. */
 export const defined = (fields: Record<string, unknown>): Record<string, unknown> =>
   Object.fromEntries(
     Object.entries(fields).filter(([, value]) => value !== undefined && value !== null),
   );
 
-/** Equal whatever the order of properties. */
+/** True if two values are deeply equal, ignoring the order of properties. */
 export const isSame = (left: unknown, right: unknown): boolean => sorted(left) === sorted(right);
 
 function sorted(value: unknown): string {

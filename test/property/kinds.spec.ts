@@ -9,7 +9,7 @@ import { RoutingTableModel } from './routing-table.model.js';
 import { ServiceInstanceModel } from './service-instance.model.js';
 import { ShardMapModel } from './shard-map.model.js';
 
-// `METAD_PROPERTY_RUNS=10000 npm run jest -- test/property` for the long run.
+// For a longer run, use `METAD_PROPERTY_RUNS=10000 npm run jest -- test/property`.
 const runs = dueRuns(Number(process.env['METAD_PROPERTY_RUNS'] ?? 4_000));
 
 const MODELS: Readonly<Record<string, () => KindModel>> = {
@@ -21,7 +21,7 @@ const MODELS: Readonly<Record<string, () => KindModel>> = {
 };
 
 describe.each(Object.keys(MODELS))('the kind %s', (kind) => {
-  it('answers as its model does, and every replay and image gives the same state', async () => {
+  it('matches its reference model, and reaches the same state after a replay or snapshot restore', async () => {
     const steps = stepsOf(COMMANDS[kind] as NonNullable<(typeof COMMANDS)[string]>);
     await fc.assert(
       fc.asyncProperty(steps, fc.nat(100), async (taken, cut) => {

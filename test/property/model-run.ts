@@ -56,7 +56,7 @@ interface SentCommand extends RandomCommand {
   readonly result: ApplyResult;
 }
 
-/** A machine and a model of its kind under the same commands. */
+/** Runs the same commands against the state machine and a reference model, and compares them. */
 export class ModelRun {
   readonly log = new MachineLog(KINDS);
   private readonly sent: SentCommand[] = [];
@@ -82,7 +82,10 @@ export class ModelRun {
     }
   }
 
-  /** The records, their digest, and every way of getting them again. */
+  /**
+   * Checks the final records against the model, a projection of the changes, a recomputed digest,
+   * and a copy restored from a snapshot taken at `cut`.
+   */
   async finish(cut: number): Promise<void> {
     const { machine, entries } = this.log;
     this.compareRecords();
@@ -138,7 +141,7 @@ export class ModelRun {
     for (const record of over) this.model.expire?.(record, at);
   }
 
-  /** With the first entry of a term that has a time, every lease counts anew. */
+  /** Restarts every lease at the first timestamped entry of a new term. */
   private measure(): void {
     if (this.measuredTerm === this.log.term) return;
     this.measuredTerm = this.log.term;
@@ -190,7 +193,10 @@ type Contents = Record<string, unknown>;
 const recordsOf = (machine: PartitionMachine): StoredRecord[] =>
   KINDS.kinds.flatMap(({ kind }) => [...machine.records.records(kind)]);
 
-/** Everything that is kept of each record; without leases, what a projection can know. */
+/**
+ * Returns all stored records by key. If `withLeases` is false, keeps only the lease data that a
+ * projection can see.
+ */
 function contentsOf(machine: PartitionMachine, withLeases: boolean): Contents {
   const contents = recordsOf(machine).map((record): [string, unknown] => {
     const { kind, key } = record;
@@ -199,7 +205,7 @@ function contentsOf(machine: PartitionMachine, withLeases: boolean): Contents {
   return Object.fromEntries(contents);
 }
 
-/** What a projection holds that knows nothing but the dispatched changes. */
+/** Builds the rows that a projection would hold, using only the dispatched changes. */
 function foldOf({ applied }: MachineLog): Contents {
   const rows: Contents = {};
   for (const { changes, prolonged } of applied) {
@@ -211,7 +217,7 @@ function foldOf({ applied }: MachineLog): Contents {
   return rows;
 }
 
-/** Of leases, what tables show. */
+/** Replaces a record's leases with the expiry times that projection tables show. */
 function withoutEnds({ lease, ownership, ...record }: StoredRecord): unknown {
   const { lease: owned = null, ...owner } = ownership ?? {};
   return { ...record, ...owner, shown: [lease?.shownEnd, owned?.shownEnd] };

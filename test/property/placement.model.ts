@@ -1,7 +1,7 @@
 import { defined, isOver, isSame, plainRecord, textOf } from './kind-model.js';
 import type { Fields, KindModel, ModelMoment, ModelRecord } from './kind-model.js';
 
-/** Tenants and their resources: one model, as the rule for evicting a tenant counts resources. */
+/** Models tenants and resources together, because evicting a tenant depends on its resources. */
 export class PlacementModel implements KindModel {
   readonly records = new Map<string, ModelRecord>();
 
@@ -77,7 +77,7 @@ export class PlacementModel implements KindModel {
   }
 }
 
-/** What is left out stays, and null removes, also of the labels. */
+/** Merges `data` into a record. Omitted fields and labels are kept, and null removes them. */
 function changed(before: Fields, data: Fields): Record<string, unknown> {
   const labels = { ...(data['labels'] === null ? {} : (before['labels'] as object | undefined)) };
   return defined({

@@ -8,13 +8,15 @@ import { dueRuns } from '../fixtures/share.js';
 import { COMMANDS } from './kind-commands.js';
 import { stepsOf, type Step } from './model-run.js';
 
-// An image holds all that a machine knows: one machine is restored from its own image now and then,
-// another never, and both apply the same log.
+// A snapshot must contain the entire state of a state machine. Two machines apply the same log, and
+// only one of them is restored from its own snapshot at random points.
 
 const runs = dueRuns(Number(process.env['METAD_PROPERTY_RUNS'] ?? 4_000) / 4);
 const NOW = { time: logTime(1), monotonic: 1, level: 1 };
 
-/** What is done to the machine that is restored, after an entry is applied. */
+/**
+ * Chooses what happens after an entry is applied: an outcome lookup, a snapshot, both or neither.
+ */
 const hint = fc.record({
   asks: fc.option(fc.nat(60), { nil: null }),
   isImaged: fc.nat(9).map((drawn) => drawn === 0),
@@ -32,7 +34,7 @@ const steps = fc
   .array(stepsOf(fc.oneof(...Object.values(COMMANDS))), { minLength: 1, maxLength: 4 })
   .map((runs) => runs.flat());
 
-/** The log that a leader would write of these steps, with the ids of its commands. */
+/** Returns the log that a leader would write for these steps, and the ids of its commands. */
 function logOf(taken: readonly Step[]): { log: MachineLog; ids: string[] } {
   const log = new MachineLog(KINDS);
   const ids: string[] = [];
@@ -65,22 +67,22 @@ async function imageOf(machine: PartitionMachine): Promise<string> {
   for await (const chunk of image.chunks()) chunks.push(chunk);
   image.release();
   const text = Buffer.concat(chunks).toString('latin1');
-  // Records lie in an image in the order of their rows, which depends on what rows were free.
+  // The order of records in a snapshot depends on which rows were free, so sort them.
   const records = [...machine.records.records()].map((record) => JSON.stringify(record)).sort();
   return [text.slice(0, text.indexOf('\n')), ...records, text.slice(text.indexOf('\nC{'))].join(
     '\n',
   );
 }
 
-/** What a client may learn of a command, also by sending it once more. */
+/** Returns what a client can learn about a command, by looking up its outcome or reusing its id. */
 const toldOf = (machine: PartitionMachine, commandId: string): string => {
   const again = { commandId, data: { tenantId: 't1' } };
   const repeated = machine.dryRun('prod', 'PlaceTenant', again, NOW);
   return JSON.stringify([machine.outcomeOf('prod', commandId), repeated]);
 };
 
-describe('a machine that is restored from its image', () => {
-  it('has the state, the images and the answers of one that never was', async () => {
+describe('a state machine that is restored from its snapshot', () => {
+  it('has the same state, snapshots and outcomes as one that was never restored', async () => {
     const hints = fc.array(hint, { minLength: 1, maxLength: 30 });
     const property = fc.asyncProperty(steps, limits, hints, async (taken, some, told) => {
       const first = logOf([]).log;
@@ -106,7 +108,7 @@ describe('a machine that is restored from its image', () => {
   });
 });
 
-/** Behind the entry that sets the limits. */
+/** Increments an entry's index to make room for the initial entry that sets the limits. */
 function shifted<E extends { readonly index: number }>(entry: E): E {
   return { ...entry, index: entry.index + 1 };
 }

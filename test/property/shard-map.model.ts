@@ -1,7 +1,7 @@
 import { isSame, plainRecord, textOf } from './kind-model.js';
 import type { Fields, KindModel, ModelMoment, ModelRecord } from './kind-model.js';
 
-/** The keyspace of the model is cut into this many cells; every bound lies between two of them. */
+/** Number of cells in the model's keyspace. Every shard bound is a cell boundary. */
 export const CELLS = 8;
 export const hashBound = (cell: number): number => cell * (2 ** 32 / CELLS);
 export const rangeBound = (cell: number): string =>
@@ -13,8 +13,8 @@ interface Holder {
 }
 
 /**
- * A shard map as the list of who holds each cell: it cannot but be complete. What the machine keeps
- * as bounds is derived from it and compared.
+ * Models a shard map as an array with the shard of each cell, so the map cannot have gaps or
+ * overlaps. Shard bounds are derived from the array and compared with those of the state machine.
  */
 export class ShardMapModel implements KindModel {
   readonly records = new Map<string, ModelRecord>();

@@ -12,14 +12,14 @@ import { dueRuns } from '../fixtures/share.js';
 import { COMMANDS, type RandomCommand } from './kind-commands.js';
 import { stepsOf, type Step } from './model-run.js';
 
-// Whatever happened since a moment, undoing it gives the records of that moment, but for those that
-// are told of as conflicts.
+// Undoing all changes since a point in time must restore the records of that time, except for the
+// records that are reported as conflicts.
 
 const runs = dueRuns(Number(process.env['METAD_PROPERTY_RUNS'] ?? 4_000) / 4);
 const level = 2;
 const scope = { incarnation: 'aa', partition: partitionId(1) };
 
-/** Has what the built-in kinds lack: a parent that must be there, and values that none share. */
+/** A kind with two features that the built-in kinds lack: a required parent and a unique field. */
 const pool = {
   kind: 'pool',
   about: 'Pools',
@@ -50,7 +50,7 @@ const nameOf = ({ kind, key }: Pick<StoredRecord, 'kind' | 'key'>): string => `$
 const recordsOf = ({ records }: PartitionMachine): Map<string, StoredRecord> =>
   new Map([...records.records()].map((record) => [nameOf(record), record]));
 
-/** What `ChangedSince` would tell. */
+/** Computes the result that `ChangedSince` would return. */
 function changedSince(
   { applied, machine }: MachineLog,
   entries: number,
@@ -70,7 +70,9 @@ function changedSince(
   return [...new Map(changed).values()];
 }
 
-/** As administration does it: checked at the door, then decided. */
+/**
+ * Reverts a record as an administrative undo does: validates a SetRecord command, then applies it.
+ */
 const setting =
   (log: MachineLog): Attempt =>
   async (record) => {
@@ -81,7 +83,7 @@ const setting =
   };
 
 describe('undo', () => {
-  it('gives every record of a moment back that it does not name as a conflict', async () => {
+  it('restores every record that it does not report as a conflict', async () => {
     let [settled, refused] = [0, 0];
     const property = fc.asyncProperty(steps, steps, async (first, second) => {
       const log = new MachineLog(KINDS);

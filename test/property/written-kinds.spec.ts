@@ -7,9 +7,10 @@ import { queriesOf, tableOf } from '@metad/kinds/queries';
 import { checkCommand, KINDS, type KindDefinition, type Written } from '@metad/kinds/rules';
 import { MachineLog } from '@metad/state-machine/testing';
 
-// Kinds that nobody has thought of, and commands for them: whatever passes the door is applied or
-// refused, what was declared holds of every record, also after changes of the declaration, and a
-// replay comes to the same.
+// Generates random kinds and commands for them, and checks three properties:
+// - Every command that passes validation is either applied or rejected.
+// - Every record satisfies its declaration, even after the declaration changes.
+// - A replay produces the same state.
 
 const runs = Number(process.env['METAD_PROPERTY_RUNS'] ?? 150);
 
@@ -98,7 +99,7 @@ function dataFor(kind: KindDeclaration): fc.Arbitrary<Record<string, unknown>> {
     .chain(([named, said]) => fc.record(whole).map((owned) => ({ ...said, ...owned, ...named })));
 }
 
-/** What the command takes of all that could be said: most commands should get past the door. */
+/** Keeps only the fields that the command accepts, so that most commands pass validation. */
 function fitting(kind: KindDeclaration, command: string, data: Record<string, unknown>) {
   const owned = { claim: ['owner', 'ttlMs'], transfer: ['from', 'to'], release: ['owner'] };
   const verb = kind.commands[command] ?? 'rule';
@@ -111,7 +112,7 @@ function fitting(kind: KindDeclaration, command: string, data: Record<string, un
   return Object.fromEntries(verb === 'put' ? said.filter(([, value]) => value !== null) : said);
 }
 
-/** Why a declaration or a change of it is refused; null when it is not. */
+/** Runs `act` and returns the `MetadError` that it throws, or null if it succeeds. */
 function faultOf(act: () => unknown): MetadError | null {
   try {
     act();
@@ -160,7 +161,7 @@ function sendOne(
   return log.send(command, data).outcome.accepted;
 }
 
-/** What people do to a declaration: another field, another bound, another name for a value. */
+/** Generates a changed declaration, with new or redefined fields and other constraints. */
 const changeOf = (form: WrittenForm) =>
   written.map((other) => ({
     ...form,
@@ -172,8 +173,8 @@ const changeOf = (form: WrittenForm) =>
   }));
 type WrittenForm = typeof written extends fc.Arbitrary<infer Form> ? Form : never;
 
-describe('a kind of an application', () => {
-  it('never stops a partition, holds what it declares, and replays to the same', async () => {
+describe('a randomly generated dynamic kind', () => {
+  it('never stops a partition, enforces its declaration, and replays to the same state', async () => {
     let [read, applied, changed] = [0, 0, 0];
     const property = fc.asyncProperty(written, fc.gen(), fc.nat(), async (form, draw, cut) => {
       const log = new MachineLog(KINDS);

@@ -2,10 +2,12 @@ import { describe, expect, it } from '@jest/globals';
 import { drawPlan, focused, PLANTED_BUGS, simulate } from '@metad/raft/testing';
 import type { Sabotage, SimulationLevel } from '@metad/raft/testing';
 
-// A simulator that cannot find planted bugs proves nothing. Each bug is planted from outside into
-// every node of a run, and must be found within a stated number of seeds.
+// These tests show that the simulator can detect bugs. Each bug is injected into every node of a
+// run, and must be found within a stated number of seeds.
 
-/** The first seed that finds the bug, and what it says; null when none does. */
+/**
+ * Returns the first seed that exposes the bug and the violation it reports, or null if none does.
+ */
 async function find(
   bug: Sabotage,
   level: SimulationLevel,
@@ -22,9 +24,9 @@ async function find(
 }
 
 describe.each([
-  ['cores', 'core'],
+  ['Raft cores', 'core'],
   ['whole nodes', 'whole'],
-  ['members that come, go and are replaced', 'members'],
+  ['membership changes', 'members'],
 ] as const)('the simulation of %s finds', (_what, level) => {
   const bugs = PLANTED_BUGS.filter(({ levels = ['core'] }) => levels.includes(level));
 

@@ -5,10 +5,11 @@ import { drawPlan, replayCommand, simulate } from '@metad/raft/testing';
 import type { SimulationLevel } from '@metad/raft/testing';
 import { due } from '../fixtures/share.js';
 
-// Every seed draws its own cluster, load and faults, and is checked at every step. A failure says
-// how to replay it. Seeds run one after the other in groups, so that a group names what failed.
+// Each seed determines a cluster, a load and a set of faults, and invariants are checked at every
+// step. A failure prints the command that replays it. Seeds run sequentially in groups, one test
+// per group.
 
-/** Runs one seed; a failure says how to replay it. */
+/** Runs one seed. Returns `held` on success, or else the error and the command that replays it. */
 async function run(level: SimulationLevel, seed: number): Promise<string> {
   try {
     const { applied } = await simulate(drawPlan(seed), level);
@@ -24,19 +25,19 @@ const groups = (from: number, count: number, size: number): number[][] =>
   );
 
 describe('seeds with whole nodes', () => {
-  it.each(due(groups(1, 108, 12)))('hold from %d', async (...seeds) => {
+  it.each(due(groups(1, 108, 12)))('keep all invariants in the group that starts at seed %d', async (...seeds) => {
     for (const seed of seeds) expect(await run('whole', seed)).toBe('held');
   });
 });
 
-describe('seeds with members that come, go and are replaced', () => {
-  it.each(due(groups(1, 24, 4)))('hold from %d', async (...seeds) => {
+describe('seeds with membership changes', () => {
+  it.each(due(groups(1, 24, 4)))('keep all invariants in the group that starts at seed %d', async (...seeds) => {
     for (const seed of seeds) expect(await run('members', seed)).toBe('held');
   });
 });
 
-describe('seeds with bare cores', () => {
-  it.each(due(groups(1, 180, 20)))('hold from %d', async (...seeds) => {
+describe('seeds with Raft cores only', () => {
+  it.each(due(groups(1, 180, 20)))('keep all invariants in the group that starts at seed %d', async (...seeds) => {
     for (const seed of seeds) expect(await run('core', seed)).toBe('held');
   });
 });
@@ -52,8 +53,8 @@ describe('seeds that once failed', () => {
   });
 });
 
-describe('a run', () => {
-  it.each(['core', 'whole', 'members'] as const)('of %s is decided by its seed', async (level) => {
+describe('a simulation run', () => {
+  it.each(['core', 'whole', 'members'] as const)('at level %s is determined by its seed', async (level) => {
     expect(await simulate(drawPlan(7), level)).toEqual(await simulate(drawPlan(7), level));
   });
 });

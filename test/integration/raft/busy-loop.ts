@@ -3,8 +3,8 @@ import type { Turns } from '@metad/raft';
 import type { TestTime } from './test-time.js';
 
 /**
- * The event loop of one process in virtual time: while it is blocked its timers and turns wait, and
- * run late, in their order.
+ * Simulates the event loop of one process in virtual time. While the loop is blocked, its timers
+ * and callbacks wait; afterwards they run in their original order.
  */
 export class BusyLoop {
   private blockedUntil = 0;

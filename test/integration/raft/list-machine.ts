@@ -2,7 +2,7 @@ import { logIndex } from '@metad/foundation';
 import type { LogIndex } from '@metad/foundation';
 import type { Entry, StateImage, StateMachine } from '@metad/raft';
 
-/** The simplest state: every command applied, as text, in order. */
+/** A minimal state machine whose state is the ordered list of applied commands, as strings. */
 export class ListMachine implements StateMachine {
   readonly applied: string[] = [];
   private index = logIndex(0);

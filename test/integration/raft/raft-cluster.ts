@@ -20,7 +20,7 @@ import { MemoryLogContent, MemoryNodeLog, MemorySnapshotStore } from '@metad/raf
 import { ListMachine } from './list-machine.js';
 import type { TestTime } from './test-time.js';
 
-/** What became of one proposal. */
+/** The outcome of one proposal. */
 export type Outcome =
   | { readonly kind: 'applied'; readonly result: unknown; readonly index: number }
   | { readonly kind: 'dropped'; readonly reason: string }
@@ -40,21 +40,21 @@ export interface ClusterOptions {
   readonly partitions?: number;
   readonly limits?: Partial<NodeLimits>;
   readonly time: TestTime;
-  /** The event loop of one node, where it is not everybody's. */
+  /** Gives a node its own event loop. By default all nodes share the one in `time`. */
   loopOf?(self: NodeName): Pick<TestTime, 'clock' | 'turns'>;
   transport(self: NodeName): Promise<Transport>;
-  /** What part of a core a node uses; by default nobody says. */
+  /** Returns a node's CPU usage in cores. By default nodes report no usage. */
   coreUse?(self: NodeName): number;
-  /** The log of a node, in place of one in memory. */
+  /** Creates a node's log. The default is an in-memory log. */
   log?(self: NodeName, content: MemoryLogContent): NodeLog | Promise<NodeLog>;
   snapshots?(self: NodeName): SnapshotStore;
   replayer?(self: NodeName, log: NodeLog): Replayer;
   onReplayed?(fault: unknown): void;
-  /** The state machine of a replica, in place of a list. */
+  /** Creates a replica's state machine. The default is a `ListMachine`. */
   machine?(self: NodeName, partition: PartitionId): StateMachine;
 }
 
-/** Several nodes in this process, their disks in memory. */
+/** A cluster of Raft nodes that run in this process, with in-memory storage by default. */
 export class RaftCluster {
   readonly names: readonly NodeName[];
   readonly partitions: readonly PartitionId[];
@@ -75,7 +75,10 @@ export class RaftCluster {
     for (const name of this.names) await this.start(name);
   }
 
-  /** Starts a node on what its disk holds; a newcomer was not there when the partitions began. */
+  /**
+   * Starts a node from its stored state. Set `isNewcomer` for a node that was not an initial member
+   * of the partitions.
+   */
   async start(name: NodeName, isNewcomer = false): Promise<RaftNode> {
     const content = this.logs.get(name) ?? new MemoryLogContent();
     const log = (await this.options.log?.(name, content)) ?? new MemoryNodeLog(content);
@@ -134,7 +137,7 @@ export class RaftCluster {
     return this.member(name).machines.get(partition)?.applied ?? [];
   }
 
-  /** Ends a node at once: its end point is gone, its disk stays. */
+  /** Stops a node without draining it. Its transport is closed and its stored state is kept. */
   async kill(name: NodeName): Promise<void> {
     const { node, log, transport } = this.member(name);
     this.members.delete(name);
@@ -143,7 +146,7 @@ export class RaftCluster {
     await log.close();
   }
 
-  /** Puts an empty disk into a node that does not run. */
+  /** Discards the log and snapshots of a stopped node, as if its disk had been replaced. */
   loseDisk(name: NodeName): void {
     this.logs.delete(name);
     this.snapshots.delete(name);
@@ -153,7 +156,7 @@ export class RaftCluster {
     for (const name of this.running) await this.kill(name);
   }
 
-  /** The node that leads and serves the partition, once there is one. */
+  /** Waits until all running nodes agree on the partition's leader, and returns that leader. */
   leader(partition: PartitionId): Promise<NodeName> {
     return this.eventually(() => {
       for (const name of this.running) {
@@ -172,7 +175,7 @@ export class RaftCluster {
     return this.until(this.proposeOnly(name, partition, text));
   }
 
-  /** Proposes without letting time pass. */
+  /** Proposes a command without advancing time. */
   proposeOnly(name: NodeName, partition: PartitionId, text: string): Promise<Outcome> {
     return new Promise((resolve) => {
       this.member(name).node.propose(partition, Buffer.from(text), {
@@ -183,7 +186,9 @@ export class RaftCluster {
     });
   }
 
-  /** Proposes at whoever leads until it is applied. */
+  /**
+   * Proposes a command on each node in turn until it is applied. Returns the node that accepted it.
+   */
   write(partition: PartitionId, text: string): Promise<NodeName> {
     return this.eventually(async () => {
       for (const name of this.running) {
@@ -203,7 +208,7 @@ export class RaftCluster {
     );
   }
 
-  /** Lets time pass until the promise is settled. */
+  /** Advances time until the promise is settled. */
   async until<T>(promise: Promise<T>): Promise<T> {
     let settled = false;
     const mark = (): void => {
@@ -215,7 +220,7 @@ export class RaftCluster {
     return promise;
   }
 
-  /** Lets time pass until `look` finds something; fails after half a minute. */
+  /** Advances time until `look` returns a value other than null. Throws after 30 seconds. */
   async eventually<T>(look: () => T | null | Promise<T | null>): Promise<T> {
     for (let tries = 0; tries < 3_000; tries += 1) {
       const found = await look();
@@ -229,7 +234,7 @@ export class RaftCluster {
     return this.options.time.pass(ms);
   }
 
-  /** A node that runs and does not lead the partition. */
+  /** Returns a running node that is a follower of the partition. */
   follower(partition: PartitionId): NodeName {
     const found = this.running.find(
       (name) => this.member(name).node.status(partition)?.role === 'follower',

@@ -3,11 +3,11 @@ import type { Clock } from '@metad/foundation';
 import { immediateTurns } from '@metad/raft';
 import type { Turns } from '@metad/raft';
 
-/** Time as a test sees it: real, or its own. */
+/** The source of time for a test, either real or virtual. */
 export interface TestTime {
   readonly clock: Clock;
   readonly turns: Turns;
-  /** Lets so much time pass. */
+  /** Lets `ms` milliseconds pass. */
   pass(ms: number): Promise<void>;
 }
 
@@ -25,8 +25,8 @@ interface Event {
 }
 
 /**
- * Time that passes only when a test lets it: events run in order of time, then of arrival, and
- * promises settle between two of them. A second takes milliseconds, and every run is the same.
+ * Deterministic time that advances only when a test calls `pass`. Events run in order of their due
+ * time, then in the order they were scheduled. Promises settle between events.
  */
 export class VirtualTime implements TestTime {
   private nowMs = 0;
@@ -70,7 +70,7 @@ export class VirtualTime implements TestTime {
   }
 }
 
-/** Lets promise chains of a few links run to their end. */
+/** Yields to the microtask queue often enough for short promise chains to finish. */
 async function settlePromises(): Promise<void> {
   for (let links = 0; links < 8; links += 1) await Promise.resolve();
 }

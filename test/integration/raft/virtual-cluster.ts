@@ -3,7 +3,9 @@ import { MemoryHub } from '@metad/raft/testing';
 import { RaftCluster, type ClusterOptions } from './raft-cluster.js';
 import { VirtualTime, type TestTime } from './test-time.js';
 
-/** A cluster in virtual time, and the hub that decides what becomes of its frames. */
+/**
+ * Starts a cluster in virtual time. Tests use the returned hub to delay, drop or duplicate frames.
+ */
 export async function startVirtualCluster(
   options: Partial<ClusterOptions>,
   loopOf?: (self: NodeName, time: VirtualTime) => Pick<TestTime, 'clock' | 'turns'>,
