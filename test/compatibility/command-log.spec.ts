@@ -7,20 +7,20 @@ import { KINDS } from '@metad/kinds/rules';
 import { MachineLog } from '@metad/state-machine/testing';
 import { writeGoldenLog } from './golden-log.js';
 
-// A golden log is a log as some release wrote it, with what its rules made of it. Today's program
-// must read the same bytes to the same results. A new feature level adds a file; an existing one is
-// rewritten only when the difference can be explained:
-// `METAD_WRITE_GOLDEN=1 npm run jest -- test/compatibility/command-log.spec.ts`.
+// A golden log holds the entries that a release wrote and the results of applying them. The current
+// code must produce the same results from the same bytes. Each new feature level adds a file.
+// Regenerate an existing file only if you can explain the difference:
+//     METAD_WRITE_GOLDEN=1 npm run jest -- test/compatibility/command-log.spec.ts
 const FOLDER = join(import.meta.dirname, 'golden');
 const LEVELS = [1, 2];
 
 interface Golden {
   readonly about: string;
-  /** Entry bytes in base64 by term; null is a term's no-op. */
+  /** The term and base64 data of each entry. The data is null for a term's no-op entry. */
   readonly entries: readonly (readonly [term: number, data: string | null])[];
-  /** One line an entry: what it did. */
+  /** The effect of each entry, one line per entry. */
   readonly effects: readonly string[];
-  /** By kind, at the end of the log. */
+  /** The state digest of each kind after the last entry. */
   readonly digests: Readonly<Record<string, string>>;
 }
 
@@ -46,7 +46,7 @@ function goldenOf(log: MachineLog, about: string): Golden {
 describe.each(LEVELS)('a log written at feature level %i', (level) => {
   const path = join(FOLDER, `command-log-level-${level}.json`);
 
-  it('replays to the results it had then', () => {
+  it('replays to the recorded results', () => {
     if (process.env['METAD_WRITE_GOLDEN'] === '1' || !existsSync(path)) {
       const golden = goldenOf(writeGoldenLog(level), `feature level ${level}, entry format 1`);
       writeFileSync(path, `${JSON.stringify(golden, null, 2)}\n`);

@@ -14,7 +14,7 @@ import {
 import { copyGoldenDirectory, goldenDisk } from './golden-disk.js';
 
 const SEGMENT = 'log/000000000001.log';
-/** The segment header and the first batch record end here. */
+/** The byte offset at which the first batch record of a segment ends. */
 const FIRST_BATCH_END = 64 + 52;
 
 let directory: string;
@@ -69,14 +69,14 @@ describe('a damaged directory of the current format', () => {
     expect(await verifyAfter((bytes) => (bytes[64] = 12))).toMatchObject({ sound: false });
   });
 
-  it('is not taken for an old one, whichever byte of its first batch is damaged', async () => {
+  it('is not mistaken for the old format, whichever byte of its first batch is damaged', async () => {
     for (let at = 64; at < FIRST_BATCH_END; at += 1) {
       const verdict = await verifyAfter((bytes) => (bytes[at] = (bytes[at] ?? 0) ^ 0x1c));
       expect(verdict).toMatchObject({ sound: false });
     }
   });
 
-  it('is not taken for an old one when it holds old records of another log', async () => {
+  it('is not mistaken for the old format when it contains old-format records of another log', async () => {
     const old = readFileSync(goldenPath('directory-12c62f1d/log~000000000001.log.golden'));
     const verdict = await verifyAfter((bytes) => bytes.set(old.subarray(0, 300)));
     expect(verdict).toMatchObject({ sound: false });

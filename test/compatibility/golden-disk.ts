@@ -3,13 +3,13 @@ import { dirname, join } from 'node:path';
 import { SimulatedDisk } from '@metad/raft/testing';
 import { stillClock } from '../contract/still-clock.js';
 
-// A golden data directory is one file for each of its files: `~` stands for `/` in their names.
+// A golden data directory is stored as a flat folder. In its file names, `~` stands for `/`.
 
 const ROOT = '/n1/';
 
 const pathOf = (name: string): string => name.replace(/\.golden$/, '').replaceAll('~', '/');
 
-/** Makes a real data directory from a golden one. */
+/** Copies a golden data directory to a real directory, restoring its layout. */
 export function copyGoldenDirectory(folder: string, directory: string): void {
   for (const name of readdirSync(folder)) {
     const path = join(directory, pathOf(name));
@@ -18,7 +18,7 @@ export function copyGoldenDirectory(folder: string, directory: string): void {
   }
 }
 
-/** A disk with a golden data directory at `/n1`. */
+/** Creates a simulated disk with a golden data directory at `/n1`. */
 export function goldenDisk(folder: string): SimulatedDisk {
   const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
   for (const name of readdirSync(folder)) {
@@ -28,7 +28,7 @@ export function goldenDisk(folder: string): SimulatedDisk {
   return disk;
 }
 
-/** Writes what stands under `/n1`, without files that hold nothing. */
+/** Saves the files under `/n1` as a golden directory, skipping temporary and all-zero files. */
 export function writeGoldenDisk(folder: string, disk: SimulatedDisk): void {
   mkdirSync(folder, { recursive: true });
   for (const path of disk.paths()) {

@@ -8,7 +8,7 @@ const halves = [
 ];
 const blue = [{ backend: 'blue', weight: 1 }];
 
-/** Every command and every rule at least once, as a cluster of this feature level would log it. */
+/** Builds a log at the given feature level that exercises every command and rule at least once. */
 export function writeGoldenLog(level: number): MachineLog {
   const log = new MachineLog(KINDS);
   log.elect();
@@ -134,7 +134,7 @@ function routes(send: Send): void {
   send('RemoveRoute', { table: 'web', routeId: 'r2' });
 }
 
-/** What level 2 brought: each kind of record as it is stated, and taken away. */
+/** Sends SetRecord commands (added in feature level 2) that set and delete records of each kind. */
 function recordsSet(send: Send): void {
   const set = (kind: string, id: string, data: object | null, expect?: Record<string, unknown>) =>
     send('SetRecord', { kind, id, data }, expect);
@@ -158,7 +158,10 @@ function recordsSet(send: Send): void {
   set('flag', 'eu/a', null);
 }
 
-/** A kind of an application: applied, changed, refused a change, and one that goes again. */
+/**
+ * Creates and changes a dynamic kind, attempts an invalid change, and adds and removes another
+ * kind.
+ */
 function ownKinds(log: MachineLog, send: Send): void {
   const field = { type: 'integer', min: 0 };
   const pool = { kind: 'pool', about: 'Pools', key: ['region', 'pool'], owner: true };

@@ -13,16 +13,17 @@ import {
 import { MachineLog } from '@metad/state-machine/testing';
 import type { Entry } from '@metad/raft';
 
-// The entries with which a restored cluster begins, as feature level 2 writes them, and what they
-// make of those before. Every later program must read these very bytes to the same results.
+// The golden file holds the first entries of a restored cluster, as written at feature level 2, and
+// their effect on the earlier state. Every later release must produce the same results from these
+// bytes.
 const PATH = join(import.meta.dirname, 'golden/incarnation-level-2.json');
 
 interface Golden {
-  /** Entry bytes in base64. */
+  /** The entries of the system partition, in base64. */
   readonly system: readonly string[];
   readonly state: SystemState;
   readonly partition: readonly string[];
-  /** Of the record after each entry that changed it. */
+  /** The version of the record after each entry that changed it. */
   readonly versions: readonly (number | undefined)[];
 }
 
@@ -71,7 +72,7 @@ function written(): Golden {
   return { system, partition, ...replayed({ system, partition }) } as Golden;
 }
 
-it('a new incarnation is read as feature level 2 wrote it', () => {
+it('replays the entries that begin a new incarnation, as written at feature level 2', () => {
   if (!existsSync(PATH)) writeFileSync(PATH, `${JSON.stringify(written(), null, 2)}\n`);
   const { state, versions, ...entries } = JSON.parse(readFileSync(PATH, 'utf8')) as Golden;
   expect(replayed(entries)).toEqual({ state, versions });

@@ -7,8 +7,9 @@ import { KINDS } from '@metad/kinds/rules';
 import type { PartitionMachine } from '@metad/state-machine';
 import { MachineLog, NO_MEMBERS } from '@metad/state-machine/testing';
 
-// The image that a release made of the state behind the golden log of feature level 1. Today's
-// program must restore the same state from it. A new level adds a file; none is ever rewritten.
+// The golden file is a snapshot that a release took after applying the golden log of feature level
+// 1. The current code must restore the same state from it. Each new level adds a file; existing
+// files are never rewritten.
 const FOLDER = join(import.meta.dirname, 'golden');
 const LEVELS = [1];
 const NEWEST = 1;
@@ -23,7 +24,9 @@ async function* once(chunk: Uint8Array): AsyncGenerator<Uint8Array> {
   yield chunk;
 }
 
-/** The machine behind the golden log as it lies there, with the ids of its commands. */
+/**
+ * Applies the stored golden log and returns the state machine and the ids of the log's commands.
+ */
 function goldenMachine(): { machine: PartitionMachine; commandIds: (string | null)[] } {
   const text = readFileSync(join(FOLDER, 'command-log-level-1.json'), 'utf8');
   const { entries } = JSON.parse(text) as { entries: readonly [number, string | null][] };
@@ -44,10 +47,10 @@ const nameOf = ({ kind, namespace, key }: StoredRecord): string => `${kind} ${na
 const recordsOf = (machine: PartitionMachine): StoredRecord[] =>
   [...machine.records.records()].sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
 
-describe.each(LEVELS)('an image of feature level %i', (level) => {
+describe.each(LEVELS)('a snapshot taken at feature level %i', (level) => {
   const path = join(FOLDER, `image-level-${level}.golden`);
 
-  it('restores the state that it was made of', async () => {
+  it('restores the original state', async () => {
     const { machine, commandIds } = goldenMachine();
     if (level === NEWEST && !existsSync(path)) writeFileSync(path, await imageOf(machine));
     const restored = new MachineLog(KINDS).newMachine(() => undefined);

@@ -7,14 +7,14 @@ import { KINDS } from '@metad/kinds/rules';
 import { decodeEntry, encodeCommand } from '@metad/state-machine';
 import { MachineLog } from '@metad/state-machine/testing';
 
-// Entries that say who was proved to have sent their command, as feature level 2 writes them. Every
-// later program must read these very bytes to the same names.
+// The golden file holds entries that record the authenticated sender of a command, as written at
+// feature level 2. Every later release must read the same names from these bytes.
 const PATH = join(import.meta.dirname, 'golden/proved-command-level-2.json');
 
 interface Golden {
-  /** Entry bytes in base64. */
+  /** The data of each entry, in base64. */
   readonly entries: readonly string[];
-  /** The claimed and the proved name of each. */
+  /** The claimed actor and the authenticated identity of each entry. */
   readonly names: readonly (readonly [actor: string | null, provedBy: string | null])[];
 }
 
@@ -44,7 +44,7 @@ function written(): Golden {
   return { entries, names: namesIn(entries) };
 }
 
-it('who sent a command is read as feature level 2 wrote it', () => {
+it('reads the sender of a command as written at feature level 2', () => {
   if (!existsSync(PATH)) writeFileSync(PATH, `${JSON.stringify(written(), null, 2)}\n`);
   const { entries, names } = JSON.parse(readFileSync(PATH, 'utf8')) as Golden;
   expect(namesIn(entries)).toEqual(names);
@@ -55,7 +55,7 @@ it('who sent a command is read as feature level 2 wrote it', () => {
   ]);
 });
 
-it('a proof changes no other byte, and is left out below its feature level', () => {
+it('omits provedBy below feature level 2, and changes no other field when it is present', () => {
   const about = { namespace: 'prod', command: 'PlaceTenant', body: Buffer.from('{"a":1}') };
   const bytes = (level: number, provedBy?: string): Buffer => {
     const stamp = new MachineLog(KINDS).stamp(level);

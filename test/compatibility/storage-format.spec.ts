@@ -7,8 +7,8 @@ import { entry, everything, snapshotAt, write } from '../contract/log-material.j
 import { stillClock } from '../contract/still-clock.js';
 import { goldenDisk, writeGoldenDisk } from './golden-disk.js';
 
-// A data directory as format 1 wrote it. Every later version must read these very bytes. They were
-// written with WRITE_GOLDEN=1, once; a change of the format adds a folder beside this one.
+// A data directory in storage format 1, written once with WRITE_GOLDEN=1. Every later release must
+// be able to read these bytes. A new format adds a folder beside this one.
 const GOLDEN = join(import.meta.dirname, 'golden/storage-1');
 const p1 = partitionId(1);
 const chunks = [Uint8Array.of(1, 2, 3), Uint8Array.of(), new Uint8Array(300).fill(7)];
@@ -23,7 +23,10 @@ async function* streamed<T>(items: readonly T[]): AsyncGenerator<T> {
   yield* items;
 }
 
-/** One of everything: entries of two terms, a cut tail, votes, a snapshot, an archive. */
+/**
+ * Writes the golden directory, with entries of several terms, a replaced tail, a vote, a snapshot
+ * and an archive file.
+ */
 async function writeGolden(): Promise<void> {
   const fileSystem = new SimulatedDisk({ clock: stillClock, seed: 1 });
   const log = await openNodeLog({
@@ -48,7 +51,7 @@ async function writeGolden(): Promise<void> {
 }
 
 describe('a data directory of storage format 1', () => {
-  it('is read as it was meant', async () => {
+  it('yields the log, snapshot and archive that were written', async () => {
     if (process.env['WRITE_GOLDEN'] === '1') await writeGolden();
     const fileSystem = goldenDisk(GOLDEN);
     const log = await openNodeLog({ ...options, cluster: 'c', node: 'n1', fileSystem });

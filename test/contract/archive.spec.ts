@@ -35,7 +35,7 @@ const settled = async (log: NodeLog): Promise<void> => {
 };
 
 describe('the archive on a disk', () => {
-  it('never serves a flipped bit', async () => {
+  it('never returns data with a flipped bit', async () => {
     const disk = new SimulatedDisk({ clock, seed: 1 });
     const open = (fileSystem: SimulatedDisk) =>
       openArchive({ directory: '/n1', clock, retention, fileSystem });
@@ -50,7 +50,7 @@ describe('the archive on a disk', () => {
     }
   });
 
-  it('changes nothing when it is opened, since another process may be writing there', async () => {
+  it('modifies nothing when opened, because another process may be writing to it', async () => {
     const disk = new SimulatedDisk({ clock, seed: 1 });
     const open = () => openArchive({ directory: '/n1', clock, retention, fileSystem: disk });
     async function* interrupted() {
@@ -62,13 +62,13 @@ describe('the archive on a disk', () => {
     }
     await open().write(p1, interrupted());
     expect(open().lastIndex(p1)).toBe(10);
-    // What a dead process left goes with the first write.
+    // The first write removes temporary files that a dead process left behind.
     disk.open('/n1/archive/p1.7.tmp', 'create').close();
     await open().write(p1, runs(entriesFrom(11, 5)));
     expect(disk.paths().filter((path) => path.endsWith('.tmp'))).toEqual([]);
   });
 
-  it('lets old files go when its retention says so', async () => {
+  it('prunes files that are older than the retention period', async () => {
     const disk = new SimulatedDisk({ clock, seed: 1 });
     let now = 1000;
     const archive = openArchive({
@@ -105,7 +105,7 @@ describe('a log with an archive', () => {
     return { disk, archive, log };
   };
 
-  it('holds entries until they are archived, and then lets them go', async () => {
+  it('keeps compacted entries until they are archived, then drops them', async () => {
     const { archive, log } = await start();
     log.create(p1, snapshotAt(0, 0));
     await log.append([write(p1, entriesFrom(1, 100))], true);
@@ -119,7 +119,7 @@ describe('a log with an archive', () => {
     await log.close();
   });
 
-  it('keeps entries in the log while the archive cannot take them', async () => {
+  it('keeps entries in the log while writes to the archive fail', async () => {
     const { disk, archive, log } = await start();
     log.create(p1, snapshotAt(0, 0));
     await log.append([write(p1, entriesFrom(1, 100))], true);
@@ -138,7 +138,7 @@ describe('a log with an archive', () => {
     await log.close();
   });
 
-  it('archives once what is compacted twice before it is ready', async () => {
+  it('archives each entry once when two compactions overlap', async () => {
     const { archive, log } = await start();
     log.create(p1, snapshotAt(0, 0));
     await log.append([write(p1, entriesFrom(1, 100))], true);

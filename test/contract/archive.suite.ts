@@ -19,7 +19,10 @@ export async function* runs(entries: readonly Entry[], size = 7): AsyncGenerator
   for (let at = 0; at < entries.length; at += size) yield entries.slice(at, at + size);
 }
 
-/** Everything from an index on, and the fault that ended it. */
+/**
+ * Reads the archive from an index onward. Returns the entries and the error, if any, that ended the
+ * read.
+ */
 export async function readAll(
   archive: Archive,
   from: number,
@@ -33,7 +36,7 @@ export async function readAll(
   return { entries, fault: null };
 }
 
-/** What every archive must do. */
+/** Defines the contract tests that every archive implementation must pass. */
 export function describeArchive(name: string, start: () => Promise<ArchiveHarness>): void {
   describe(`the ${name} archive`, () => {
     let harness: ArchiveHarness;
@@ -42,7 +45,7 @@ export function describeArchive(name: string, start: () => Promise<ArchiveHarnes
     });
     afterEach(() => harness.dispose());
 
-    it('gives back from the very beginning what it was given', async () => {
+    it('returns the entries that were written, from the first or a later index', async () => {
       const archive = harness.open();
       await archive.write(p1, runs(entriesFrom(1, 100)));
       await archive.write(p1, runs(entriesFrom(101, 50)));
@@ -54,14 +57,14 @@ export function describeArchive(name: string, start: () => Promise<ArchiveHarnes
       }
     });
 
-    it('knows nothing of a partition that it never saw', async () => {
+    it('is empty for an unknown partition', async () => {
       const archive = harness.open();
       expect(archive.lastIndex(p1)).toBe(0);
       expect(archive.ranges(p1)).toEqual([]);
       expect((await readAll(archive, 1)).fault).toBeInstanceOf(ArchiveGap);
     });
 
-    it('names the gap that a snapshot from a peer leaves', async () => {
+    it('reports the gap left by a snapshot received from a peer', async () => {
       const archive = harness.open();
       await archive.write(p1, runs(entriesFrom(1, 10)));
       await archive.write(p1, runs(entriesFrom(51, 10)));

@@ -26,7 +26,10 @@ export const act = (action: string): AuditEvent => event(action, { kind: 'admini
 export const actionsOf = (events: readonly AuditEvent[]): string[] =>
   events.map(({ action }) => action);
 
-/** What the chains of node n1 say of these rows, newest first. */
+/**
+ * Verifies node n1's hash chains over the rows (newest first). Returns an error or null per audit
+ * kind.
+ */
 export const faultsIn = (rows: readonly StoredAuditEvent[]): (string | null)[] =>
   AUDIT_KINDS.map((kind) => {
     const check = new ChainCheck('n1', kind);
@@ -36,12 +39,12 @@ export const faultsIn = (rows: readonly StoredAuditEvent[]): (string | null)[] =
 export const SOUND = AUDIT_KINDS.map(() => null);
 
 /**
- * What every store of audited events promises. `begin` makes an empty one of node n1 that keeps a
- * few hundred rows at most, and returns what opens it, again and again.
+ * Defines the contract tests that every audit store must pass. `begin` creates an empty store for
+ * node n1 that retains at most a few hundred rows, and returns a function that opens or reopens it.
  */
 export function describeAuditStore(name: string, begin: () => Promise<() => AuditStore>): void {
   describe(`an audit ${name}`, () => {
-    it('gives back what it was given, newest first, page by page', async () => {
+    it('lists appended events newest first, with paging and filters', async () => {
       const store = (await begin())();
       const who = { actor: 'x', provedBy: 'token:y', commandId: 'c1' };
       const first = event('a', { ...who, details: { message: 'it is 8' } });
@@ -61,7 +64,7 @@ export function describeAuditStore(name: string, begin: () => Promise<() => Audi
       await store.close();
     });
 
-    it('holds whatever text came from outside, as it was hashed', async () => {
+    it('stores arbitrary strings exactly as they were hashed', async () => {
       const store = (await begin())();
       const strange = '\u0000\ud800"\\\n\u{1f600}';
       const details = { [strange]: strange, z: [1e21, 1e-7, -0, 0.1, null], a: { 2: '', 1: {} } };
@@ -72,7 +75,7 @@ export function describeAuditStore(name: string, begin: () => Promise<() => Audi
       await store.close();
     });
 
-    it('chains the rows of each kind, over every restart', async () => {
+    it('continues the hash chain of each kind across restarts', async () => {
       const open = await begin();
       for (const round of ['a', 'b', 'c']) {
         const store = open();
@@ -87,7 +90,7 @@ export function describeAuditStore(name: string, begin: () => Promise<() => Audi
       await store.close();
     });
 
-    it('keeps the chains provable when its oldest rows go, and tells of that', async () => {
+    it('keeps the chains verifiable when it prunes old rows, and reveals any other deletion', async () => {
       const open = await begin();
       let store = open();
       const written: StoredAuditEvent[] = [];

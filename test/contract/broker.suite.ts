@@ -19,8 +19,8 @@ const CLIENTS = [
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
 /**
- * What the service and its tests rely on in a broker: by hand over a socket, and through both
- * generations of the client.
+ * Defines the contract tests for the broker behaviour that metad and its tests rely on. They use a
+ * raw socket and both generations of the NATS client.
  */
 export function describeBroker(name: string, start: () => Promise<BrokerHarness>): void {
   describe(name, () => {
@@ -30,7 +30,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
     });
     afterAll(() => server.close());
 
-    describe('by hand', () => {
+    describe('over a raw socket', () => {
       const open: RawNatsClient[] = [];
       const client = async (options?: object | null): Promise<RawNatsClient> => {
         const opened = await RawNatsClient.open(server.port, options);
@@ -42,7 +42,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         for (const each of open) each.close();
       });
 
-      it('introduces itself with what a client must know', async () => {
+      it('sends an INFO message with the fields that clients need', async () => {
         const raw = await client(null);
         expect(JSON.parse(raw.info)).toMatchObject({
           server_id: expect.any(String),
@@ -56,7 +56,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         await raw.expect(/^\+OK\r\nPONG\r\n/);
       });
 
-      it('delivers a message with its reply subject, to the byte', async () => {
+      it('delivers a message and its reply subject byte for byte', async () => {
         const raw = await client();
         raw.send('SUB a.b 7\r\nPUB a.b r.1 5\r\nhello\r\nPUB a.b 0\r\n\r\n');
         expect(await raw.settled()).toBe('MSG a.b 7 r.1 5\r\nhello\r\nMSG a.b 7 0\r\n\r\n');
@@ -71,7 +71,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         );
       });
 
-      it('understands operations cut anywhere, and several in one piece', async () => {
+      it('parses operations that are split across reads at any byte', async () => {
         const raw = await client();
         const stream = 'sub cut.* 3\r\npub cut.x 11\r\nhello world\r\nPUB\tcut.y  2\r\nok\r\n';
         for (const byte of stream) {
@@ -83,7 +83,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         );
       });
 
-      it('matches * to one token and > to all that follow', async () => {
+      it('matches * against one token and > against all remaining tokens', async () => {
         const raw = await client();
         raw.send('SUB w.*.c 1\r\nSUB w.> 2\r\nSUB w.b.c 3\r\nSUB *.b 4\r\n');
         const got = async (subject: string): Promise<string[]> => {
@@ -114,7 +114,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         expect(Math.min(count(first, 1), count(second, 1))).toBeGreaterThan(20);
       });
 
-      it('ends a subscription at once, or after as many messages as UNSUB says', async () => {
+      it('ends a subscription immediately, or after the message count given in UNSUB', async () => {
         const raw = await client();
         raw.send(`SUB u 1\r\nUNSUB 1 2\r\n${'PUB u 0\r\n\r\n'.repeat(3)}`);
         expect(await raw.settled()).toBe('MSG u 1 0\r\n\r\n'.repeat(2));
@@ -124,7 +124,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         expect(await raw.settled()).toBe('');
       });
 
-      it('keeps a publisher without echo from hearing itself', async () => {
+      it('does not send a publisher its own messages when echo is off', async () => {
         const raw = await client({ echo: false });
         const other = await client();
         raw.send('SUB e 1\r\nSUB e q 2\r\n');
@@ -135,7 +135,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         expect((await other.settled()).split('MSG').length - 1).toBe(2);
       });
 
-      it('tells a requester at once that nobody listens', async () => {
+      it('answers a request that has no subscriber with status 503', async () => {
         const raw = await client({ no_responders: true });
         raw.send('SUB _INBOX.me.* 9\r\nPUB nobody _INBOX.me.1 2\r\nhi\r\n');
         expect(await raw.settled()).toBe('HMSG _INBOX.me.1 9 16 16\r\nNATS/1.0 503\r\n\r\n\r\n');
@@ -143,7 +143,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         expect(await raw.settled()).toBe('');
       });
 
-      it('forgets the subscriptions of a client that has gone', async () => {
+      it('removes the subscriptions of a disconnected client', async () => {
         const gone = await client();
         gone.send('SUB gone.x 1\r\n');
         await gone.settled();
@@ -156,7 +156,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         });
       });
 
-      it('carries its largest payload and refuses one byte more', async () => {
+      it('accepts the maximum payload and rejects one byte more', async () => {
         const raw = await client();
         const payload = Buffer.alloc(PAYLOAD_BYTES_MAX, 'm');
         raw.send(`SUB big 1\r\nPUB big ${payload.length}\r\n`);
@@ -171,13 +171,13 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
 
       it.each([
         ['an unknown operation', 'FLY a.b 3\r\n'],
-        ['a size that is no number', 'PUB a.b x\r\nabc\r\n'],
+        ['a size that is not a number', 'PUB a.b x\r\nabc\r\n'],
         ['too many arguments', 'PUB a b c d 3\r\nabc\r\n'],
         ['a payload longer than announced', 'PUB a.b 2\r\nabcdef\r\n'],
         ['a SUB without an id', 'SUB a.b\r\n'],
-        ['an endless line', `PUB ${'a'.repeat(8_000)} 0\r\n\r\n`],
-        ['CONNECT with something else than JSON', 'CONNECT {nonsense\r\n'],
-      ])('ends the connection of a client that sends %s, and of no other', async (_what, bytes) => {
+        ['an overlong line', `PUB ${'a'.repeat(8_000)} 0\r\n\r\n`],
+        ['a CONNECT with invalid JSON', 'CONNECT {nonsense\r\n'],
+      ])('disconnects only the client that sends %s', async (_what, bytes) => {
         const bystander = await client();
         const raw = await client();
         raw.send(bytes);
@@ -185,7 +185,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         expect(await bystander.settled()).toBe('');
       });
 
-      it('refuses to subscribe to what is no subject, and goes on', async () => {
+      it('rejects a subscription to an invalid subject and keeps the connection open', async () => {
         const raw = await client();
         for (const subject of ['a..b', '.a', 'a.', 'a.>.b']) {
           raw.send(`SUB ${subject} 1\r\n`);
@@ -221,7 +221,7 @@ export function describeBroker(name: string, start: () => Promise<BrokerHarness>
         await Promise.all([service.close(), caller.close()]);
       });
 
-      it('reports missing responders as such, at once', async () => {
+      it('fails a request with a no-responders error when there is no subscriber', async () => {
         const caller = await connect(options());
         await expect(caller.request('nobody.home', '', { timeout: patienceMs })).rejects.toThrow(
           /503|no responders/i,

@@ -27,9 +27,9 @@ function judge(
   return { code: ran.status, said: ran.stdout.toString() };
 }
 
-describe('the audit of dependencies', () => {
+describe('the dependency audit', () => {
   it.each(['', 'no JSON', '{"message":"405 Method Not Allowed","statusCode":405}'])(
-    'passes, and says so, where the registry has no such service: %p',
+    'passes with a notice when the registry returns no audit report: %p',
     (report) => {
       expect(judge(report)).toMatchObject({ code: 0, said: expect.stringContaining('no report') });
     },
@@ -40,11 +40,11 @@ describe('the audit of dependencies', () => {
     ['moderate', 0],
     ['high', 1],
     ['critical', 1],
-  ])('with a %s advisory ends with %p', (severity, code) => {
+  ])('given a %s advisory exits with code %p', (severity, code) => {
     expect(judge(reportOf(advisory(severity))).code).toBe(code);
   });
 
-  it('takes a reason, until its day has passed', () => {
+  it('allows an advisory that has an exception, until the exception expires', () => {
     const exception = { advisory: 'GHSA-aaaa-bbbb-cccc', reason: 'not reached from here' };
     const report = reportOf(advisory('high'));
     expect(judge(report, [{ ...exception, until: '2999-01-01' }]).code).toBe(0);

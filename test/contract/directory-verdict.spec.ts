@@ -10,7 +10,8 @@ import { live, newLedgers, openStorage, RECEIVED, WORKED } from './crash/storage
 import { entry, write } from './log-material.js';
 import { stillClock } from './still-clock.js';
 
-// What `metactl log verify` says of a data directory, and that the node's start does just that.
+// Checks what `metactl log verify` reports for a data directory, and that a starting node behaves
+// as reported.
 
 const directory = '/data/n1';
 const PARTITIONS = [WORKED, RECEIVED];
@@ -21,14 +22,15 @@ async function livedIn(): Promise<SimulatedDisk> {
   return disk;
 }
 
-/** The same, and then the process dies behind an acknowledged write. */
+/** Like `livedIn`, but the process is then killed after one more acknowledged write. */
 async function died(): Promise<SimulatedDisk> {
   const disk = await livedIn();
   const { log } = await openStorage(disk);
   const last = log.partition(WORKED).lastIndex();
   const hardState = { term: term(9), vote: nodeName('n3'), commit: last };
   await log.append([write(WORKED, [entry(last + 1, 9, 'y'.repeat(200))], hardState)], true);
-  await new Promise((resolve) => setImmediate(resolve)); // The log rests, and confirms it.
+  // Let the log go idle, so that it confirms the last write.
+  await new Promise((resolve) => setImmediate(resolve));
   disk.kill();
   return disk;
 }
@@ -36,7 +38,7 @@ async function died(): Promise<SimulatedDisk> {
 const filesIn = (disk: SimulatedDisk, folder: string): string[] =>
   disk.paths().filter((path) => path.startsWith(`${directory}/${folder}/`));
 
-/** Segments that hold records, oldest first. */
+/** Returns the paths of the segments that hold records, oldest first. */
 const segmentsOf = (disk: SimulatedDisk): string[] =>
   filesIn(disk, 'log').filter((path) => path.endsWith('.log') && disk.bytesOf(path)[0] !== 0);
 
@@ -49,7 +51,7 @@ function garbage(disk: SimulatedDisk, path: string): void {
   disk.open(path, 'create').write(new Uint8Array(10).fill(9), 0);
 }
 
-/** Turns a bit of the newest place where these letters stand. */
+/** Flips a bit in the last occurrence of `letters` on the disk. */
 function flip(disk: SimulatedDisk, letters: string): void {
   const placeIn = (path: string): number => Buffer.from(disk.bytesOf(path)).lastIndexOf(letters);
   const path = disk.paths().findLast((name) => placeIn(name) >= 0) as string;
@@ -60,7 +62,7 @@ interface Case {
   readonly harm: (disk: SimulatedDisk) => void;
   readonly from?: () => Promise<SimulatedDisk>;
   readonly sound: boolean;
-  /** The states of both partitions. */
+  /** The expected states of the two partitions. */
   readonly states?: readonly [string, string];
   readonly finds?: RegExp;
   readonly does?: RegExp;
@@ -73,7 +75,7 @@ const CASES: Readonly<Record<string, Case>> = {
     sound: true,
     advises: /^start the node: nothing that was acknowledged is missing$/,
   },
-  'a segment was being made': {
+  'a segment was being created': {
     harm: (disk) => {
       garbage(disk, `${directory}/log/prepared.tmp`);
       garbage(disk, `${directory}/snapshots/p1.9.tmp`);
@@ -82,7 +84,7 @@ const CASES: Readonly<Record<string, Case>> = {
     does: /remove log\/prepared\.tmp.*remove snapshots\/p1\.9\.tmp/s,
     advises: /nothing that was acknowledged is missing/,
   },
-  'a segment is half there': {
+  'a segment is incomplete': {
     harm: (disk) => {
       const [, number] = /(\d{12})\.log$/.exec(filesIn(disk, 'log').at(-1) as string) ?? [];
       const next = String(Number(number) + 1).padStart(12, '0');
@@ -100,7 +102,7 @@ const CASES: Readonly<Record<string, Case>> = {
     does: /refuse partition 1 until refilled.*any partition that is created/s,
     advises: /put back before the start.*the other voters of partitions 1, 2 run/s,
   },
-  'all segments are missing that knew a partition': {
+  'all segments that mention a partition are missing': {
     harm: (disk) =>
       segmentsOf(disk)
         .slice(0, -3)
@@ -158,8 +160,8 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
-describe('the verdict on a data directory', () => {
-  it.each(Object.entries(CASES))('tells what a start does when %s', async (_what, one) => {
+describe('verifying a data directory', () => {
+  it.each(Object.entries(CASES))('predicts what a starting node does when %s', async (_what, one) => {
     const disk = await (one.from ?? livedIn)();
     one.harm(disk);
     const { steps } = disk;
@@ -171,7 +173,7 @@ describe('the verdict on a data directory', () => {
     expect(verdict.advice.join('\n')).toMatch(one.advises);
     const states = one.states ?? ['sound', 'sound'];
     expect(verdict.partitions.map(({ state }) => state)).toEqual(states);
-    // The node does just that.
+    // Start the node and check that it behaves as predicted.
     const storage = await openStorage(disk);
     expect(storage.log.report().unattributed).toBe(verdict.unattributed);
     for (const [at, id] of PARTITIONS.entries()) {
@@ -183,7 +185,7 @@ describe('the verdict on a data directory', () => {
     await storage.log.close();
   });
 
-  it('is none to rely on while a node runs there', async () => {
+  it('warns that the result is unreliable while a node is using the directory', async () => {
     const disk = await livedIn();
     const { log } = await openStorage(disk);
     const { steps } = disk;
@@ -197,7 +199,7 @@ describe('the verdict on a data directory', () => {
     expect(after).toMatchObject({ heldBy: null, sound: true, findings: [] });
   });
 
-  it('says so when a file goes away under it', async () => {
+  it('reports an error when a file disappears during verification', async () => {
     const disk = await livedIn();
     const { log } = await openStorage(disk);
     const [real = ''] = disk.list(`${directory}/archive`);
@@ -268,9 +270,9 @@ const REFUSALS: Readonly<Record<string, Refusal>> = {
   },
 };
 
-describe('a data directory that a node refuses', () => {
+describe('a data directory that a node rejects', () => {
   it.each(Object.entries(REFUSALS))(
-    'is refused by both, untouched, when %s',
+    'is rejected by startup and by verification, and left unchanged, when %s',
     async (_what, one) => {
       const disk = await livedIn();
       await one.harm?.(disk);
@@ -289,7 +291,7 @@ describe('a data directory that a node refuses', () => {
     },
   );
 
-  it('is one to begin anew in when it is empty; a name that is known is not let in', async () => {
+  it('is rejected only by verification when it is empty; a node starts with a fresh log', async () => {
     const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
     const verdict = verifyDirectory({ directory, fileSystem: disk });
     await expect(verdict).rejects.toMatchObject({ code: 'NO_STAMP' });

@@ -9,14 +9,14 @@ import { VirtualTime } from '../integration/raft/test-time.js';
 import { mutated } from './transport/forgery.js';
 import { MemoryBroker } from './transport/memory-broker.js';
 
-// A forger on the broker of a cluster hears every frame and publishes what it likes. Time is
-// virtual: a frame that was published has been judged when `publish` returns.
+// These tests simulate a forger that can read every frame on the cluster's broker and publish any
+// message. Time is virtual, so a frame has been accepted or rejected by the time `publish` returns.
 
 const mutations = 10_000;
 const p1 = partitionId(1);
 const [n1, n2] = ['n1', 'n2'].map(nodeName) as [NodeName, NodeName];
 const MEMBERS = ['n1', 'n2', 'n3'];
-/** In the middle of a rotation: the first seals, both are accepted. */
+/** Two secrets, as during a rotation: the first signs frames, and both are accepted. */
 const secrets = ['the present secret', 'the coming secret'];
 const clusterName = 'c1';
 const subjects = subjectsUnder('metad.v1');
@@ -49,11 +49,11 @@ describe('forged frames', () => {
   const transports = new Map<NodeName, NatsTransport>();
   let cluster: RaftCluster;
   const written: string[] = [];
-  /** Requests between nodes, as they were sent before anything was forged. */
+  /** Genuine requests between nodes, captured before any frame was forged. */
   const genuine: NatsMessage[] = [];
 
   const refusalsOf = (self: NodeName): Counts => ({ ...transports.get(self)?.stats().refused });
-  /** What `self` refused while `act` ran, by reason. */
+  /** Returns the number of frames that node `self` rejected while `act` ran, by reason. */
   async function refusedDuring(self: NodeName, act: () => void | Promise<void>): Promise<Counts> {
     const before = refusalsOf(self);
     await act();
@@ -99,7 +99,10 @@ describe('forged frames', () => {
   afterEach(unharmed);
   afterAll(() => cluster.stopAll());
 
-  /** Lets a transport of `self` that is not what it says send one frame to n2. */
+  /**
+   * Sends one frame to n2 from a transport that claims to be `self`, and returns n2's rejection
+   * counts.
+   */
   async function sentBy(self: NodeName, own: Partial<NatsTransportOptions>): Promise<Counts> {
     const forger = transportOf(self, own);
     const refused = await refusedDuring(n2, async () => {
@@ -110,19 +113,19 @@ describe('forged frames', () => {
     return refused;
   }
 
-  it('without a seal, or with the seal of another secret, are refused', async () => {
+  it('are rejected when unsigned or signed with another secret', async () => {
     expect(await sentBy(n1, { secrets: [] })).toEqual({ signature: 1 });
     expect(await sentBy(n1, { secrets: ['some other secret'] })).toEqual({ signature: 1 });
   });
 
-  it('from another cluster or from nobody of this one are refused, though sealed', async () => {
+  it('are rejected when they come from another cluster or a non-member, even if signed', async () => {
     const { raft, prefix } = subjects;
     const toOurs = { prefix, raft: (_cluster: string, node: string) => raft(clusterName, node) };
     expect(await sentBy(n1, { cluster: 'c2', subjects: toOurs })).toEqual({ cluster: 1 });
     expect(await sentBy(nodeName('n9'), {})).toEqual({ sender: 1 });
   });
 
-  it('that were heard before are refused, here and on the subject of another node', async () => {
+  it('are rejected when replayed to the same node or to another node', async () => {
     const heard = framesTo(n2).slice(0, 100);
     const replay = (to: NodeName) => () => {
       for (const { data } of heard) publish(to, data, forgerInbox);
@@ -131,7 +134,7 @@ describe('forged frames', () => {
     expect(await refusedDuring(n1, replay(n1))).toEqual({ receiver: heard.length });
   });
 
-  it('that are cut short anywhere, or as large as the broker takes, are refused', async () => {
+  it('are rejected when truncated at any byte or padded to the maximum payload', async () => {
     const [{ data } = { data: new Uint8Array(0) }] = framesTo(n2);
     const cut = await refusedDuring(n2, () => {
       for (let length = 0; length < data.length; length += 1) {
@@ -144,7 +147,7 @@ describe('forged frames', () => {
     expect(total(await refusedDuring(n2, () => publish(n2, huge, forgerInbox)))).toBe(1);
   });
 
-  it('cannot make a node speak where they like: replies go to inboxes alone', async () => {
+  it('are rejected when their reply subject is not an inbox', async () => {
     const [{ data } = { data: new Uint8Array(0) }] = framesTo(n2);
     const drain = `${subjects.prefix}.admin.n1.node.drain`;
     const targets = [undefined, subjectOf(n1), drain, '$SYS.REQ.X', 'a.b'];
@@ -154,7 +157,7 @@ describe('forged frames', () => {
     expect(refused).toEqual({ reply: targets.length });
   });
 
-  it(`changed in ${mutations} random ways are refused, every one, and counted`, async () => {
+  it(`are all rejected and counted after ${mutations} random mutations`, async () => {
     const random = seededRandom(20_261_125);
     const frames = framesTo(n2).map(({ data }) => data);
     const refused = await refusedDuring(n2, () => {
@@ -167,8 +170,8 @@ describe('forged frames', () => {
   });
 });
 
-describe('forged answers', () => {
-  it('are refused, every one of 2,000, and the true one is taken after them', async () => {
+describe('forged replies', () => {
+  it('are all rejected (2,000 mutations), and the genuine reply is still accepted', async () => {
     const [a, b] = [transportOf(n1), transportOf(n2)];
     await a.listen(() => {});
     await b.listen((_from, frame, respond) => respond(frame));

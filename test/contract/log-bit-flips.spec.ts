@@ -29,7 +29,9 @@ const open = (fileSystem: SimulatedDisk): Promise<NodeLog> =>
     tailBytesMax: 0,
   });
 
-/** A node's disk after some life: partitions 1 to 3 busy, 4 idle since its beginning. */
+/**
+ * Creates the disk of a node on which partitions 1 to 3 were busy and partition 4 wrote only once.
+ */
 async function livedIn(): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
   const log = await open(disk);
@@ -51,7 +53,7 @@ async function livedIn(): Promise<SimulatedDisk> {
 
 type Truth = Map<PartitionId, string>;
 
-/** All that a partition's log says, as text: a thousand comparisons should not take a minute. */
+/** Serializes a partition's log to a string, which keeps a thousand comparisons fast. */
 function viewOf(log: NodeLog, found: RecoveredPartition): string {
   const { first, snapshot, terms, entries } = everything(log.partition(found.partition));
   const bodies = entries.map(
@@ -63,7 +65,10 @@ function viewOf(log: NodeLog, found: RecoveredPartition): string {
 const truthOf = (log: NodeLog): Truth =>
   new Map(log.recovered().map((found) => [found.partition, viewOf(log, found)]));
 
-/** A sound partition holds the whole truth; a corrupt one holds nothing that is false. */
+/**
+ * Checks that sound partitions match the original and that corrupt ones report their damage.
+ * Returns the number of corrupt or missing partitions.
+ */
 function expectNoLie(log: NodeLog, truth: Truth): number {
   let corrupt = 0;
   for (const found of log.recovered()) {
@@ -83,8 +88,8 @@ function expectNoLie(log: NodeLog, truth: Truth): number {
   return corrupt + missing;
 }
 
-describe('the log on a rotting disk', () => {
-  it(`serves no lie after any of ${FLIPS} bit flips`, async () => {
+describe('the log on a disk with bit rot', () => {
+  it(`never returns wrong data after any of ${FLIPS} bit flips`, async () => {
     const disk = await livedIn();
     const truth = truthOf(await open(disk));
     disk.kill();
@@ -106,11 +111,12 @@ describe('the log on a rotting disk', () => {
       await again.close();
     }
     expect(noticed).toBeGreaterThan(FLIPS / 2);
-    // Damage in a header cannot be charged to one partition; in a body, the most of it, it can.
+    // Damage to a header cannot be attributed to one partition. Damage to a record body can, and
+    // bodies make up most of the bytes.
     expect(several).toBeLessThan(noticed / 2);
   });
 
-  it('refuses a record that rotted while it was running, and goes on with the others', async () => {
+  it('rejects a record that is damaged while the log is open, and still serves other partitions', async () => {
     const disk = await livedIn();
     const log = await open(disk);
     const p4 = partitionId(4);

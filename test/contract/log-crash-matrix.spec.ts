@@ -21,7 +21,7 @@ import { stillClock } from './still-clock.js';
 const PARTITIONS = [1, 2, 3].map(partitionId);
 const OPERATIONS = 60;
 
-/** What each partition looked like after every operation: a crash may leave no other picture. */
+/** Records each partition's state after every operation. A crash must leave one of these states. */
 class History {
   private readonly content = new MemoryLogContent();
   private readonly model = new MemoryNodeLog(this.content);
@@ -45,7 +45,7 @@ class History {
     return held === undefined ? 'none' : picture(held, held.hardState);
   }
 
-  /** A history that begins with what a log has recovered. */
+  /** Creates a history whose initial state is the state that `log` recovered. */
   static behind(log: NodeLog): History {
     const history = new History();
     for (const { partition, hardState } of log.recovered()) {
@@ -91,7 +91,7 @@ const open = (fileSystem: SimulatedDisk): Promise<NodeLog> =>
     tailBytesMax: 1500,
   });
 
-/** Runs a fixed history until it is through or the power fails. */
+/** Runs a seeded sequence of operations until it ends or the power fails. */
 async function live(log: NodeLog, history: History, seed: number): Promise<void> {
   const random = seededRandom(seed);
   const both = async (operation: (log: NodeLog) => Promise<void> | void): Promise<void> => {
@@ -139,7 +139,10 @@ async function live(log: NodeLog, history: History, seed: number): Promise<void>
 const isPowerLoss = (fault: unknown): boolean =>
   fault instanceof PowerLoss || (fault as LogFailure).cause instanceof PowerLoss;
 
-/** Every partition is sound, and as it was after some operation that was not yet overtaken. */
+/**
+ * Checks that every partition is sound and in a recorded state no older than the last acknowledged
+ * write.
+ */
 function expectAllowed(log: NodeLog, history: History): void {
   for (const id of PARTITIONS) {
     const found = log.recovered().find((one) => one.partition === id);
@@ -149,7 +152,10 @@ function expectAllowed(log: NodeLog, history: History): void {
   }
 }
 
-/** Lives until `step`, when power fails or the process is killed; true when it came to that. */
+/**
+ * Opens the log and runs operations until the power is cut at `step`. `cut` is false if the run
+ * finished first.
+ */
 async function liveUntil(
   disk: SimulatedDisk,
   before: History | null,
@@ -170,7 +176,10 @@ async function liveUntil(
   return { cut: false, history };
 }
 
-/** Two lives of one disk, the first cut at `step`, the second later; then what is left. */
+/**
+ * Crashes a disk at `step`, resumes, crashes it again, and checks the recovered log. Returns false
+ * if the first run finished before `step`.
+ */
 async function crashAt(step: number, seed: number): Promise<boolean> {
   const disk = new SimulatedDisk({ clock: stillClock, seed: seed * 10_007 + step });
   const first = await liveUntil(disk, null, step, seed);
@@ -188,7 +197,7 @@ async function crashAt(step: number, seed: number): Promise<boolean> {
 
 describe('the log after a power cut', () => {
   it.each([1, 2, 3])(
-    'is sound, in a state that it was in, whichever write was cut (history %i)',
+    'recovers a sound earlier state, whichever write was interrupted (history %i)',
     async (seed) => {
       let step = 0;
       while (await crashAt(step, seed)) step += 1;

@@ -31,7 +31,7 @@ export const write = (
   hardState: HardState | null = null,
 ): PartitionWrite => ({ partition, hardState, snapshot: null, entries });
 
-/** Everything that a stored log can be asked. */
+/** Reads the first index, snapshot metadata, terms and entries of a stored log. */
 export function everything(stored: StoredLog): {
   first: number;
   snapshot: SnapshotMeta;

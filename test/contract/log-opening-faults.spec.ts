@@ -30,7 +30,7 @@ async function livedIn(): Promise<SimulatedDisk> {
 const used = (disk: SimulatedDisk): number =>
   disk.paths().reduce((sum, path) => sum + disk.bytesOf(path).length, 0);
 
-/** The same disk; its operation number `at` fails, and all that follow. */
+/** Wraps a disk so that write operation number `at`, and every later one, fails with `code`. */
 function failing(disk: SimulatedDisk, code: string, at: number): FileSystem & { failed: boolean } {
   let left = at;
   const faulty = Object.assign(Object.create(disk) as FileSystem, { failed: false });
@@ -57,15 +57,15 @@ function failing(disk: SimulatedDisk, code: string, at: number): FileSystem & { 
   return faulty;
 }
 
-describe('a data directory that the machine does not let a node use', () => {
+describe('opening an unusable data directory', () => {
   it.each(['a new directory', 'one with a log'])(
-    'is told in words when the disk is full, wherever that shows: %s',
+    'gives a clear error when the disk is full at any step: %s',
     async (what) => {
       const disk = what === 'a new directory' ? new SimulatedDisk(still(1)) : await livedIn();
       let refused = 0;
       for (let room = 0; ; room += 64) {
         const copy = disk.clone(room);
-        // Opening frees a segment that was prepared, before it needs room for the next.
+        // Opening frees a preallocated segment before it needs space for the next one.
         copy.capacityBytes = Math.max(0, used(copy) - 14_000) + room;
         const opened = await open(copy).catch((fault: unknown) => fault);
         if (!(opened instanceof Error)) break;
@@ -86,7 +86,7 @@ describe('a data directory that the machine does not let a node use', () => {
     ['EACCES', 'NO_ACCESS', 'check owner and permissions'],
     ['EROFS', 'READ_ONLY', 'mount it writable'],
     ['EIO', 'DISK_FAULT', 'look at the system log'],
-  ])('is told in words when any step of opening ends with %s', async (errno, code, remedy) => {
+  ])('gives a clear error when any step fails with %s', async (errno, code, remedy) => {
     const disk = await livedIn();
     let refused = 0;
     for (let at = 0; ; at += 1) {
@@ -95,13 +95,15 @@ describe('a data directory that the machine does not let a node use', () => {
       const opened = await open(faulty).catch((fault: unknown) => fault);
       if (!faulty.failed) break;
       if (!(opened instanceof Error)) {
-        await (opened as NodeLog).close().catch(() => undefined); // Only the next segment failed.
+        // The log opened; only preallocating the next segment failed.
+        await (opened as NodeLog).close().catch(() => undefined);
         continue;
       }
       refused += 1;
       expect(opened).toMatchObject({ name: 'DirectoryError', code });
       expect(opened.message).toContain(remedy);
-      const log = await open(copy); // The lock was given back, and nothing is lost.
+      // The failed attempt must have released the lock and lost no data.
+      const log = await open(copy);
       expect(log.recovered()).toMatchObject([{ state: 'sound' }]);
       expect(log.partition(p1).lastIndex()).toBe(20);
       await log.close();
@@ -109,7 +111,7 @@ describe('a data directory that the machine does not let a node use', () => {
     expect(refused).toBeGreaterThan(4);
   });
 
-  it('is told in words when a file stands in its place', async () => {
+  it('gives a clear error when the path is a regular file', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'metad-place-'));
     const directory = join(folder, 'data');
     await writeFile(directory, 'not a directory');

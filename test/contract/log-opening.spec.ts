@@ -27,7 +27,10 @@ const open = (fileSystem: SimulatedDisk, more: Partial<NodeLogOptions> = {}): Pr
     ...more,
   });
 
-/** A disk with several segments: partition 1 in all of them, partition 2 in the first alone. */
+/**
+ * Creates a disk with several segments. Partition 1 appears in all of them, partition 2 only in the
+ * first.
+ */
 async function livedIn(entries = 30): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
   const log = await open(disk);
@@ -44,7 +47,7 @@ async function livedIn(entries = 30): Promise<SimulatedDisk> {
 const look = (fileSystem: SimulatedDisk) => verifyLog({ directory: '/n1', fileSystem });
 
 describe('opening a data directory', () => {
-  it('refuses one of another cluster or of another node, and says which', async () => {
+  it('rejects the directory of another cluster or node, and names the mismatch', async () => {
     const disk = await livedIn();
     await expect(open(disk, { cluster: 'x' })).rejects.toMatchObject({ code: 'OTHER_CLUSTER' });
     await expect(open(disk, { node: 'n2' })).rejects.toThrow('belongs to node n1, not n2');
@@ -54,7 +57,7 @@ describe('opening a data directory', () => {
     expect(disk.paths().length).toBeGreaterThanOrEqual(paths.length - 2);
   });
 
-  it('refuses a second process while the first lives, and takes over from a dead one', async () => {
+  it('rejects a second process while the first is running, and takes over from a dead one', async () => {
     const disk = await livedIn();
     const first = await open(disk);
     await expect(open(disk)).rejects.toThrow('in use');
@@ -66,7 +69,7 @@ describe('opening a data directory', () => {
     await second.close().catch(() => undefined);
   });
 
-  it('refuses a log without a stamp, and rewrites a lost or damaged copy of it', async () => {
+  it('rewrites a damaged copy of the stamp, and rejects a log without any stamp', async () => {
     const disk = await livedIn();
     disk.flipBit('/n1/metad.stamp', 5, 1);
     const log = await open(disk);
@@ -77,12 +80,12 @@ describe('opening a data directory', () => {
     await expect(open(disk)).rejects.toMatchObject({ code: 'NO_STAMP' });
   });
 
-  it('says that a directory is new, so that a node with an old name does not vote', async () => {
+  it('reports an empty directory as fresh, so that a node that lost its disk does not vote', async () => {
     const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
     expect((await open(disk)).report().fresh).toBe(true);
   });
 
-  it('refuses a stamped directory whose log is gone: it may have voted', async () => {
+  it('rejects a stamped directory whose log is missing, because the node may have voted', async () => {
     const disk = await livedIn();
     for (const path of disk.paths()) if (path.includes('/log/')) disk.remove(path);
     const { steps } = disk;
@@ -91,7 +94,7 @@ describe('opening a data directory', () => {
     expect(disk.steps).toBe(steps);
   });
 
-  it('begins anew where nothing was ever written, however often it was interrupted', async () => {
+  it('initializes an empty directory however often initialization was interrupted', async () => {
     const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
     for (let step = 0, wasCut = true; wasCut; step += 1) {
       disk.cutPowerAfter(step);
@@ -107,7 +110,7 @@ describe('opening a data directory', () => {
     }
   });
 
-  it('removes a segment that was only half made', async () => {
+  it('removes a partially created segment', async () => {
     const disk = await livedIn();
     const numbers = look(disk).segments.length;
     const half = disk.open(segment(numbers + 1), 'create');
@@ -119,7 +122,7 @@ describe('opening a data directory', () => {
     await log.close();
   });
 
-  it('notices a segment missing in the middle, and whom it may have touched', async () => {
+  it('detects a missing middle segment and marks the partitions that may be affected', async () => {
     const disk = await livedIn();
     disk.remove(segment(3));
     for (let opening = 0; opening < 2; opening += 1) {
@@ -127,7 +130,7 @@ describe('opening a data directory', () => {
       const [one, two] = log.recovered();
       expect(one).toMatchObject({ state: 'corrupt', hardState: { vote: null } });
       expect(one?.reason).toContain('missing');
-      // Partition 2 wrote nothing after it: whether it lost something cannot be known.
+      // Partition 2 wrote nothing after the missing segment, so a loss cannot be ruled out.
       expect(two?.state).toBe('corrupt');
       const kept = everything(log.partition(p1)).entries;
       expect(kept.length).toBeGreaterThan(3);
@@ -141,7 +144,7 @@ describe('opening a data directory', () => {
     }
   });
 
-  it('notices the newest segment missing, by the one prepared behind it', async () => {
+  it('detects that the newest segment is missing from the preallocated segment after it', async () => {
     const disk = await livedIn();
     const numbers = look(disk).segments.length;
     disk.remove(segment(numbers));
@@ -150,7 +153,7 @@ describe('opening a data directory', () => {
     await log.close();
   });
 
-  it('makes a partition anew whose beginning went with the oldest segment', async () => {
+  it('lets a partition be recreated when its start was lost with the oldest segment', async () => {
     const disk = await livedIn();
     disk.remove(segment(1));
     expect(look(disk).partitions[0]?.reason).toContain('beginning');
@@ -165,7 +168,7 @@ describe('opening a data directory', () => {
     await again.close();
   });
 
-  it('clears a partition that can prove it lost nothing', async () => {
+  it('keeps a partition sound when a later record shows that it lost nothing', async () => {
     const disk = await livedIn();
     const log = await open(disk);
     await log.append([write(p2, [entry(2, 1)])], true);
@@ -178,7 +181,7 @@ describe('opening a data directory', () => {
     await again.close();
   });
 
-  it('cuts a torn tail, which nobody was promised', async () => {
+  it('truncates a torn tail that was never acknowledged', async () => {
     const disk = await livedIn();
     const log = await open(disk);
     await log.append([write(p1, [entry(31, 1)])], true);
@@ -194,7 +197,7 @@ describe('opening a data directory', () => {
   });
 });
 
-/** Turns a bit of the newest place where these letters stand. */
+/** Flips a bit in the last occurrence of `letters` on the disk. */
 function flip(disk: SimulatedDisk, letters: string): void {
   const placeIn = (name: string): number => Buffer.from(disk.bytesOf(name)).lastIndexOf(letters);
   const path = disk.paths().findLast((name) => placeIn(name) >= 0) ?? '';
@@ -202,7 +205,10 @@ function flip(disk: SimulatedDisk, letters: string): void {
 }
 
 describe('the newest acknowledged batch', () => {
-  /** Ends by the death of the process; time passes behind the last write, or does not. */
+  /**
+   * Writes two batches and kills the process. `clock` decides whether the log's idle timer fires
+   * first.
+   */
   async function died(clock: Clock): Promise<SimulatedDisk> {
     const disk = await livedIn();
     const log = await open(disk, { clock });
@@ -214,7 +220,7 @@ describe('the newest acknowledged batch', () => {
   }
   const noTime = { ...stillClock, after: () => () => undefined };
 
-  it('is known to be damaged as soon as the log has rested for a moment', async () => {
+  it('is reported as corrupt when damaged after the log has been idle briefly', async () => {
     const disk = await died(stillClock);
     flip(disk, 'yyyy');
     expect(look(disk)).toMatchObject({ sound: false, partitions: [{ state: 'corrupt' }, {}] });
@@ -236,7 +242,7 @@ describe('the newest acknowledged batch', () => {
     expect(healed.partition(p1).lastIndex()).toBe(32);
   });
 
-  it('is taken for a torn one before that: only a crash is likely to have hurt it', async () => {
+  it('is treated as a torn write when damaged before the log was idle', async () => {
     const disk = await died(noTime);
     flip(disk, 'yyyy');
     const log = await open(disk);
@@ -244,7 +250,7 @@ describe('the newest acknowledged batch', () => {
     expect(log.partition(p1).lastIndex()).toBe(31);
   });
 
-  it('is known to be lost when the damage comes after a restart, even an idle one', async () => {
+  it('is reported as corrupt when damaged after a restart, even one without writes', async () => {
     const disk = await died(noTime);
     const log = await open(disk);
     expect(log.partition(p1).lastIndex()).toBe(32);
@@ -255,7 +261,7 @@ describe('the newest acknowledged batch', () => {
     expect(again.damageOf(p2)).toBe(null);
   });
 
-  it('is missed with all its segment when that is found empty', async () => {
+  it('is reported as lost when its whole segment is zeroed', async () => {
     const disk = await died(noTime);
     const newest = disk.paths().findLast((name) => disk.bytesOf(name)[0] === 0x4d) ?? '';
     disk.open(newest, 'write').write(new Uint8Array(disk.bytesOf(newest).length), 0);
@@ -268,7 +274,7 @@ describe('the newest acknowledged batch', () => {
 });
 
 describe('a log that cannot be written', () => {
-  it.each(['write', 'sync'])('fails for ever after one failed %s', async (what) => {
+  it.each(['write', 'sync'])('fails permanently after one failed %s', async (what) => {
     const disk = await livedIn();
     const log = await open(disk);
     if (what === 'write') disk.failNextWrites(1);
@@ -281,7 +287,7 @@ describe('a log that cannot be written', () => {
     expect(again.partition(p1).lastIndex()).toBe(30);
   });
 
-  it('asks to refuse growth long before the disk is full, and recovers by itself', async () => {
+  it('reports full storage at its size limit, and recovers after compaction', async () => {
     const disk = await livedIn();
     let now = 0;
     const clock = { ...stillClock, monotonic: () => now };
@@ -302,7 +308,7 @@ describe('a log that cannot be written', () => {
     await log.close();
   });
 
-  it('does not let one idle partition hold old segments for ever', async () => {
+  it('does not let one idle partition retain old segments forever', async () => {
     const disk = await livedIn(5);
     const log = await open(disk);
     for (let index = 6; index <= 300; index += 1) {
@@ -321,8 +327,8 @@ describe('a log that cannot be written', () => {
   });
 });
 
-describe('looking at a log offline', () => {
-  it('tells what recovery would do, and changes nothing', async () => {
+describe('inspecting a log offline', () => {
+  it('reports what recovery would do, and changes nothing', async () => {
     const disk = await livedIn();
     const before = disk.steps;
     const verdict = look(disk);
@@ -338,7 +344,7 @@ describe('looking at a log offline', () => {
     expect(disk.steps).toBe(before);
   });
 
-  it('dumps every record, with the entries inside', async () => {
+  it('dumps every record with its entries', async () => {
     const disk = await livedIn();
     const options = { directory: '/n1', fileSystem: disk, partition: p1 };
     const records = [...dumpLog(options)];
@@ -351,14 +357,14 @@ describe('looking at a log offline', () => {
     expect([...dumpLog(options)].filter((record) => !record.sound)).toHaveLength(1);
   });
 
-  it('refuses a directory that is not a data directory', () => {
+  it('rejects a directory that is not a data directory', () => {
     const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
     expect(() => look(disk)).toThrow('no readable stamp');
   });
 });
 
 describe('the lock of a real directory', () => {
-  it('is taken over from a process that is gone, and from nobody else', async () => {
+  it('is taken over only from a process that no longer exists', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'metad-lock-'));
     const options = { directory, cluster: 'c', node: 'n1', clock: stillClock, segmentBytes: 4096 };
     const first = await openNodeLog(options);

@@ -7,8 +7,8 @@ import { MARK_AT } from '../../libs/raft/src/codec/index.js';
 import { entry, snapshotAt, write } from './log-material.js';
 import { stillClock } from './still-clock.js';
 
-// A disk that is put back as it was earlier does not know what it has forgotten. The other nodes
-// keep the log's own word on how far it had come, and say it back.
+// A node cannot tell on its own that its disk was rolled back to an earlier copy. Its peers
+// therefore store a mark of how far its log had advanced, and send that mark back to it.
 
 const [p1, p2] = [partitionId(1), partitionId(2)] as const;
 const open = (disk: SimulatedDisk): Promise<NodeLog> =>
@@ -21,7 +21,10 @@ const open = (disk: SimulatedDisk): Promise<NodeLog> =>
     segmentBytes: 16 * 1024,
   });
 
-/** A disk, a copy from when it was off, and the last mark of what was written since. */
+/**
+ * Returns a copy of a disk taken while the log was closed, and the log's mark after one more write
+ * to the original.
+ */
 async function putBack(): Promise<{ copy: SimulatedDisk; mark: Uint8Array }> {
   const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
   const first = await open(disk);
@@ -36,15 +39,15 @@ async function putBack(): Promise<{ copy: SimulatedDisk; mark: Uint8Array }> {
   return { copy, mark };
 }
 
-describe('a log whose disk was put back', () => {
-  it('knows by its own mark that it has lost something', async () => {
+describe('a log whose disk was rolled back', () => {
+  it('detects the loss from its own later mark', async () => {
     const { copy, mark } = await putBack();
     const log = await open(copy);
     expect(log.hasLost(mark)).toBe(true);
     await log.close();
   });
 
-  it('knows it still when it has written more than it lost, and was restarted', async () => {
+  it('still detects the loss after writing more than it lost and restarting', async () => {
     const { copy, mark } = await putBack();
     let log = await open(copy);
     for (let index = 2; index < 9; index += 1) {
@@ -56,7 +59,7 @@ describe('a log whose disk was put back', () => {
     await log.close();
   });
 
-  it('is corrupt from then on, in what is created later too, and is told once', async () => {
+  it('marks existing and later partitions as corrupt, and reports the loss only once', async () => {
     const { copy, mark } = await putBack();
     let log = await open(copy);
     await log.condemnAll(mark, 'n2 has seen more');
@@ -71,7 +74,7 @@ describe('a log whose disk was put back', () => {
     await log.close();
   });
 
-  it('is told again when power failed before that was durable', async () => {
+  it('detects the loss again if power failed before the partitions were durably marked', async () => {
     const { copy, mark } = await putBack();
     for (let steps = 0; ; steps += 1) {
       const disk = copy.clone(steps);
@@ -87,7 +90,7 @@ describe('a log whose disk was put back', () => {
     }
   });
 
-  it('believes no mark that it did not make', async () => {
+  it('ignores a mark that it did not create', async () => {
     const { copy, mark } = await putBack();
     const log = await open(copy);
     const forged = Uint8Array.from(mark);

@@ -12,7 +12,7 @@ import { stillClock } from './still-clock.js';
 
 const identity = { cluster: 'c', node: 'n1', clock: stillClock };
 
-/** Small segments, so that histories rotate often; a small tail, so that reads go to the disk. */
+/** Small segments force frequent rotation, and a small in-memory tail forces reads from disk. */
 const small: Partial<NodeLogOptions> = { segmentBytes: 4096, tailBytesMax: 3000 };
 
 describeNodeLog('real', async () => {

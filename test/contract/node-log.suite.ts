@@ -6,7 +6,7 @@ import type { NodeLog, PartitionWrite } from '../../libs/raft/src/storage/log-po
 import type { StoredLog } from '../../libs/raft/src/core/index.js';
 import { entry, everything, snapshotAt, write } from './log-material.js';
 
-/** A place where a log can be closed and opened again. */
+/** Provides storage on which a log can be closed and reopened. */
 export interface LogHarness {
   open(): Promise<NodeLog>;
   dispose(): Promise<void>;
@@ -32,7 +32,7 @@ const terms = (stored: StoredLog): (number | null)[] => {
   return found;
 };
 
-/** What every log must do, whatever it is made of. */
+/** Defines the contract tests that every log implementation must pass. */
 export function describeNodeLog(name: string, start: () => Promise<LogHarness>): void {
   describe(`the ${name} log`, () => {
     let harness: LogHarness;
@@ -51,7 +51,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       await harness.dispose();
     });
 
-    it('begins empty, and says that it did', async () => {
+    it('starts empty, and reports itself as fresh only the first time', async () => {
       expect(log.recovered()).toEqual([]);
       expect(log.report().fresh).toBe(true);
       log.create(p1, snapshotAt(0, 0));
@@ -65,7 +65,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       expect(log.recovered().map((found) => found.partition)).toEqual([1]);
     });
 
-    it('remembers that a partition was created to be refilled, until it is', async () => {
+    it('keeps a partition that was created as damaged in that state until it is healed', async () => {
       log.create(p1, snapshotAt(0, 0), 'new here');
       await log.append([], true);
       await reopen();
@@ -75,7 +75,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       expect(log.damageOf(p1)).toBe(null);
     });
 
-    it('shows an entry at once and keeps it after a restart', async () => {
+    it('exposes an appended entry immediately and keeps it after a restart', async () => {
       log.create(p1, snapshotAt(0, 0));
       const appended = log.append([write(p1, [entry(1, 1), entry(2, 1, 'b'), entry(3, 2)])], true);
       expect(log.partition(p1).lastIndex()).toBe(3);
@@ -86,7 +86,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       expect(log.lastTerm(p1)).toBe(2);
     });
 
-    it('knows its own mark again, and keeps those of others', async () => {
+    it('recognises its own mark after a restart, and stores the marks of other nodes', async () => {
       log.create(p1, snapshotAt(0, 0));
       await log.append([write(p1, [entry(1, 1)])], true);
       const mark = log.mark();
@@ -98,7 +98,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       ]);
     });
 
-    it('gives entries up to a limit of bytes, and always at least one', async () => {
+    it('returns entries up to a byte limit, and always at least one', async () => {
       log.create(p1, snapshotAt(0, 0));
       const entries = [1, 2, 3, 4].map((index) => entry(index, 1, 'x'.repeat(100)));
       await log.append([write(p1, entries)], true);
@@ -122,7 +122,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       }
     });
 
-    it('remembers term and vote, and a vote given to nobody', async () => {
+    it('persists the term and the vote, including a null vote', async () => {
       log.create(p1, snapshotAt(0, 0));
       log.create(p2, snapshotAt(0, 0));
       const voted = { term: term(7), vote: nodeName('n2'), commit: logIndex(0) };
@@ -132,7 +132,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       expect(log.recovered().map((found) => found.hardState)).toEqual([voted, silent]);
     });
 
-    it('starts over behind an installed snapshot', async () => {
+    it('discards its entries and continues after an installed snapshot', async () => {
       log.create(p1, snapshotAt(0, 0));
       await log.append([write(p1, [entry(1, 1), entry(2, 1)])], true);
       const installed = snapshotAt(100, 5);
@@ -152,7 +152,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       }
     });
 
-    it('drops what a snapshot covers and keeps what a slow reader still needs', async () => {
+    it('compacts only up to the given index, keeping later entries that the snapshot covers', async () => {
       log.create(p1, snapshotAt(0, 0));
       const entries = Array.from({ length: 20 }, (_, at) => entry(at + 1, 1 + (at >> 3)));
       await log.append([write(p1, entries)], true);
@@ -180,7 +180,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       expect(log.partition(p1).firstIndex()).toBe(16);
     });
 
-    it('compacts to nothing and goes on', async () => {
+    it('accepts appends after all entries were compacted', async () => {
       log.create(p1, snapshotAt(0, 0));
       await log.append([write(p1, [entry(1, 1), entry(2, 4)])], true);
       log.compact(p1, snapshotAt(2, 4), logIndex(2));
@@ -190,7 +190,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       expect(log.partition(p1).termAt(logIndex(2))).toBe(4);
     });
 
-    it('keeps several writes apart that are under way together', async () => {
+    it('keeps concurrent appends to different partitions separate', async () => {
       log.create(p1, snapshotAt(0, 0));
       log.create(p2, snapshotAt(40, 3));
       const pending: Promise<void>[] = [];
@@ -205,7 +205,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       expect(log.partition(p2).lastIndex()).toBe(90);
     });
 
-    it('is equal to a plain list after any history', async () => {
+    it('matches the in-memory log after a random sequence of operations', async () => {
       const model = new MemoryNodeLog();
       for (const id of [p1, p2]) for (const one of [log, model]) one.create(id, snapshotAt(0, 0));
       const steps = fc.sample(fc.tuple(fc.nat(99), fc.nat(1), fc.nat(40)), {
@@ -231,7 +231,7 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
 
 type Step = (log: NodeLog) => Promise<void> | void;
 
-/** One step of a random history, done to all the logs alike. */
+/** Applies the same step of a random history to each of the logs. */
 async function applyStep(
   logs: readonly NodeLog[],
   what: number,

@@ -20,10 +20,10 @@ const adapters: (readonly [string, FileSystem])[] = [
 ];
 
 describe.each(adapters)('a file of the %s file system', (_name, fileSystem) => {
-  it('is closed once, however often that is asked, and touches no later file', () => {
+  it('can be closed twice without affecting a file opened later', () => {
     const first = fileSystem.open(`${directory}/first`, 'create');
     first.close();
-    // The kernel gives the number of the first descriptor to the next file.
+    // The kernel reuses the first file's descriptor number for the next file.
     const second = fileSystem.open(`${directory}/second`, 'create');
     first.close();
     second.write(Uint8Array.of(1, 2, 3), 0);
@@ -66,7 +66,7 @@ describe.each(adapters)('a file of the %s file system', (_name, fileSystem) => {
 });
 
 describe('the real file system', () => {
-  it('fills what it allocates with zeros', async () => {
+  it('fills allocated space with zeros', async () => {
     const path = `${directory}/zeros`;
     const file = realFileSystem.open(path, 'create');
     await file.allocate(3_000_000);

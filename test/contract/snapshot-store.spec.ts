@@ -35,16 +35,16 @@ describeSnapshotStore('memory', async () => {
 const p1 = partitionId(1);
 const chunks = [1, 2, 3].map((byte) => new Uint8Array(600).fill(byte));
 
-describe('a snapshot on a bad disk', () => {
+describe('a snapshot on a faulty disk', () => {
   const open = (fileSystem: SimulatedDisk) => openSnapshotStore({ directory: '/n1', fileSystem });
 
-  /** As the node's log has made it, before a store is opened. */
+  /** Creates the snapshot directory, as the node's log does before a snapshot store is opened. */
   async function claim(disk: SimulatedDisk): Promise<void> {
     disk.ensureDirectory('/n1/snapshots');
     for (const path of ['/', '/n1']) await disk.syncDirectory(path);
   }
 
-  it('is there whole or not at all, whichever step the power cut hit', async () => {
+  it('is either complete or absent after a power cut at any step', async () => {
     for (let step = 0, cut = true; cut; step += 1) {
       const disk = new SimulatedDisk({ clock: stillClock, seed: step });
       await claim(disk);
@@ -79,13 +79,14 @@ describe('a snapshot on a bad disk', () => {
       const served = store.latest(p1) === null ? null : collect(store.read(p1, logIndex(5)));
       const outcome = await Promise.resolve(served).catch((fault: unknown) => fault);
       if (outcome instanceof SnapshotCorruption || outcome === null) continue;
-      // What is left are the bytes that say nothing about the body: the partition in the header.
+      // A flip may go undetected only in the header (the partition number), and must not affect the
+      // body.
       expect(outcome).toEqual(chunks);
       expect(byte).toBeLessThan(14);
     }
   });
 
-  it('is received again from what a power cut left of a transfer', async () => {
+  it('can be received in full after a power cut interrupted the transfer', async () => {
     const source = new MemorySnapshotStore();
     const stored = await source.write(p1, snapshotAt(9, 1), streamed(chunks));
     for (let step = 0; step < 12; step += 1) {

@@ -3,7 +3,7 @@ import { logIndex, partitionId } from '@metad/foundation';
 import type { SnapshotStore, StoredSnapshot } from '../../libs/raft/src/storage/snapshot-port.js';
 import { snapshotAt } from './log-material.js';
 
-/** A place where a snapshot store can be opened again. */
+/** Provides storage on which a snapshot store can be reopened. */
 export interface SnapshotHarness {
   open(): SnapshotStore;
   dispose(): Promise<void>;
@@ -23,7 +23,7 @@ export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Uint8A
   return found;
 }
 
-/** Sends a stored snapshot from one store to another, `upTo` chunks of it. */
+/** Sends the first `upTo` chunks of a stored snapshot from one store to another. */
 async function transfer(
   from: SnapshotStore,
   to: SnapshotStore,
@@ -38,7 +38,7 @@ async function transfer(
   return upTo === stored.chunks ? receipt.finish() : null;
 }
 
-/** What every snapshot store must do. */
+/** Defines the contract tests that every snapshot store must pass. */
 export function describeSnapshotStore(name: string, start: () => Promise<SnapshotHarness>): void {
   describe(`the ${name} snapshot store`, () => {
     let harness: SnapshotHarness;
@@ -52,7 +52,7 @@ export function describeSnapshotStore(name: string, start: () => Promise<Snapsho
       await other.dispose();
     });
 
-    it('has none before one is written, and then the newest', async () => {
+    it('returns the newest snapshot, or null before any is written', async () => {
       const store = harness.open();
       expect(store.latest(p1)).toBe(null);
       await store.write(p1, snapshotAt(10, 2), streamed(body(1)));
@@ -62,7 +62,7 @@ export function describeSnapshotStore(name: string, start: () => Promise<Snapsho
       expect(harness.open().latest(partitionId(2))).toBe(null);
     });
 
-    it('finds the newest at or below an index, where a replay can begin', async () => {
+    it('finds the newest snapshot at or below an index', async () => {
       const store = harness.open();
       const first = await store.write(p1, snapshotAt(10, 2), streamed(body(1)));
       const second = await store.write(p1, snapshotAt(20, 3), streamed(body(2)));
@@ -71,7 +71,7 @@ export function describeSnapshotStore(name: string, start: () => Promise<Snapsho
       expect(store.newestUpTo(p1, logIndex(20))).toEqual(second);
     });
 
-    it('gives back the chunks as they came, also those of the one before', async () => {
+    it('returns the chunks as written, for both the newest and an older snapshot', async () => {
       const store = harness.open();
       await store.write(p1, snapshotAt(10, 2), streamed(body(1)));
       await store.write(p1, snapshotAt(20, 3), streamed(body(2)));
@@ -93,14 +93,14 @@ export function describeSnapshotStore(name: string, start: () => Promise<Snapsho
       expect(harness.open().latest(p1)).toBe(null);
     });
 
-    it('sends a snapshot to another store, equal to the bit', async () => {
+    it('transfers a snapshot to another store unchanged', async () => {
       const [from, to] = [harness.open(), other.open()];
       const stored = await from.write(p1, snapshotAt(10, 2), streamed(body(1)));
       expect(await transfer(from, to, stored)).toEqual(stored);
       expect(await collect(other.open().read(p1, logIndex(10)))).toEqual(body(1));
     });
 
-    it('goes on with a transfer where it was broken off', async () => {
+    it('resumes an interrupted transfer', async () => {
       const [from, to] = [harness.open(), other.open()];
       const stored = await from.write(p1, snapshotAt(10, 2), streamed(body(1)));
       await transfer(from, to, stored, 3);
@@ -110,7 +110,7 @@ export function describeSnapshotStore(name: string, start: () => Promise<Snapsho
       expect(await transfer(from, other.open(), stored)).toEqual(stored);
     });
 
-    it('ignores a chunk that it holds and refuses one that leaves a hole', async () => {
+    it('ignores a duplicate chunk and rejects a chunk that leaves a gap', async () => {
       const from = harness.open();
       const stored = await from.write(p1, snapshotAt(10, 2), streamed(body(1)));
       const receipt = await other.open().receive(p1, stored);
@@ -120,7 +120,7 @@ export function describeSnapshotStore(name: string, start: () => Promise<Snapsho
       expect(receipt.held).toBe(1);
     });
 
-    it('does not show a snapshot that arrived wrong, and begins anew', async () => {
+    it('discards a snapshot that arrived corrupted, and restarts the transfer', async () => {
       const [from, to] = [harness.open(), other.open()];
       const stored = await from.write(p1, snapshotAt(10, 2), streamed(body(1)));
       const receipt = await to.receive(p1, stored);
@@ -130,7 +130,7 @@ export function describeSnapshotStore(name: string, start: () => Promise<Snapsho
       expect((await to.receive(p1, stored)).held).toBe(0);
     });
 
-    it('prunes all but the newest', async () => {
+    it('prunes all but the newest snapshots', async () => {
       const store = harness.open();
       for (const index of [10, 20, 30]) {
         await store.write(p1, snapshotAt(index, 1), streamed(body(index)));

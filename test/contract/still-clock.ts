@@ -1,6 +1,6 @@
 import type { Clock } from '@metad/foundation';
 
-/** Time that only passes when somebody waits for it: after() calls back at once. */
+/** A clock that always reads 0. `after` ignores the delay and runs its callback in a microtask. */
 export const stillClock: Clock = {
   now: () => 0,
   monotonic: () => 0,

@@ -8,12 +8,13 @@ import { live, liveOn, newLedgers } from './crash/storage-life.js';
 import type { Between } from './crash/storage-life.js';
 import { stillClock } from './still-clock.js';
 
-// Log, snapshots, archive and stamp of one node, as a node uses them together: a life of some
-// hundred operations is ended during every one of them, in every way that a machine may end.
+// Tests the log, snapshots, archive and stamp of one node together. A workload of a few hundred
+// disk operations is interrupted at each operation, with every type of crash.
 
 /**
- * Two lives, each looked at when it has ended: the first at `step`, the second at another one, over
- * all steps at every one of its own. Returns what they were doing; null for an orderly end.
+ * Runs two workloads on one disk and checks the storage after each. The first crashes at `step`.
+ * The second crashes at a step derived from `step`, so that all of its steps are covered too.
+ * Returns the two interrupted operations, with null for a clean shutdown.
  */
 async function endAt(step: number, fate: CrashFate | null): Promise<(string | null)[]> {
   const disk = new SimulatedDisk({ clock: stillClock, seed: step });
@@ -25,8 +26,8 @@ async function endAt(step: number, fate: CrashFate | null): Promise<(string | nu
   return [first, second];
 }
 
-describe('the storage of a node that ends in the middle of an operation', () => {
-  it.each(ENDS)('keeps every promise when %s', async (_what, fate) => {
+describe('the storage of a node that crashes during an operation', () => {
+  it.each(ENDS)('keeps every acknowledged write when %s', async (_what, fate) => {
     const seen = new Set<string>();
     let step = 0;
     for (let wasCut = true; wasCut; step += 1) {
@@ -43,7 +44,7 @@ describe('the storage of a node that ends in the middle of an operation', () => 
   });
 });
 
-/** Syncs of these paths do nothing. */
+/** Wraps a file system so that syncing a matching path does nothing. */
 const withoutSyncs =
   (paths: RegExp): Between =>
   (fileSystem) =>
@@ -61,9 +62,9 @@ const withoutSyncs =
         paths.test(`${path}/`) ? undefined : fileSystem.syncDirectory(path),
     }) as ReturnType<Between>;
 
-describe('this matrix', () => {
+describe('the crash matrix', () => {
   it.each([
-    ['the directory of the directory is not synced', /^\/data\/$/],
+    ['the parent of the data directory is not synced', /^\/data\/$/],
     ['the data directory is not synced', /^\/data\/n1\/$/],
     ['new segments are renamed and their directory is not synced', /\/log\/$/],
     ['a snapshot is not synced before its rename', /\/snapshots\/.+\.tmp$/],
@@ -71,7 +72,7 @@ describe('this matrix', () => {
     ['a received snapshot is not synced before its rename', /\.part$/],
     ['an archived file is not synced before its rename', /\/archive\/.+\.tmp$/],
     ['an archived file is renamed and its directory is not synced', /\/archive\/$/],
-  ])('finds it when %s', async (_what, paths) => {
+  ])('detects data loss when %s', async (_what, paths) => {
     const between = withoutSyncs(paths);
     for (let step = 0; ; step += 1) {
       const disk = new SimulatedDisk({ clock: stillClock, seed: step });
@@ -82,7 +83,8 @@ describe('this matrix', () => {
       const during = await cutDuring(disk, step, fate, () => live(disk, ledgers, between));
       const found = await expectPromisesKept(disk, ledgers).catch((fault: unknown) => fault);
       if (found !== undefined) return;
-      expect(during).not.toBe(null); // The life was over, and nothing was found.
+      // Fail if the workload completed and no loss was detected at any step.
+      expect(during).not.toBe(null);
     }
   });
 });

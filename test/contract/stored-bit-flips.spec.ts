@@ -18,7 +18,7 @@ const options = { directory: '/data/n1', clock: stillClock };
 const bytesOf = (chunks: readonly Uint8Array[]): string =>
   chunks.map((chunk) => Buffer.from(chunk).toString('base64')).join();
 
-/** Turns one bit somewhere in the files that match, each byte as likely as any other. */
+/** Flips one bit, chosen uniformly from the matching files, and returns the path of that file. */
 function flipOne(disk: SimulatedDisk, files: RegExp, random: Random): string {
   const paths = disk.paths().filter((path) => files.test(path));
   const sizes = paths.map((path) => disk.bytesOf(path).length);
@@ -34,19 +34,19 @@ function flipOne(disk: SimulatedDisk, files: RegExp, random: Random): string {
   throw new Error('no file to harm');
 }
 
-/** Puts the bytes of `from` in the place of those of `to`, as a misdirected write does. */
+/** Writes the bytes `from` at offset `to` of a file, to simulate a misdirected write. */
 function overwrite(disk: SimulatedDisk, path: string, from: Uint8Array, to: number): void {
   disk.open(path, 'write').write(from, to);
 }
 
-describe('snapshots on a rotting disk', () => {
+describe('snapshots on a disk with bit rot', () => {
   let sound: SimulatedDisk;
   beforeAll(async () => {
     sound = new SimulatedDisk({ clock: stillClock, seed: 1 });
     await live(sound, newLedgers());
   });
 
-  it(`are never restored with any of ${FLIPS} bit flips`, async () => {
+  it(`are never restored with wrong data after any of ${FLIPS} bit flips`, async () => {
     const random = seededRandom(11 * seed);
     let back = 0;
     for (let flip = 0; flip < FLIPS; flip += 1) {
@@ -58,7 +58,7 @@ describe('snapshots on a rotting disk', () => {
       for (const id of [WORKED, RECEIVED]) {
         const { meta, chunks } = await startReplica(storage, id);
         if (meta.index > 0) expect(bytesOf(chunks)).toBe(bytesOf(imageAt(meta.index)));
-        // Where the log does not reach back to what could be restored, it is not used either.
+        // The log must connect to the restored snapshot; entries after a gap must not be used.
         const damage = log.damageOf(id);
         expect(log.partition(id).firstIndex()).toBeLessThanOrEqual(meta.index + 1);
         if (damage === null) continue;
@@ -72,7 +72,7 @@ describe('snapshots on a rotting disk', () => {
     expect(back).toBeGreaterThan(FLIPS / 4);
   });
 
-  it(`are noticed with each of ${FLIPS} bit flips when they are read or sent`, async () => {
+  it(`are detected as corrupt when read or sent, after each of ${FLIPS} bit flips`, async () => {
     const random = seededRandom(12 * seed);
     for (let flip = 0; flip < FLIPS; flip += 1) {
       const disk = sound.clone(flip);
@@ -93,7 +93,7 @@ describe('snapshots on a rotting disk', () => {
     }
   });
 
-  it(`are received right after any of ${FLIPS} bit flips in the half that was there`, async () => {
+  it(`are received intact after any of ${FLIPS} bit flips in a partial transfer`, async () => {
     const peer = new MemorySnapshotStore();
     const sent = await peer.write(RECEIVED, snapshotAt(50, 3), streamed(imageAt(50)));
     const half = new SimulatedDisk({ clock: stillClock, seed: 1 });
@@ -116,7 +116,7 @@ describe('snapshots on a rotting disk', () => {
   });
 });
 
-describe('a snapshot whose bytes are sound and in the wrong place', () => {
+describe('a snapshot with valid bytes in the wrong location', () => {
   const same = [1, 2].map((byte) => new Uint8Array(600).fill(byte));
   const [first, second] = [1, 2].map((of) => `${SNAPSHOTS}/p${of}.${'5'.padStart(15, '0')}.snap`);
   const chunkBytes = 608;
@@ -130,7 +130,7 @@ describe('a snapshot whose bytes are sound and in the wrong place', () => {
     return disk;
   }
 
-  it('is refused when one chunk stands in the place of another', async () => {
+  it('is rejected when one chunk overwrites another', async () => {
     const disk = await written();
     const chunk = disk.bytesOf(first as string).slice(14, 14 + chunkBytes);
     overwrite(disk, first as string, chunk, 14 + chunkBytes);
@@ -140,7 +140,7 @@ describe('a snapshot whose bytes are sound and in the wrong place', () => {
     await expect(read).rejects.toThrow(first);
   });
 
-  it('is refused when it is that of another partition or index', async () => {
+  it('is rejected when it belongs to another partition or index', async () => {
     const disk = await written();
     const newer = `${SNAPSHOTS}/p2.${'9'.padStart(15, '0')}.snap`;
     overwrite(disk, first as string, disk.bytesOf(second as string).slice(), 0);
@@ -151,7 +151,7 @@ describe('a snapshot whose bytes are sound and in the wrong place', () => {
     expect(store.findings.join()).toMatch(/partition 2.+p1\..+snapshot at 9.+p2\..+8\.snap/s);
   });
 
-  it('is passed over when a replay looks for an older one', async () => {
+  it('is skipped when a replay looks for an older snapshot and its footer is damaged', async () => {
     const disk = await written();
     disk.flipBit(second as string, disk.bytesOf(second as string).length - 3, 1);
     const store = openSnapshotStore({ ...options, fileSystem: disk });
@@ -161,12 +161,12 @@ describe('a snapshot whose bytes are sound and in the wrong place', () => {
   });
 });
 
-describe('the archive on a rotting disk', () => {
+describe('the archive on a disk with bit rot', () => {
   const open = (fileSystem: SimulatedDisk) =>
     openArchive({ ...options, retention: 'keep', fileSystem });
   const p1 = partitionId(1);
 
-  /** Three files, of several blocks each. */
+  /** Creates a disk with three archive files of several blocks each. */
   async function written(): Promise<SimulatedDisk> {
     const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
     const archive = open(disk);
@@ -174,7 +174,7 @@ describe('the archive on a rotting disk', () => {
     return disk;
   }
 
-  it(`serves no lie after any of ${FLIPS} bit flips, and names the file`, async () => {
+  it(`never returns wrong data after any of ${FLIPS} bit flips, and names the damaged file`, async () => {
     const disk = await written();
     const random = seededRandom(14 * seed);
     const texts = entriesFrom(1, 120).map(({ data }) => bytesOf([data]));
@@ -186,14 +186,14 @@ describe('the archive on a rotting disk', () => {
       expect(fault).toBeInstanceOf(ArchiveCorruption);
       expect((fault as Error).message).toContain(path);
       expect(entries.map(({ data }) => bytesOf([data]))).toEqual(texts.slice(0, entries.length));
-      // The files behind it are as good as before.
+      // The files after the damaged one are still readable.
       const behind = Number(/-(\d+)\./.exec(path)?.[1]) + 1;
       const rest = await readAll(archive, behind);
       expect(rest.entries).toHaveLength(121 - behind);
     }
   });
 
-  it('does not take a sound block in the wrong place for what was asked for', async () => {
+  it('rejects a valid block in the wrong location', async () => {
     const disk = await written();
     const [path = ''] = disk.paths();
     const block = disk.bytesOf(path).slice(14);
@@ -214,7 +214,7 @@ describe('the archive on a rotting disk', () => {
     const swapped = await readAll(open(sameSize), 1);
     expect(swapped.entries.map(({ index }) => index)).toEqual([1]);
     expect(swapped.fault).toBeInstanceOf(ArchiveCorruption);
-    // A whole file under the name of another.
+    // Overwrite one file with the blocks of another.
     overwrite(disk, disk.paths()[1] as string, block, 14);
     const renamed = await readAll(open(disk), 1);
     expect(renamed.entries).toHaveLength(40);

@@ -61,7 +61,7 @@ function nats(secrets: readonly string[]): Fixture {
 const fixtures: [string, Fixture][] = [
   ['in memory', memory()],
   ['over NATS', nats([])],
-  ['over NATS, sealed', nats(['the present secret', 'the coming secret'])],
+  ['over NATS with signed frames', nats(['the present secret', 'the coming secret'])],
 ];
 
 describe.each(fixtures)('a transport %s', (_name, fixture) => {
@@ -88,14 +88,14 @@ describe.each(fixtures)('a transport %s', (_name, fixture) => {
   });
   afterAll(() => fixture.stop());
 
-  it('brings a request to the one it is for, and its answer back', async () => {
+  it('delivers a request to its recipient and returns the reply', async () => {
     const [a, b] = [await open(n1), await open(n2)];
     await a.listen(() => {});
     await b.listen((from, frame, respond) => respond(Buffer.from(`${from} said ${text(frame)}`)));
     expect(await ask(a, n2, Buffer.from('hello'))).toBe('n1 said hello');
   });
 
-  it('gives each of many requests its own answer', async () => {
+  it('matches each of many concurrent requests with its own reply', async () => {
     const [a, b] = [await open(n1), await open(n2)];
     await a.listen(() => {});
     await b.listen((_from, frame, respond) => {
@@ -108,7 +108,7 @@ describe.each(fixtures)('a transport %s', (_name, fixture) => {
     expect(answers).toEqual(numbers);
   });
 
-  it('takes a copy of a frame before request or respond return', async () => {
+  it('copies a frame before request or respond returns', async () => {
     const [a, b] = [await open(n1), await open(n2)];
     await a.listen(() => {});
     await b.listen((_from, frame, respond) => {
@@ -122,7 +122,7 @@ describe.each(fixtures)('a transport %s', (_name, fixture) => {
     expect(await answer).toBe('mine');
   });
 
-  it('takes nothing from a disk that does not belong to the name it uses', async () => {
+  it('rejects frames from a node whose disk id does not match its name', async () => {
     const knowsBoth = (_node: NodeName, disk: string): boolean => disk !== 'of nobody';
     const a = await open(n1, { disk: 'of n1', isMember: knowsBoth });
     const b = await open(n2, { disk: 'of nobody', isMember: knowsBoth });
@@ -140,7 +140,7 @@ describe.each(fixtures)('a transport %s', (_name, fixture) => {
     expect(heard).not.toContain('n2: b');
   });
 
-  it('delivers only the first answer', async () => {
+  it('delivers only the first reply', async () => {
     const [a, b] = [await open(n1), await open(n2)];
     await a.listen(() => {});
     await b.listen((_from, _frame, respond) => {
@@ -151,13 +151,13 @@ describe.each(fixtures)('a transport %s', (_name, fixture) => {
     expect(await ask(a, n2, Buffer.from('?'))).toBe('first');
   });
 
-  it('says gone at once when nobody listens there', async () => {
+  it('fails with "gone" when the recipient is not listening', async () => {
     const a = await open(n1);
     await a.listen(() => {});
     expect(await ask(a, n2, Buffer.from('?'))).toBe('gone');
   });
 
-  it('says gone after the other end has closed', async () => {
+  it('fails with "gone" after the recipient has closed', async () => {
     const [a, b] = [await open(n1), await open(n2)];
     await a.listen(() => {});
     await b.listen((_from, _frame, respond) => respond(Buffer.from('here')));
@@ -166,14 +166,14 @@ describe.each(fixtures)('a transport %s', (_name, fixture) => {
     expect(await ask(a, n2, Buffer.from('?'))).toBe('gone');
   });
 
-  it('says timeout when no answer comes', async () => {
+  it('fails with "timeout" when no reply arrives', async () => {
     const [a, b] = [await open(n1), await open(n2)];
     await a.listen(() => {});
     await b.listen(() => {});
     expect(await ask(a, n2, Buffer.from('?'), 50)).toBe('timeout');
   });
 
-  it('says closed for what is open when it closes, and for what comes after', async () => {
+  it('fails pending and later requests with "closed" once it is closed', async () => {
     const [a, b] = [await open(n1), await open(n2)];
     await a.listen(() => {});
     await b.listen(() => {});
@@ -183,7 +183,7 @@ describe.each(fixtures)('a transport %s', (_name, fixture) => {
     expect(await ask(a, n2, Buffer.from('?'))).toBe('closed');
   });
 
-  it('carries the largest frame it admits and refuses a larger one', async () => {
+  it('accepts a frame of the maximum size and rejects a larger one', async () => {
     const [a, b] = [await open(n1), await open(n2)];
     await a.listen(() => {});
     await b.listen((_from, frame, respond) => respond(Buffer.from(String(frame.length))));
@@ -192,7 +192,7 @@ describe.each(fixtures)('a transport %s', (_name, fixture) => {
     expect(await ask(a, n2, new Uint8Array(max + 1))).toBe('refused');
   });
 
-  it('counts frames and bytes both ways', async () => {
+  it('counts frames and bytes in both directions', async () => {
     const [a, b] = [await open(n1), await open(n2)];
     await a.listen(() => {});
     await b.listen((_from, _frame, respond) => respond(Buffer.from('12345')));

@@ -28,7 +28,7 @@ const job = z.object({
 });
 
 describe('deploy/kubernetes/backup.yaml', () => {
-  it('runs a verb of metactl each night, on a volume that stays', () => {
+  it('runs an existing metactl subcommand every night and writes to a mounted volume', () => {
     const documents = parseAllDocuments(readFileSync(file, 'utf8')).map(
       (each) => each.toJS() as unknown,
     );

@@ -13,7 +13,7 @@ const chart = join(repository, 'deploy/helm/metad');
 const helm = process.env['HELM'] || 'helm';
 const isHere = spawnSync(helm, ['version'], { stdio: 'ignore' }).status === 0;
 
-/** What `helm template` says, with its faults. */
+/** Runs `helm template` and returns the manifests, or the error output if it fails. */
 function template(...values: string[]): string {
   const flags = values.flatMap((value) => ['--set', value]);
   const run = spawnSync(helm, ['template', 'east', chart, ...flags], { encoding: 'utf8' });
@@ -31,12 +31,12 @@ const everything = [
   'settings.METAD_LOG_LEVEL=debug',
 ];
 
-/** Of the first node, as it would read them. */
+/** Returns the configuration that the first node would read from the manifests. */
 function settingsIn(manifests: readonly Manifest[]) {
   const [node] = oneOf(manifests, 'StatefulSet').spec.template.spec.containers;
   const secrets: Record<string, string> = {
     METAD_NODE: 'east-0',
-    METAD_ZONE: '', // Before Kubernetes tells it.
+    METAD_ZONE: '', // The zone is empty until Kubernetes provides it.
     METAD_NODE_SECRET: 'from-the-secret-32-bytes-or-more',
     DATABASE_URL: 'postgres://metad@db/metad',
   };
@@ -46,8 +46,8 @@ function settingsIn(manifests: readonly Manifest[]) {
   return readConfiguration({ ...settings, ...(Object.fromEntries(own) as NodeJS.ProcessEnv) });
 }
 
-describe('the chart', () => {
-  it('has the version of the program', () => {
+describe('the Helm chart', () => {
+  it('has the same version as package.json', () => {
     const read = (file: string): unknown => parse(readFileSync(join(repository, file), 'utf8'));
     const { version } = read('package.json') as { readonly version: string };
     expect(read('deploy/helm/metad/Chart.yaml')).toMatchObject({ version, appVersion: version });
@@ -55,7 +55,7 @@ describe('the chart', () => {
 });
 
 describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'helm', () => {
-  it('makes the manifests for kubectl, as they are', () => {
+  it('generates exactly the manifests in deploy/kubernetes', () => {
     const folder = mkdtempSync(join(tmpdir(), 'metad-manifests-'));
     execFileSync(process.execPath, [join(repository, 'tools/packages/manifests.mjs'), folder]);
     for (const file of ['metad.yaml', 'backup.yaml']) {
@@ -65,12 +65,12 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     rmSync(folder, { recursive: true });
   });
 
-  it('finds nothing to complain of', () => {
+  it('reports no failure from helm lint --strict', () => {
     const run = spawnSync(helm, ['lint', '--strict', chart], { encoding: 'utf8' });
     expect(run.stdout).toMatch(/ 0 chart\(s\) failed/);
   });
 
-  it('makes valid objects and settings of all values', () => {
+  it('renders valid objects and settings with all options enabled', () => {
     const manifests = manifestsIn(template(...everything));
     expect(new Set(manifests.map(({ kind }) => kind)).size).toBe(9);
     const members = ['east-0', 'east-1', 'east-2'];
@@ -79,7 +79,7 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     expect(job.containers[0].env).toContainEqual({ name: 'AWS_REGION', value: 'eu-1' });
   });
 
-  it('does without TLS, a database and zones', () => {
+  it('renders the chart without TLS, a database or zones', () => {
     const less = ['secrets.tls=', 'tables=none', 'zoneLabel=', 'networkPolicy.enabled=false'];
     const text = template(...less, ...everything, 'initialMembers=1', 'replicas=1');
     expect(text).not.toMatch(/tls\.crt|HTTPS|DATABASE_URL|METAD_ZONE|kind: NetworkPolicy/);
@@ -91,7 +91,7 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     ['replica=3', /'replica' not allowed/],
     ['storage.size=20', /storage\/size/],
     ['nats.url=', /nats\/url/],
-  ])('refuses %s, by its name', (value, said) => {
+  ])('rejects %s and names the invalid value', (value, said) => {
     expect(template(value)).toMatch(said);
   });
 });

@@ -5,7 +5,10 @@ import { z } from 'zod';
 
 const path = join(import.meta.dirname, '../../docker-compose.yml');
 
-/** The part of the Compose specification that the file uses; anything else in it is a mistake. */
+/**
+ * These schemas cover only the part of the Compose specification that docker-compose.yml uses, and
+ * reject any other key.
+ */
 const condition = z.enum(['service_started', 'service_healthy', 'service_completed_successfully']);
 const service = z.strictObject({
   build: z.string().optional(),
@@ -40,10 +43,14 @@ const composeSchema = z.strictObject({
   volumes: z.record(z.string(), z.strictObject({})),
 });
 
-/** `${NAME:-default}` as compose reads it with nothing set. */
+/**
+ * Replaces each `${NAME:-default}` with its default, as Compose does when the variable is unset.
+ */
 const interpolate = (text: string): string => text.replace(/\$\{\w+:-([^}]*)\}/g, '$1');
 
-/** docker-compose.yml as it is with nothing set. Throws on what the schema does not know. */
+/**
+ * Parses docker-compose.yml as if no variables were set. Throws if it does not match the schema.
+ */
 export function composeFile(): z.infer<typeof composeSchema> {
   const parsed = parse(interpolate(readFileSync(path, 'utf8')), { merge: true }) as object;
   const known = Object.entries(parsed).filter(([name]) => !name.startsWith('x-'));

@@ -9,8 +9,8 @@ import { needOf, permits } from '../../src/http/access/route-access.js';
 import { parseTokensFile } from '../../src/auth/tokens/tokens-file.js';
 import { environmentSchema, readConfiguration } from '../../src/config/configuration.js';
 
-// What is shipped for running it elsewhere is checked as far as it can be without running it: every
-// setting must exist and be valid, and what refers to each other must be there.
+// Static checks of the deployment files: every setting must exist and be valid, and every reference
+// must resolve.
 
 const root = join(import.meta.dirname, '../..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -34,7 +34,7 @@ describe('docker-compose.yml', () => {
     for (const { http } of settings) expect(http.tokensFile).toBe('/etc/metad/tokens.yml');
   });
 
-  it('mounts the data directory that the settings name, on a declared volume', () => {
+  it('mounts the configured data directory on a declared volume', () => {
     for (const [, { environment, volumes: mounts = [], read_only: isReadOnly }] of nodes) {
       const [volume = '', path] = (mounts[0] ?? '').split(':');
       expect(path).toBe(environment?.['METAD_DATA_DIR']);
@@ -43,7 +43,7 @@ describe('docker-compose.yml', () => {
     }
   });
 
-  it('refers to services that it has, and publishes on the loopback alone', () => {
+  it('refers only to services that it defines, and publishes ports only on loopback', () => {
     for (const { environment, depends_on: needs = {}, ports = [] } of Object.values(services)) {
       for (const name of Object.keys(needs)) expect(services).toHaveProperty(name);
       for (const port of ports) expect(port).toMatch(/^127\.0\.0\.1:/);
@@ -57,11 +57,11 @@ describe('docker-compose.yml', () => {
   });
 });
 
-describe('what docker-compose.yml mounts', () => {
+describe('the mounts in docker-compose.yml', () => {
   const { services, volumes } = composeFile();
   const mounts = Object.values(services).flatMap((each) => each.volumes ?? []);
 
-  it('is there: files of this repository, or declared volumes', () => {
+  it('refer to existing repository files or declared volumes', () => {
     for (const mount of mounts) {
       const [source = ''] = mount.split(':');
       if (!source.startsWith('./')) expect(volumes).toHaveProperty(source);
@@ -69,7 +69,7 @@ describe('what docker-compose.yml mounts', () => {
     }
   });
 
-  it('is what its readers look for: brokers, Prometheus, Grafana', () => {
+  it('provide the files that the brokers, Prometheus and Grafana are configured to read', () => {
     const mounted = new Set(mounts.map((mount) => mount.split(':')[1]));
     for (const { command: [flag, path] = [], image } of Object.values(services)) {
       if (!image.startsWith('nats:')) continue;
@@ -100,7 +100,7 @@ describe('what docker-compose.yml mounts', () => {
     );
   });
 
-  it('lets Prometheus in with its token, and no further than to the metrics', () => {
+  it('give Prometheus a token that can read only the metrics', () => {
     const { entries, faults } = parseTokensFile(read('deploy/compose/tokens.yml'));
     expect(faults).toEqual([]);
     const hash = createHash('sha256').update(read('deploy/compose/prometheus-token')).digest();
@@ -116,7 +116,7 @@ describe('what docker-compose.yml mounts', () => {
 describe('Dockerfile', () => {
   const text = read('Dockerfile');
 
-  it('copies what is there, and runs what is built, as somebody without rights', () => {
+  it('copies only existing paths, uses known settings, and runs as an unprivileged user', () => {
     const copied = [...text.matchAll(/^COPY (?!--from)(.+) \S+$/gm)].flatMap(([, files = '']) =>
       files.split(' '),
     );
@@ -129,13 +129,13 @@ describe('Dockerfile', () => {
 });
 
 describe('deploy/systemd', () => {
-  it('has an example of settings that are all known and valid', () => {
+  it('has an example environment file with only known, valid settings', () => {
     const environment = parseEnv(read('deploy/systemd/n1.env'));
     expect(Object.keys(environment).filter((key) => !known.has(key))).toEqual([]);
     expect(readConfiguration({ METAD_NODE: 'n1', ...environment }).node).toBe('n1');
   });
 
-  it('sets in the unit only what the program knows', () => {
+  it('sets only known variables in the unit file', () => {
     const [, line = ''] = /^Environment=(.+)$/m.exec(read('deploy/systemd/metad@.service')) ?? [];
     const names = line.split(' ').map((pair) => pair.split('=')[0] ?? '');
     expect(names.length).toBeGreaterThan(0);

@@ -1,8 +1,8 @@
 import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
 
-// The shapes are those of the Kubernetes API, as far as the manifests use it: a key that the API
-// does not have, or in the wrong place, does not pass.
+// Schemas for the parts of the Kubernetes API that the manifests use. They reject unknown and
+// misplaced keys.
 
 const labels = z.record(z.string(), z.string());
 const annotations = labels.optional();
@@ -229,11 +229,13 @@ const object = z.discriminatedUnion('kind', [
 ]);
 export type Manifest = z.infer<typeof object>;
 
-/** Every object in `text`. Throws on what the API would not take. */
+/**
+ * Parses every Kubernetes object in the YAML text. Throws if an object does not match its schema.
+ */
 export const manifestsIn = (text: string): readonly Manifest[] =>
   parseAllDocuments(text).map((document) => object.parse(document.toJS()));
 
-/** The first of a kind. */
+/** Returns the first manifest of the given Kubernetes kind. Throws if there is none. */
 export function oneOf<K extends Manifest['kind']>(
   manifests: readonly Manifest[],
   kind: K,

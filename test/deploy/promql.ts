@@ -1,4 +1,4 @@
-/** Words of PromQL that are no metric: functions, aggregations, operators. */
+/** PromQL functions, aggregations and operators, which must not be mistaken for metric names. */
 const WORDS = new Set(
   (
     'sum min max avg count by without on ignoring group_left group_right and or unless ' +
@@ -13,7 +13,10 @@ export interface Identifiers {
   readonly labels: readonly string[];
 }
 
-/** Every metric and label that an expression names. No parser, but it finds what is not there. */
+/**
+ * Extracts the metric and label names from a PromQL expression. It uses regular expressions rather
+ * than a parser, which is enough to find references to names that do not exist.
+ */
 export function identifiersOf(expression: string): Identifiers {
   const labels: string[] = [];
   const note = (list: string): string => {

@@ -5,7 +5,7 @@ import { describe, expect, it } from '@jest/globals';
 const repository = join(import.meta.dirname, '../..');
 
 describe('npm run packages:publish', () => {
-  it('says what it would do, and does nothing without --really', () => {
+  it('prints the planned steps, and runs none without --really', () => {
     const program = join(repository, 'tools/packages/publish.mjs');
     const env = { ...process.env, PATH: '/usr/bin:/bin' };
     const run = spawnSync(process.execPath, [program], { env, encoding: 'utf8' });
@@ -24,7 +24,7 @@ describe('npm run packages:publish', () => {
     expect(run.stderr).toContain('--images does not say where');
   });
 
-  it('does nothing at all while something is in the way', () => {
+  it('runs no step when a precondition fails, even with --really', () => {
     const program = join(repository, 'tools/packages/publish.mjs');
     const run = spawnSync(process.execPath, [program, '--really'], { encoding: 'utf8' });
     expect(run).toMatchObject({ status: 1, stdout: '' });

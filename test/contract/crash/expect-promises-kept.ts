@@ -21,7 +21,7 @@ import {
   type Storage,
 } from './storage-life.js';
 
-/** A state machine that remembers what it was restored from. */
+/** A state machine that records the snapshot it was restored from. */
 class Restored implements StateMachine {
   meta: SnapshotMeta = snapshotAt(0, 0);
   chunks: Uint8Array[] = [];
@@ -43,7 +43,7 @@ class Restored implements StateMachine {
   }
 }
 
-/** Starts a replica as a node does; returns what its state machine was restored from. */
+/** Starts a replica as a node does, and returns its state machine with the restored snapshot. */
 export async function startReplica(storage: Storage, id: PartitionId): Promise<Restored> {
   const { log, snapshots } = storage;
   const machine = new Restored();
@@ -71,7 +71,7 @@ export async function startReplica(storage: Storage, id: PartitionId): Promise<R
 const textOf = ({ index, term, data }: Entry): string =>
   `${index}@${term} ${Buffer.from(data).toString('latin1')}`;
 
-/** Opens what a crash has left, and looks whether every promise is kept. Closes it again. */
+/** Opens the storage after a crash, checks that no acknowledged write was lost, and closes it. */
 export async function expectPromisesKept(disk: SimulatedDisk, ledgers: Ledgers): Promise<void> {
   const storage = await openStorage(disk);
   const { log, snapshots, archive } = storage;
@@ -100,7 +100,7 @@ export async function expectPromisesKept(disk: SimulatedDisk, ledgers: Ledgers):
   await log.close();
 }
 
-/** The log has what was promised, and nothing that was never written. */
+/** Checks that the log has every acknowledged entry and no entry that was never written. */
 function expectEntries({ log }: Storage, id: PartitionId, ledger: Ledger): void {
   const { first, entries } = everything(log.partition(id));
   const alien = entries.filter((found) => {
@@ -112,17 +112,17 @@ function expectEntries({ log }: Storage, id: PartitionId, ledger: Ledger): void 
   expect(first + entries.length - 1).toBeGreaterThanOrEqual(ledger.promised.length);
 }
 
-/** The newest snapshot is at least the one that was completed, and what was put into it. */
+/** Checks that the restored snapshot is intact and at least as new as the last completed one. */
 function expectImage({ meta, chunks }: Restored, ledger: Ledger): void {
   expect(meta.index).toBeGreaterThanOrEqual(ledger.snapshot);
   if (meta.index > 0) expect(bytesOf(chunks)).toBe(bytesOf(imageAt(meta.index)));
 }
 
-/** As text: thousands of comparisons, byte by byte, would take a minute. */
+/** Encodes chunks as one string, because thousands of bytewise comparisons would take a minute. */
 const bytesOf = (chunks: readonly Uint8Array[]): string =>
   chunks.map((chunk) => Buffer.from(chunk).toString('base64')).join();
 
-/** Archive and log together hold every entry from the first. */
+/** Checks that the archive and the log together hold every entry from index 1. */
 async function expectNoHole(archive: Archive, first: number, ledger: Ledger): Promise<void> {
   const held = archive.lastIndex(WORKED);
   expect(held).toBeGreaterThanOrEqual(first - 1);

@@ -1,14 +1,17 @@
 import { PowerLoss } from '@metad/raft/testing';
 import type { CrashFate, DiskOperation, SimulatedDisk } from '@metad/raft/testing';
 
-/** How a life ends: the process dies alone, or the machine with it, and what was not synced. */
+/**
+ * The ways a node can crash: only the process dies, or the machine loses power and unsynced writes
+ * may be lost.
+ */
 export const ENDS: readonly (readonly [what: string, fate: CrashFate | null])[] = [
   ['the process is killed', null],
-  ['all that was not synced is lost', { data: 'lost', names: 'lost' }],
-  ['all that was not synced is there', { data: 'kept', names: 'kept' }],
-  ['bytes that were not synced are there, names are not', { data: 'kept', names: 'lost' }],
-  ['names that were not synced are there, bytes are not', { data: 'lost', names: 'kept' }],
-  ['what was not synced is as chance has it', { data: 'chance', names: 'chance' }],
+  ['all unsynced writes are lost', { data: 'lost', names: 'lost' }],
+  ['all unsynced writes survive', { data: 'kept', names: 'kept' }],
+  ['unsynced data survives but unsynced directory entries are lost', { data: 'kept', names: 'lost' }],
+  ['unsynced directory entries survive but unsynced data is lost', { data: 'lost', names: 'kept' }],
+  ['unsynced writes survive at random', { data: 'chance', names: 'chance' }],
 ];
 
 export const isPowerLoss = (fault: unknown): boolean =>
@@ -16,8 +19,8 @@ export const isPowerLoss = (fault: unknown): boolean =>
   (fault instanceof Error && fault.cause !== undefined && isPowerLoss(fault.cause));
 
 /**
- * Lets `live` run until power is cut during its operation number `step` (a write is done in part),
- * then brings the machine back. Returns the operation; null when the life was over before.
+ * Runs `live`, cuts the power during disk operation number `step` (a write is left incomplete), and
+ * restarts the machine. Returns the interrupted operation, or null if `live` finished first.
  */
 export async function cutDuring(
   disk: SimulatedDisk,

@@ -22,32 +22,35 @@ import type { FileSystem } from '../../../libs/raft/src/storage/file-system-port
 import { entry, snapshotAt, write } from '../log-material.js';
 import { stillClock } from '../still-clock.js';
 
-/** The partition that a node writes, images, archives and compacts. */
+/** The partition that the node appends to, snapshots, archives and compacts. */
 export const WORKED = partitionId(1);
-/** The partition that a node gets from a peer, as a snapshot. */
+/** The partition that the node receives from a peer as a snapshot. */
 export const RECEIVED = partitionId(2);
 
 const RETRY_MS = 1000;
 
-/** Nothing is tried again: after a power cut nothing may go on for ever. */
+/**
+ * A clock that never fires timers longer than `RETRY_MS`, so that retries cannot loop forever after
+ * a power cut.
+ */
 export const impatientClock: Clock = {
   ...stillClock,
   after: (delayMs, callback) =>
     delayMs > RETRY_MS ? () => undefined : stillClock.after(delayMs, callback),
 };
 
-/** All that a node keeps on its disk. */
+/** All the stores that a node keeps on its disk. */
 export interface Storage {
   readonly log: NodeLog;
   readonly snapshots: SnapshotStore & { readonly findings: readonly string[] };
   readonly archive: Archive;
 }
 
-/** Puts something between a node and its disk. */
+/** Wraps the file system that a node uses, for example to inject faults. */
 export type Between = (fileSystem: FileSystem) => FileSystem;
 const nothing: Between = (fileSystem) => fileSystem;
 
-/** Opens what is there, in the order of a node's start. */
+/** Opens the archive, the log and the snapshot store in the same order as a starting node. */
 export async function openStorage(
   disk: SimulatedDisk,
   between: Between = nothing,
@@ -60,11 +63,14 @@ export async function openStorage(
   return { log, snapshots: openSnapshotStore(options), archive };
 }
 
-/** What a node has promised of one partition, and all else that it may have on its disk. */
+/**
+ * Tracks the acknowledged writes of one partition, and the unacknowledged entries that may also be
+ * on disk.
+ */
 export class Ledger {
   /** Acknowledged entries, from index 1. */
   readonly promised: Entry[] = [];
-  /** Every entry that was ever given to the log, by index. */
+  /** Every entry that was ever passed to the log, by index. */
   readonly written = new Map<number, Entry[]>();
   hardState: HardState = { term: term(0), vote: null, commit: logIndex(0) };
   /** Index of the newest snapshot that is complete; 0 for none. */
@@ -74,7 +80,7 @@ export class Ledger {
     for (const one of entries) {
       this.written.set(one.index, [...(this.written.get(one.index) ?? []), one]);
     }
-    // What is being replaced is no longer promised.
+    // Entries that are being overwritten no longer have to survive a crash.
     this.promised.length = Math.min(this.promised.length, Number(entries[0]?.index) - 1);
   }
 
@@ -90,7 +96,7 @@ export const newLedgers = (): Ledgers =>
 
 const ledgerOf = (ledgers: Ledgers, id: PartitionId): Ledger => ledgers.get(id) as Ledger;
 
-/** The image of a partition at an index, in chunks. */
+/** Returns the chunks of the test snapshot for a log index. */
 export const imageAt = (index: number): Uint8Array[] =>
   [300, 0, 700, 1].map((length, at) => new Uint8Array(length).fill(index + at));
 
@@ -98,7 +104,9 @@ async function* streamed(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Arr
   yield* chunks;
 }
 
-/** Appends two entries and a vote; `from` at or below the last index replaces what is there. */
+/**
+ * Appends two entries and a vote. If `from` is at or below the last index, the tail is replaced.
+ */
 async function append({ log }: Storage, ledger: Ledger, from: number, at: number): Promise<void> {
   const entries = [entry(from, at, 'x'.repeat(90)), entry(from + 1, at)];
   const hardState = { term: term(at), vote: nodeName('n2'), commit: logIndex(from - 1) };
@@ -107,7 +115,9 @@ async function append({ log }: Storage, ledger: Ledger, from: number, at: number
   ledger.acknowledge(entries, hardState);
 }
 
-/** Some appends, one of which replaces an end; an image; then the log goes to the archive. */
+/**
+ * Appends entries, replaces the tail once, takes a snapshot, and compacts the log into the archive.
+ */
 export async function workOn(
   storage: Storage,
   disk: SimulatedDisk,
@@ -128,7 +138,7 @@ export async function workOn(
   await snapshots.prune(WORKED, 2);
 }
 
-/** Background work is done, or the power is off. */
+/** Waits until background work makes `isDone` true. Throws if the power is cut first. */
 async function until(disk: SimulatedDisk, log: NodeLog, isDone: () => boolean): Promise<void> {
   while (!isDone()) {
     if (disk.cutDuring !== null) throw new PowerLoss('the power is off');
@@ -138,7 +148,7 @@ async function until(disk: SimulatedDisk, log: NodeLog, isDone: () => boolean): 
   }
 }
 
-/** Takes a snapshot in from a peer, and enters it into the log. */
+/** Receives a snapshot from a peer and records it in the log. */
 export async function receive(storage: Storage, ledgers: Ledgers, index: number): Promise<void> {
   const { log, snapshots } = storage;
   const peer = new MemorySnapshotStore();
@@ -155,7 +165,7 @@ export async function receive(storage: Storage, ledgers: Ledgers, index: number)
   ledger.hardState = hardState;
 }
 
-/** A whole life, from an empty disk to an orderly end. */
+/** Runs the full workload, from an empty disk to a clean shutdown. */
 export async function live(
   disk: SimulatedDisk,
   ledgers: Ledgers,
@@ -171,7 +181,7 @@ export async function live(
   await log.close();
 }
 
-/** The life after: what was found is gone on with. */
+/** Reopens the storage after a crash and continues the workload from the recovered state. */
 export async function liveOn(disk: SimulatedDisk, ledgers: Ledgers): Promise<void> {
   const storage = await openStorage(disk);
   const { log } = storage;
@@ -188,14 +198,20 @@ export async function liveOn(disk: SimulatedDisk, ledgers: Ledgers): Promise<voi
   await log.close();
 }
 
-/** A replica under suspicion was asked about, and is whole: it goes on above every term. */
+/**
+ * Marks a corrupt replica as healed, as if its peers had confirmed its log, with a term above all
+ * earlier ones.
+ */
 async function healed(log: NodeLog, id: PartitionId, ledger: Ledger): Promise<void> {
   const hardState = { term: term(99), vote: null, commit: log.partition(id).snapshot().index };
   await log.heal(id, hardState);
   ledger.hardState = hardState;
 }
 
-/** What recovery gives out is durable: entries that nobody was promised are from now on. */
+/**
+ * Counts all recovered entries as acknowledged, because entries returned by recovery must be
+ * durable.
+ */
 function adopt(log: NodeLog, ledger: Ledger): void {
   const stored = log.partition(WORKED);
   const to: LogIndex = logIndex(stored.lastIndex() + 1);

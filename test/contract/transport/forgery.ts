@@ -4,7 +4,7 @@ type Change = (bytes: Buffer, random: Random, others: readonly Uint8Array[]) => 
 
 const at = (bytes: Uint8Array, random: Random): number => random.below(Math.max(1, bytes.length));
 
-/** Every way in which bytes are changed at random. */
+/** The random mutations that can be applied to a frame. */
 const CHANGES: readonly Change[] = [
   (bytes, random) => {
     const index = at(bytes, random);
@@ -28,20 +28,20 @@ const CHANGES: readonly Change[] = [
     const other = others[random.below(others.length)] ?? bytes;
     return Buffer.concat([bytes.subarray(0, at(bytes, random)), other.subarray(at(other, random))]);
   },
-  // Where the counters stand: what a replay would have to change.
+  // Overwrite one of the counters, which a replayed frame would have to change.
   (bytes, random) => {
     const field = random.below(2) === 0 ? 4 : 12;
     if (bytes.length >= field + 8) bytes.writeDoubleLE(random.below(2 ** 31) * 2 ** 20, field);
     return bytes;
   },
-  // The flags: a frame that calls itself unsealed, or an answer.
+  // Overwrite the flags, so that the frame may claim to be unsigned or to be a reply.
   (bytes, random) => {
     if (bytes.length > 3) bytes[3] = random.below(256);
     return bytes;
   },
 ];
 
-/** One frame out of true ones, changed; it may come out unchanged, which is a replay. */
+/** Returns a random mutation of one of the genuine frames. An unchanged result acts as a replay. */
 export function mutated(frames: readonly Uint8Array[], random: Random): Uint8Array {
   let bytes: Uint8Array = Buffer.from(frames[random.below(frames.length)] ?? []);
   for (let rounds = 1 + random.below(3); rounds > 0; rounds -= 1) {

@@ -6,9 +6,9 @@ interface Subscription {
   readonly callback: Callback;
 }
 
-/** Subjects and inboxes within one process; everything can be seen, held back and forged. */
+/** An in-process broker that lets tests observe, withhold and forge messages. */
 export class MemoryBroker {
-  /** Sees every message before it is delivered; false keeps it back. */
+  /** Called for each published message before delivery. Return false to withhold the message. */
   onMessage: (message: NatsMessage) => boolean = () => true;
   private readonly subscriptions = new Set<Subscription>();
 
@@ -27,7 +27,9 @@ export class MemoryBroker {
     };
   }
 
-  /** Delivers in a later turn, as a broker does; the sender may use its bytes again at once. */
+  /**
+   * Delivers a copy of the message asynchronously, so the sender can reuse its buffer immediately.
+   */
   publish(message: NatsMessage): void {
     const copy = { ...message, data: new Uint8Array(message.data) };
     this.turns.next(() => {
