@@ -90,7 +90,7 @@ export function describeAuditStore(name: string, begin: () => Promise<() => Audi
       await store.close();
     });
 
-    it('keeps the chains verifiable when it prunes old rows, and reveals any other deletion', async () => {
+    it('keeps the chains verifiable after pruning, and reveals that more old rows were removed', async () => {
       const open = await begin();
       let store = open();
       const written: StoredAuditEvent[] = [];
