@@ -50,7 +50,7 @@ const usage = `usage: npm run bench -- <what> [options]
   ceiling                 a bare replication loop by itself: what this machine could do
   alone <peer>            any peer by itself
   profile [outstanding]   where the time of metad's nodes goes
-  page                    benchmark/README.md and its plots, from the saved results
+  page                    update the figures in docs/benchmarks.md from the saved results
 options
   --quick                 one load (commands@256), within 100 s; nothing is saved
   --no-projections        metad without SQL

@@ -2,7 +2,7 @@ import { millis } from '../load/rounds.js';
 import { ratioLine } from './report.js';
 import type { FigureReport, Report } from './report.js';
 
-/** The table on the terminal; the last line has the ratios, for scripts. */
+/** Prints a comparison. The last line contains the ratios, for scripts to read. */
 export function printReport(report: Report): void {
   for (const { label, version, guarantees } of report.sides) {
     console.log(`${label}: ${version}; put: ${guarantees.put}; get: ${guarantees.get}`);

@@ -1,12 +1,19 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Measured } from '../load/rounds.js';
-import { ratioLine, type Report, type ReportSide } from './report.js';
-import { withSummary } from './summary.js';
+import { renderFigures, replaceFigures } from './figures.js';
+import { ratioLine, type FigureReport, type Report, type ReportSide } from './report.js';
+import type { Section } from './sections.js';
 
-/** A side as it was measured turn by turn. */
+/** Builds the measurement of one side from its rate in each round. */
 function turns(...rates: readonly number[]): Measured {
   const rounds = rates.map((perSecond) => ({ perSecond }));
-  return { perSecond: rates[0], p99: 41_000, cpuMicros: 199.6, rounds } as unknown as Measured;
+  return {
+    perSecond: rates[0],
+    p50: 12_000,
+    p99: 41_000,
+    cpuMicros: 199.6,
+    rounds,
+  } as unknown as Measured;
 }
 
 const side = (label: string, peer: ReportSide['peer']): ReportSide => ({
@@ -38,24 +45,54 @@ const report = {
   ],
 } as unknown as Report;
 
-describe('a comparison in turns', () => {
-  it('ends with the middle of the ratios turn by turn, as a script reads them', () => {
+describe('the ratio line of a comparison', () => {
+  it('contains the median of the per-round ratios', () => {
     expect(ratioLine(report)).toBe(
       'commands@256 metad/etcd 1.50 metad/zookeeper 1.10 tables/etcd 0.75',
     );
   });
 
-  it('has no such line when metad is by itself', () => {
+  it('is null when no other store was measured', () => {
     expect(ratioLine({ ...report, sides: report.sides.slice(0, 2) })).toBeNull();
   });
+});
 
-  it('replaces what stood between the marks of a page, and nothing else', () => {
-    const begin = '<!-- measured: written by `npm run bench -- page` -->';
-    const page = `before\n${begin}\nold\n<!-- /measured -->\nafter`;
-    const written = withSummary(page, [report]);
-    expect(written).toContain('| metad, no tables | 600 | 41.0 | 200 | as metad promises |');
-    expect(written).toMatch(/^before\n<!--.*-->\n\n## [^]*\n\n<!-- \/measured -->\nafter$/);
-    expect(withSummary(written, [report])).toBe(written);
-    expect(withSummary('a page without marks', [report])).toBe('a page without marks');
+describe('the figures of the benchmarks page', () => {
+  const restart: FigureReport = {
+    what: 'restart',
+    machine: report.machine,
+    note: '',
+    rows: [
+      { name: 'baseline', unit: 'ms', value: 77 },
+      { name: 'ready', unit: 'ms', value: 1234.5 },
+    ],
+  };
+  const section: Section = {
+    what: 'restart',
+    title: 'Restart',
+    method: 'One node restarts.',
+    figures: [['ready', 'Time until ready', 'ms']],
+  };
+
+  it('show the comparison and only the selected rows of other results', () => {
+    const figures = renderFigures([report, restart], [section]);
+    expect(figures).toContain('| commands@256 | metad | 600 | 12.0 | 41.0 | 200 | 1.50 |');
+    expect(figures).toContain('| Time until ready | 1,230 ms |');
+    expect(figures).not.toContain('77');
+  });
+
+  it('are rejected when a result or a selected row is missing', () => {
+    expect(() => renderFigures([report], [section])).toThrow('restart.json is missing');
+    expect(() => renderFigures([report, { ...restart, rows: [] }], [section])).toThrow(
+      'has no row "ready"',
+    );
+  });
+
+  it('replace only the text between the markers', () => {
+    const page = (figures: string) =>
+      `before\n<!-- figures: written by \`npm run bench -- page\` -->\n\n${figures}\n\n` +
+      '<!-- /figures -->\nafter';
+    expect(replaceFigures(page('old'), 'new')).toBe(page('new'));
+    expect(() => replaceFigures('no markers', 'new')).toThrow('the page must contain');
   });
 });

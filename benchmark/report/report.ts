@@ -3,7 +3,7 @@ import type { Measured } from '../load/rounds.js';
 import type { PeerName } from '../peers/peer.js';
 import type { Machine } from './machine.js';
 
-/** What a comparison leaves behind, as it lies in `benchmark/results/<what>.json`. */
+/** The result of a comparison, as stored in `benchmark/results/<what>.json`. */
 export interface Report {
   readonly what: string;
   readonly machine: Machine;
@@ -23,11 +23,11 @@ export interface ReportRow {
   readonly sides: Readonly<Record<string, Measured>>;
 }
 
-/** A measurement that is a few figures and no comparison of loads. */
+/** The result of a benchmark that produces individual figures instead of a comparison. */
 export interface FigureReport {
   readonly what: string;
   readonly machine: Machine;
-  /** How it was measured, in one sentence. */
+  /** One sentence that describes the method. */
   readonly note: string;
   readonly rows: readonly Figure[];
 }
@@ -38,20 +38,20 @@ export interface Figure {
   readonly value: number;
 }
 
-/** The sides that are metad, with and without tables, and the others. */
-export function partiesOf({ sides }: Report): Record<'ours' | 'theirs', readonly string[]> {
+/** Splits the labels of the sides into metad's configurations and the other stores. */
+function partiesOf({ sides }: Report): Record<'ours' | 'theirs', readonly string[]> {
   const labelled = (isOurs: boolean): string[] =>
     sides.filter(({ peer }) => (peer === 'metad') === isOurs).map(({ label }) => label);
   return { ours: labelled(true), theirs: labelled(false) };
 }
 
-/** How many times `b`'s rate is in `a`'s, to two digits behind the point. */
+/** The median per-round ratio of side `a`'s rate to side `b`'s, with two decimal places. */
 export const ratioOf = ({ sides }: ReportRow, a: string, b: string): string =>
   ratioByTurns(sides[a], sides[b]).toFixed(2);
 
 /**
  * The line that scripts read: `commands@256 metad/etcd 1.23 metad/zookeeper 0.98 tables/etcd 0.71`.
- * Null when metad is by itself.
+ * Returns null when no other store was measured.
  */
 export function ratioLine(report: Report): string | null {
   const { theirs } = partiesOf(report);

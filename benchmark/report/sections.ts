@@ -1,0 +1,189 @@
+/**
+ * Selects the saved figures that `docs/benchmarks.md` shows. Many benchmarks also record a baseline
+ * such as the plain command rate; those rows are left out, so that each figure appears once.
+ */
+export interface Section {
+  /** The name of the benchmark, and of its file in `benchmark/results`. */
+  readonly what: string;
+  readonly title: string;
+  readonly method: string;
+  /** `name` finds a row of the saved result; the page shows its value with `label` and `unit`. */
+  readonly figures: readonly (readonly [name: string | RegExp, label: string, unit: string])[];
+}
+
+export const SECTIONS: readonly Section[] = [
+  {
+    what: 'failover',
+    title: 'Failover',
+    method:
+      'The leader is killed with SIGKILL 20 times while a client writes every 10 ms. The result ' +
+      'is the longest gap between two acknowledged writes. Both stores use their default timeouts.',
+    figures: [
+      ['metad, a partition', 'metad, median', 'ms'],
+      ['metad, the worst of all', 'metad, worst', 'ms'],
+      ['etcd', 'etcd, median', 'ms'],
+      ['etcd, the worst of all', 'etcd, worst', 'ms'],
+    ],
+  },
+  {
+    what: 'idle',
+    title: 'Idle CPU and memory',
+    method:
+      'CPU use is the sum of three idle nodes over 10 s. Memory is the resident set of the ' +
+      'largest node after 100,000 records are inserted.',
+    figures: [
+      ['metad, 8 partitions: idle', 'CPU, metad with 8 partitions', '% of a core'],
+      ['metad, 1024 partitions: idle', 'CPU, metad with 1,024 partitions', '% of a core'],
+      ['etcd: idle', 'CPU, etcd', '% of a core'],
+      [/^metad, no tables: memory/, 'Memory, metad', 'MB'],
+      [/^metad, tables on: memory/, 'Memory, metad with tables', 'MB'],
+      [/^etcd: memory/, 'Memory, etcd', 'MB'],
+    ],
+  },
+  {
+    what: 'recovery',
+    title: 'Restart',
+    method:
+      'Nodes are killed with SIGKILL when the log holds just over one million entries and no ' +
+      'snapshot exists. With the default settings, snapshots keep the replay much shorter.',
+    figures: [
+      ['one node: to ready', 'Time until ready, one node restarts', 'ms'],
+      ['all three nodes: to ready', 'Time until ready, all three restart', 'ms'],
+    ],
+  },
+  {
+    what: 'growth',
+    title: 'More partitions and more records',
+    method: 'The load is 256 outstanding commands, without tables.',
+    figures: [
+      ['1024 partitions in 8 partitions', 'Throughput with 1,024 partitions, relative to 8', ''],
+      [/^1000000 records in/, 'Throughput with 1,000,000 records, relative to 10,000', ''],
+    ],
+  },
+  {
+    what: 'own-kind',
+    title: 'Custom kinds',
+    method: 'The load is 256 outstanding commands on 50,000 records of each kind.',
+    figures: [['applied, of built-in', 'Throughput, relative to a built-in kind', '']],
+  },
+  {
+    what: 'look-ups',
+    title: 'Lookups by key',
+    method:
+      'The client library keeps 64 linearizable lookups outstanding. The baseline is a NATS ' +
+      'request to a process that only echoes it.',
+    figures: [
+      ['GetResource in echoes', 'Throughput, relative to the echo', ''],
+      ['GetResource, p50', 'Latency, p50', 'ms'],
+      ['GetResource, p99', 'Latency, p99', 'ms'],
+    ],
+  },
+  {
+    what: 'lists',
+    title: 'Lists',
+    method: 'Each of 64 outstanding queries reads 50 of 100,000 rows through an index.',
+    figures: [
+      ['a bare select', '`SELECT` sent directly to PostgreSQL', 'per second'],
+      ['the client, any', 'Through metad, consistency `any`', 'per second'],
+      ['the client, linearizable', 'Through metad, consistency `linearizable`', 'per second'],
+    ],
+  },
+  {
+    what: 'watch',
+    title: 'Watches',
+    method:
+      'Each of 1,000 changes per second goes to 100 watchers. Latency runs from the timestamp of ' +
+      'the log entry to its arrival.',
+    figures: [
+      [/^changes delivered/, 'Changes delivered', '%'],
+      ['from log time to arrival, p50', 'Latency, p50', 'ms'],
+      ['from log time to arrival, p99', 'Latency, p99', 'ms'],
+    ],
+  },
+  {
+    what: 'projection',
+    title: 'Lag of the SQL tables',
+    method: 'Commands arrive at half the peak rate. Lists read from a table of 300,000 rows.',
+    figures: [
+      [/^lag at .*, p50/, 'Lag behind the log, p50', 'ms'],
+      [/^lag at .*, p99/, 'Lag behind the log, p99', 'ms'],
+      [/, any, p50/, 'Latency of a list, `any`, p50', 'ms'],
+      [/, any, p99/, 'Latency of a list, `any`, p99', 'ms'],
+      [/, linearizable, p50/, 'Latency of a list, `linearizable`, p50', 'ms'],
+      [/, linearizable, p99/, 'Latency of a list, `linearizable`, p99', 'ms'],
+    ],
+  },
+  {
+    what: 'tables',
+    title: 'One schema per node',
+    method: 'With `METAD_TABLES=own`, all three nodes write their tables to the same PostgreSQL.',
+    figures: [['own tables, of no tables', 'Throughput, relative to no tables', '']],
+  },
+  {
+    what: 'take-over',
+    title: 'Failover of the table writer',
+    method: 'The node that writes the shared tables is killed 20 times, under light load.',
+    figures: [['its rows are in the tables', 'Time until new rows appear, median', 'ms']],
+  },
+  {
+    what: 'rebuild',
+    title: 'Rebuilding a table',
+    method: 'One process rebuilds 1,000,000 rows while the log grows by 800 entries per second.',
+    figures: [
+      ['rebuild under load', 'Rebuild', 'rows per second'],
+      ['verification', 'Verification', 'rows per second'],
+      ['memory grew by at most', 'Additional memory', 'MiB'],
+    ],
+  },
+  {
+    what: 'backup',
+    title: 'Backup and restore',
+    method: 'The cluster holds 1,000,000 records and has 256 commands outstanding, without tables.',
+    figures: [
+      ['backup made', 'Time to create the backup', 's'],
+      ['the second in the first', 'Throughput during the backup, relative to normal', ''],
+      ['restored to ready', 'Time from the start of a restore until ready', 's'],
+    ],
+  },
+  {
+    what: 'members',
+    title: 'Membership changes',
+    method: 'The result is the slowest command of 64 clients in each phase.',
+    figures: [
+      ['three nodes', 'Three nodes, no change', 'ms'],
+      ['three become five', 'Growing to five nodes', 'ms'],
+      ['a leader of five is killed', 'A leader of the five is killed', 'ms'],
+      ['five become three others', 'Shrinking to a different set of three', 'ms'],
+      ['a leader of these is killed', 'A leader of those three is killed', 'ms'],
+    ],
+  },
+  {
+    what: 'tenants',
+    title: 'Isolation between namespaces',
+    method:
+      'One namespace sends a moderate load while another keeps 4,096 commands outstanding. The ' +
+      "result is the first one's throughput relative to running alone. The quota limits the " +
+      'second one to 300 commands per second on each node.',
+    figures: [
+      ['1,000 a second beside a flood: kept', '1,000 commands per second, no quota', ''],
+      ['1,000 a second beside a bounded flood: kept', '1,000 commands per second, with quota', ''],
+      ['16 outstanding beside a flood: kept', '16 outstanding, no quota', ''],
+      ['16 outstanding beside a bounded flood: kept', '16 outstanding, with quota', ''],
+    ],
+  },
+  {
+    what: 'consensus',
+    title: 'Raft alone',
+    method:
+      'Three processes run only `libs/raft`, with a map as the state machine. They generate the ' +
+      'load themselves and keep 256 proposals outstanding.',
+    figures: [
+      ['8 partitions', '8 partitions', 'commits per second'],
+      [/replaced by nothing$/, '8 partitions, without writing the log', 'commits per second'],
+      ['1024 active partitions', '1,024 partitions', 'commits per second'],
+      ['10000 idle partitions, a node', '10,000 idle partitions, CPU per node', '% of a core'],
+      [/messages sent by a node$/, '10,000 idle partitions, messages per node', 'per second'],
+      [/memory of a replica$/, '10,000 idle partitions, memory per replica', 'bytes'],
+    ],
+  },
+];
