@@ -6,10 +6,10 @@ import { queriesOf, tableOf } from '@metad/kinds/queries';
 import { errorOf, MachineLog, replyOf } from '@metad/state-machine/testing';
 import { maintenance } from './maintenance.js';
 
-const GUIDE = join(import.meta.dirname, '../../docs/guides/add-a-kind.md');
+const GUIDE = join(import.meta.dirname, '../../CONTRIBUTING.md');
 const CODE = join(import.meta.dirname, 'maintenance.ts');
 
-describe('docs/guides/add-a-kind.md', () => {
+describe('the example kind in CONTRIBUTING.md', () => {
   it('shows the declaration that is run here, word for word', () => {
     const shown = /```ts\n\/\/ libs\/kinds\/src\/maintenance.ts\n([\s\S]*?)```/.exec(
       readFileSync(GUIDE, 'utf8'),
