@@ -50,7 +50,7 @@ const usage = `usage: npm run bench -- <what> [options]
   ceiling                 a minimal replication loop: the upper bound on this machine
   alone <peer>            one system alone, without a comparison
   profile [outstanding]   a CPU profile of the metad nodes
-  page                    regenerate benchmark/README.md and its plots from the saved results
+  page                    regenerate the figures in docs/benchmarks.md from the saved results
 options
   --quick                 one load (commands@256), within 100 s; nothing is saved
   --no-projections        metad without SQL
