@@ -108,7 +108,7 @@ describe('a project with kinds of its own', () => {
     const written = { kind: 'gpu-region', about: 'Regions', key: ['region'] };
     const apply = 'metad.v1.admin._any.kind.apply';
     const reply = await nats.request(apply, JSON.stringify({ written }), { timeout: patienceMs });
-    expect(reply.json<Reply>().error?.message).toMatch(/a projection of this program: gpu_region/);
+    expect(reply.json<Reply>().error?.message).toMatch(/table gpu_region, which a custom projection uses/);
   });
 
   it('changes its rules: one node with others waits, until most nodes have them', async () => {
@@ -116,13 +116,13 @@ describe('a project with kinds of its own', () => {
     writeFileSync(join(folder, 'dist/version'), '2');
     process.kill(pidOf('n3'), 'SIGTERM');
     const refusal =
-      /n3 has other rules than n1, n2 for kind gpu-pool \(rules 2.* instead of rules 1/;
+      /n3 has different rules from n1, n2 for kind gpu-pool \(rules 2.* instead of rules 1/;
     await launcher.says(refusal);
     expect((await send('ReserveGpus', { count: 1 })).outcome).toBe('applied');
 
     const before = launcher.text.length;
     process.kill(pidOf('n2'), 'SIGTERM');
-    await launcher.says(/n1 has other rules than n2, n3/, before);
+    await launcher.says(/n1 has different rules from n2, n3/, before);
     await launcher.says(/n1 is back/, before);
     expect(logOf('n1')).toMatch(refusal);
     expect((await send('FreeGpus', { count: 6 })).record).toMatchObject({ data: { reserved: 0 } });

@@ -26,7 +26,7 @@ function onFullDisk() {
     consensus,
     directory,
     machines,
-    { bring: () => null },
+    { propagate: () => null },
     { now: () => 0, monotonic: () => 0 },
     admission,
   ];

@@ -67,7 +67,7 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
     searches,
     rejections,
     { commandAnswered: (_command: string, outcome: string) => counted.push(outcome) } as never,
-    { open: () => slots, pace: () => new Pace(rate, clock) } as never,
+    { open: () => slots, createRateLimiter: () => new Pace(rate, clock) } as never,
     null,
   );
   /** Resolves with the reply, or with the error. */
@@ -116,7 +116,7 @@ describe('a command for all namespaces', () => {
 describe('an invalid command', () => {
   it.each([
     [{ data: {} }, 'commandId is required'],
-    [{ ...placement, commandId: 7 }, 'commandId must be a text'],
+    [{ ...placement, commandId: 7 }, 'commandId must be a string'],
     [{ ...placement, metta: {} }, 'metta is not a known field; did you mean meta?'],
     [{ ...placement, dryRun: 'yes' }, 'dryRun must be true or false'],
     [
@@ -124,7 +124,7 @@ describe('an invalid command', () => {
       'meta.actor must not begin with token:, person:, certificate:, nats:',
     ],
     [{ ...placement, data: { tenantId: 'a' } }, 'data.cell is required'],
-    [{ ...placement, data: { tenantId: 'a', cell: 7 } }, 'data.cell must be a text'],
+    [{ ...placement, data: { tenantId: 'a', cell: 7 } }, 'data.cell must be a string'],
     [
       { ...placement, data: { tenantId: 'a', cell: 'b', teir: 'c' } },
       'data.teir is not a known field; did you mean tier?',

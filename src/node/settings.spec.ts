@@ -74,7 +74,7 @@ describe('settings', () => {
     [
       'a group that may write nowhere',
       { METAD_HTTP_TOKENS_FILE: fileOf('g.yaml', 'groups: [{ group: billing, role: writer }]') },
-      [expect.stringMatching(/groups\.0\.namespaces: must be named for a writer/)],
+      [expect.stringMatching(/groups\.0\.namespaces: is required for the writer role/)],
     ],
     [
       'a provider that anybody on the way can play',

@@ -42,7 +42,7 @@ const barrier: ReadBarrier = {
 async function run(query: RunQuery): Promise<Partial<ErrorBody>> {
   const kinds = informed();
   const service = new QueryService(kinds.known, lookup, barrier, null, freeConnections);
-  const leaders = { through: (answer: () => unknown) => answer() } as unknown as LeaderLookUps;
+  const leaders = { run: (answer: () => unknown) => answer() } as unknown as LeaderLookUps;
   const metrics = { queryAnswered: () => undefined };
   const queryBus = { execute: async () => ({ items: [], position: '', lagMs: 0 }) };
   const handler = new RunQueryHandler(service, leaders, kinds, metrics as never, queryBus as never);
@@ -128,7 +128,7 @@ describe('Catchup', () => {
 describe('an invalid query', () => {
   it.each([
     ['GetTenant', {}, 'params.tenantId is required'],
-    ['GetTenant', { params: { tenantId: 7 } }, 'params.tenantId must be a text'],
+    ['GetTenant', { params: { tenantId: 7 } }, 'params.tenantId must be a string'],
     ['GetTenant', { params: 'acme' }, 'params must be an object'],
     [
       'ListResources',

@@ -238,7 +238,7 @@ const REFUSALS: Readonly<Record<string, Refusal>> = {
   'its format is newer': {
     harm: newer,
     code: 'OTHER_FORMAT',
-    says: /has format 2, this program knows 1: start the version that wrote it/,
+    says: /has format 2, but this version supports format 1: start the version that wrote it/,
   },
   'a segment is of a newer format': {
     harm: (disk) => {
@@ -247,18 +247,18 @@ const REFUSALS: Readonly<Record<string, Refusal>> = {
       const sequence = Number(/(\d{12})\.log$/.exec(path)?.[1]);
       disk.open(path, 'write').write(writeSegmentHeader({ version: 2, sequence, salt }), 0);
     },
-    says: /\.log has format 2, this program knows 1: start the version that wrote it/,
+    says: /\.log has format 2, but this version supports format 1: start the version that wrote it/,
   },
   'its log is gone': {
     harm: (disk) => filesIn(disk, 'log').forEach((path) => disk.remove(path)),
     code: 'LOG_LOST',
-    says: /that of node n1 and its log is gone.*Put log\/ back.*member replace/,
+    says: /belongs to node n1, but its log is gone.*Restore log\/ from.*member replace/,
   },
   'its stamp is gone': {
     harm: (disk) =>
       ['metad.stamp', 'metad.stamp.copy'].forEach((name) => disk.remove(`${directory}/${name}`)),
     code: 'NO_STAMP',
-    says: /a log but no stamp that says whose it is: put .*metad\.stamp back.*member replace/,
+    says: /a log but no stamp file to identify its owner: restore .*metad\.stamp from.*member replace/,
   },
   'both copies of its stamp are damaged': {
     harm: (disk) =>
@@ -266,7 +266,7 @@ const REFUSALS: Readonly<Record<string, Refusal>> = {
         disk.flipBit(`${directory}/${name}`, 5, 1),
       ),
     code: 'STAMP_DAMAGED',
-    says: /both copies of the stamp .* are damaged: put .*metad\.stamp back.*member replace/,
+    says: /both copies of the stamp .* are damaged: restore .*metad\.stamp from.*member replace/,
   },
 };
 
@@ -295,7 +295,7 @@ describe('a data directory that a node rejects', () => {
     const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
     const verdict = verifyDirectory({ directory, fileSystem: disk });
     await expect(verdict).rejects.toMatchObject({ code: 'NO_STAMP' });
-    await expect(verdict).rejects.toThrow(/begin anew.*does not let it in.*METAD_DATA_DIR/);
+    await expect(verdict).rejects.toThrow(/begin with an empty log.*would reject it.*METAD_DATA_DIR/);
     const { log } = await openStorage(disk);
     expect(log.report().fresh).toBe(true);
     expect(log.recovered()).toEqual([]);

@@ -148,7 +148,7 @@ describe('a snapshot with valid bytes in the wrong location', () => {
     const store = openSnapshotStore({ ...options, fileSystem: disk });
     expect(store.latest(partitionId(1))).toBe(null);
     expect(store.latest(partitionId(2))?.meta.index).toBe(5);
-    expect(store.findings.join()).toMatch(/partition 2.+p1\..+snapshot at 9.+p2\..+8\.snap/s);
+    expect(store.findings.join()).toMatch(/p1\..+partition 2.+p2\..+8\.snap.+at index 9/s);
   });
 
   it('is skipped when a replay looks for an older snapshot and its footer is damaged', async () => {

@@ -21,7 +21,7 @@ describe('npm run packages:publish', () => {
       'git tag',
       'git push',
     ]);
-    expect(run.stderr).toContain('--images does not say where');
+    expect(run.stderr).toContain('--images must name the registry');
   });
 
   it('runs no step when a precondition fails, even with --really', () => {

@@ -162,14 +162,14 @@ describe('the OpenID provider', () => {
     expect((await holders.find(token)).name).toBe('someone');
     expect(troubles).toEqual([expect.stringMatching(/./)]);
     open(issuer);
-    await expect(holders.find(token)).rejects.toThrow(/not known/);
+    await expect(holders.find(token)).rejects.toThrow(/not been fetched/);
     expect((await holders.find(static_)).name).toBe('ci');
   });
 
   it('must report the configured issuer', async () => {
     open(`${provider.issuer}/`);
-    await expect(holders.find(await provider.sign({}))).rejects.toThrow(/not known/);
-    expect(troubles).toEqual([`it calls itself ${provider.issuer}`]);
+    await expect(holders.find(await provider.sign({}))).rejects.toThrow(/not been fetched/);
+    expect(troubles).toEqual([`the provider reports a different issuer: ${provider.issuer}`]);
   });
 
   it.each([
@@ -178,7 +178,7 @@ describe('the OpenID provider', () => {
     ['not a key set', '{"keys":7}'],
   ])('is not trusted when its response is %s', async (_what, text) => {
     provider.spoiled = text;
-    await expect(holders.find(await provider.sign({}))).rejects.toThrow(/not known/);
+    await expect(holders.find(await provider.sign({}))).rejects.toThrow(/not been fetched/);
     expect(troubles).toHaveLength(1);
     provider.spoiled = null;
     now += minuteMs;
@@ -221,11 +221,11 @@ describe('HTTP authentication', () => {
     expect(await ask({ groups }, 'prices')).toBe(
       '403 a writer and a reader may not write in prices',
     );
-    expect(await ask({}, 'prices')).toBe('403 somebody of no known group may not write in prices');
+    expect(await ask({}, 'prices')).toBe('403 a user who is in no configured group may not write in prices');
     expect(await ask({ groups, aud: 'shop' }, 'billing')).toBe(nobody);
     expect(told).toEqual([
       expect.stringMatching(/^person:ann@example.com FORBIDDEN: a writer and a reader/),
-      expect.stringMatching(/^person:ann@example.com FORBIDDEN: somebody/),
+      expect.stringMatching(/^person:ann@example.com FORBIDDEN: a user who/),
       expect.stringMatching(/^null UNAUTHENTICATED: .* unexpected "aud" claim value$/),
     ]);
     server.close();

@@ -154,7 +154,7 @@ describe('three nodes that recover from their disks', () => {
     );
     const node = await cluster.start(forgetful);
     await cluster.eventually(() => (node.status(p1)?.state === 'corrupt' ? true : null));
-    expect(node.status(p1)?.reason).toMatch(`${leader} counts on entries that this log`);
+    expect(node.status(p1)?.reason).toMatch(`${leader} expects acknowledged entries that are missing`);
     await cluster.agreed(p1, ['a', 'b', 'c']);
     await cluster.eventually(() => (node.status(p1)?.state === 'corrupt' ? null : true));
     await cluster.kill(cluster.running.find((name) => name !== forgetful) as NodeName);

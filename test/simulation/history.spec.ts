@@ -27,7 +27,7 @@ describe('the linearizability checker', () => {
   });
 
   it('rejects a stale read', () => {
-    expect(fault(write('a', 0, 1), write('b', 2, 3), read('a', 4, 5))).toMatch('came and went');
+    expect(fault(write('a', 0, 1), write('b', 2, 3), read('a', 4, 5))).toMatch('took effect while');
     expect(fault(write('a', 0, 1), read('', 2, 3))).not.toBe(null);
   });
 
@@ -37,7 +37,7 @@ describe('the linearizability checker', () => {
   });
 
   it('rejects a read of a value that was never written, or written only later', () => {
-    expect(fault(read('x', 0, 1))).toMatch('nobody wrote');
+    expect(fault(read('x', 0, 1))).toMatch('was never written');
     expect(fault(write('a', 5, 6), read('a', 1, 2))).toMatch('before it was written');
   });
 });

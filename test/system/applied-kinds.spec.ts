@@ -70,7 +70,7 @@ describe('kinds that are applied to a running cluster', () => {
     const { error } = await kinds('apply', { written });
     expect(error).toMatchObject({
       code: 'INVALID_ARGUMENT',
-      details: { faults: [{ field: 'written.fields.size.min', reason: 'is more than max' }] },
+      details: { faults: [{ field: 'written.fields.size.min', reason: 'must not be greater than max' }] },
     });
     const dry = await kinds('apply', { written: pool, dryRun: true });
     expect(dry).toMatchObject({ outcome: 'created', dryRun: true });

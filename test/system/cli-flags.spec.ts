@@ -70,7 +70,7 @@ describe('metactl query', () => {
     const query = ['query', 'ListResources', '-n', 'prod', '--limit', '3'];
     const first = await metactl(...query);
     expect(first.out.trim().split('\n')).toHaveLength(4);
-    expect(first).toMatchObject({ code: 0, err: 'there is more: --cursor 3\n' });
+    expect(first).toMatchObject({ code: 0, err: 'to see the next page, add --cursor 3\n' });
     const rest = await metactl(...query, '--cursor', '3');
     expect(rest).toMatchObject({ code: 0, err: '', out: expect.stringMatching(/db-3[^]*db-4/) });
   });
@@ -147,7 +147,7 @@ describe('--node', () => {
 describe('the help of metactl', () => {
   it('offers _all only for subcommands that can query every namespace', async () => {
     for (const verb of ['list', 'history', 'query', 'export']) {
-      expect(await helpOf(verb)).toContain('_all for every one');
+      expect(await helpOf(verb)).toContain('_all selects all namespaces');
     }
     for (const verb of ['get', 'resolve', 'as-of']) {
       expect(await helpOf(verb)).not.toContain('_all');
@@ -158,8 +158,8 @@ describe('the help of metactl', () => {
     expect(await helpOf('get')).toContain('<tenant>/<resource>');
     const history = await helpOf('history');
     expect(history).toContain('<tenant>/<resource>');
-    expect(history).toMatch(/--from <moment> ISO 8601, or a position/);
-    expect(history).toMatch(/--to <moment> ISO 8601, or a position/);
+    expect(history).toMatch(/--from <moment> start of the range: an ISO 8601 time or a log position/);
+    expect(history).toMatch(/--to <moment> end of the range: an ISO 8601 time or a log position/);
     expect(await helpOf('job', 'list')).not.toContain('backup');
   });
 });

@@ -112,7 +112,7 @@ describe('metactl import', () => {
     const interrupted = await first.ended;
     expect(interrupted).toMatchObject({
       code: 130,
-      err: expect.stringMatching(/goes on from here/),
+      err: expect.stringMatching(/run the same command again to resume it/),
     });
     const sent = service.log.length;
     const run = await metactl('import', file);
@@ -140,7 +140,7 @@ describe('metactl import', () => {
     const run = await metactl('import', file);
     expect(run).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/has changed among its first/),
+      err: expect.stringMatching(/lines of the input have changed/),
     });
   });
 
@@ -208,7 +208,7 @@ describe('metactl import', () => {
     const wrong = await metactl('import', csv, ...flags, 'tenantId=klass');
     expect(wrong).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/no column klass; there are/),
+      err: expect.stringMatching(/no column klass; its columns are/),
     });
   });
 });

@@ -88,7 +88,7 @@ describe('metactl log', () => {
     expect(JSON.parse(gone.out)).toMatchObject({ refused: 'LOG_LOST' });
     await rm(directory, { recursive: true });
     const empty = await runMetactl(nowhere, ['log', 'verify', directory]);
-    expect(empty).toMatchObject({ code: 1, err: expect.stringMatching(/would begin anew/) });
+    expect(empty).toMatchObject({ code: 1, err: expect.stringMatching(/would begin with an empty log/) });
   });
 
   it('rejects a damaged identity file as the node would, and shows what it read', async () => {

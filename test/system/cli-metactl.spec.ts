@@ -57,9 +57,9 @@ describe('metactl cmd', () => {
       /VERSION_CONFLICT.*\n +version: 0/,
     ],
     ['4 when the service does not know it', ['cmd', 'Fly', '-n', 'prod'], 4, /UNKNOWN_COMMAND/],
-    ['1 when an assignment is malformed', [...assign, 'node'], 1, /write key=value, or key:=json/],
-    ['1 when a namespace cannot be one', ['cmd', 'A', '-n', 'a.b'], 1, /"a\.b" is no namespace/],
-    ['1 when nobody names a namespace', ['cmd', 'A'], 1, /which namespace\? Write -n/],
+    ['1 when an assignment is malformed', [...assign, 'node'], 1, /expected key=value, or key:=json/],
+    ['1 when a namespace cannot be one', ['cmd', 'A', '-n', 'a.b'], 1, /"a\.b" is not a valid namespace name/],
+    ['1 when nobody names a namespace', ['cmd', 'A'], 1, /no namespace was given: pass -n/],
   ])('exits with code %s', async (_when, args, code, words) => {
     expect(await metactl(...args)).toMatchObject({ code, err: expect.stringMatching(words) });
   });
@@ -85,7 +85,7 @@ describe('metactl cmd', () => {
     const run = await runMetactl('nats://127.0.0.1:1', args, env);
     expect((JSON.parse(run.out) as unknown[]).length).toBe(3);
     const missing = await runMetactl(broker.url, ['node', 'list', '--context', 'gone'], env);
-    expect(missing).toMatchObject({ code: 1, err: expect.stringMatching(/no context "gone"/) });
+    expect(missing).toMatchObject({ code: 1, err: expect.stringMatching(/unknown NATS context "gone"/) });
   });
 });
 
@@ -102,7 +102,7 @@ describe('metactl list', () => {
     const lines = run.out.trim().split('\n');
     expect(lines[0]).toMatch(/^NAMESPACE +ID +NODE/);
     expect(lines).toHaveLength(101);
-    expect(run.err).toMatch(/more than these 100/);
+    expect(run.err).toMatch(/showing the first 100 rows/);
   });
 
   it('fetches every page with --all', async () => {

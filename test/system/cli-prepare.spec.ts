@@ -109,7 +109,7 @@ describe('prepare', () => {
   it('falls back to npm install, and says so when that fails too', () => {
     expect(prepare('ci,install')).toMatchObject({
       status: 1,
-      said: expect.stringMatching(/could not be installed/),
+      said: expect.stringMatching(/failed to install the dependencies/),
     });
     expect(prepare('ci').status).toBe(0);
     expect(calls()).toEqual(['npm ci', 'npm install', 'npm ci', 'npm install', 'build']);
@@ -129,7 +129,7 @@ describe('prepare', () => {
   it('does not install when node_modules is a symbolic link', () => {
     mkdirSync(join(root, 'elsewhere'));
     symlinkSync(join(root, 'elsewhere'), join(root, 'node_modules'));
-    expect(prepare()).toMatchObject({ status: 1, said: expect.stringMatching(/is a link/) });
+    expect(prepare()).toMatchObject({ status: 1, said: expect.stringMatching(/is a symbolic link/) });
     expect(calls()).toEqual([]);
   });
 });

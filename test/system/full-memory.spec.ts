@@ -97,7 +97,7 @@ it('a node with full memory rejects only commands that add data', async () => {
 
   const { error } = await fill();
   expect(error).toMatchObject({ code: 'STORAGE_FULL', details: { limit: 'memory' } });
-  expect(await memoryLine()).toContain('no record may grow');
+  expect(await memoryLine()).toContain('cannot add or enlarge records');
   expect(await send('ClaimOwnership', { ...mine, owner: 'worker-7' })).not.toHaveProperty('error');
   const renewal = { service: 'web', instanceIds: ['i1'] };
   expect(await send('RenewInstances', renewal)).not.toHaveProperty('error');

@@ -234,7 +234,7 @@ describe('a node whose log fails', () => {
 
     writeFileSync(broken, '');
     const last = client.command();
-    await node.says(/can no longer keep its promises/);
+    await node.says(/stopping this node after a fatal error/);
     const after: (number | string)[] = [];
     let over = false;
     const asking = Array.from({ length: 4 }, async () => {

@@ -63,7 +63,7 @@ it('a node flooded with idle connections still serves probes and other addresses
   expect(Number(count)).toBeGreaterThan(idleConnections / 2);
   expect(await ask(`${node.http}/readyz`, '127.0.0.2')).toBe('200 ok\n');
   expect(await ask(`${probes}/api/v1/dashboard/overview`)).toBe('404 ');
-  expect(node.text.match(/connections of HTTP are cut off/g)).toHaveLength(1);
+  expect(node.text.match(/closed an HTTP connection/g)).toHaveLength(1);
   for (const socket of opened) socket.destroy();
   await eventually('he is served again', () => ask(`${node.http}/livez`));
 });

@@ -46,7 +46,7 @@ describe('a node that restarts', () => {
 
     launch('n2');
     const emptied = launch('n3');
-    await emptied.says(/the cluster knows n3 with another disk.*metactl member replace n3/);
+    await emptied.says(/this disk is empty, but n3 is registered with a different disk.*metactl member replace n3/);
 
     launch('n1');
     await nodes.ready('n1', 'n2');
@@ -72,7 +72,7 @@ describe('a node that restarts', () => {
     await cp(join(nodes.folder, 'copy'), nodes.disk('n3'), { recursive: true });
 
     const [behind, older] = [launch('n2'), launch('n3')];
-    await older.says(/n2 has seen this log further/);
+    await older.says(/n2 has seen a later state of this node/);
     expect(behind.text + older.text).not.toMatch(/"msg":"ready"/);
 
     launch('n1');

@@ -141,7 +141,7 @@ describe('the members of a cluster', () => {
     const aside = join(nodes.folder, 'aside');
     await rename(nodes.disk('n3'), aside);
     const emptied = nodes.launch('n3', first);
-    await emptied.says(/the cluster knows n3 with another disk.*metactl member replace n3/);
+    await emptied.says(/this disk is empty, but n3 is registered with a different disk.*metactl member replace n3/);
     const prefix = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
     const replacing = ['member', 'replace', 'n3', '--wait'];
     expect(await runMetactl(nodes.broker.url, replacing, prefix)).toMatchObject({ code: 0 });
@@ -156,7 +156,7 @@ describe('the members of a cluster', () => {
     await rename(aside, nodes.disk('n3'));
     const old = nodes.launch('n3', first);
     expect(await old.exited()).toBe(1);
-    expect(old.text).toMatch(/n3 has another disk than this one/);
+    expect(old.text).toMatch(/reports that n3 is registered with a different disk/);
 
     await rm(nodes.disk('n3'), { recursive: true });
     await rename(`${aside}-new`, nodes.disk('n3'));

@@ -257,7 +257,7 @@ describeWith(missingMicromamba(), 'a mirror', () => {
       const target = await mirrored(etcd, etcdAt(etcd.url));
       for (const body of ['{}', 'null', '<html>']) {
         const other = await serve((_request, response) => response.end(body));
-        await expectNoRemoval(target, etcdAt(other), /is it etcd/);
+        await expectNoRemoval(target, etcdAt(other), /URL points to etcd/);
       }
       await expectNoRemoval(target, etcdAt((await started(startEtcd)).url), /lost data/);
       await etcd.put('tenants/acme', null);

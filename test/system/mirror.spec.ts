@@ -46,8 +46,8 @@ describeWith(missingMicromamba(), 'metactl mirror', () => {
         return Object.fromEntries(nodes);
       };
       const mirror = operator.start(...verb);
-      await eventually('it is level', () => mirror.text.err.includes('level with'));
-      expect(mirror.text.err).toMatch(/: 1201 keys, 0 refused, 0 without a meaning/);
+      await eventually('it is level', () => mirror.text.err.includes('caught up with'));
+      expect(mirror.text.err).toMatch(/: 1201 keys, 0 rejected, 0 unmapped/);
       expect(await records()).toMatchObject({ 'acme/r0': 'n0', 'acme/r1199': 'n2' });
       await write('acme/db/r0', '{"host":"n9"}');
       await write('acme/db/r1', null);
@@ -63,7 +63,7 @@ describeWith(missingMicromamba(), 'metactl mirror', () => {
       const once = await operator.metactl(...verb, '--once');
       expect(once).toMatchObject({
         code: 4,
-        err: expect.stringMatching(/r3: the value is no JSON/),
+        err: expect.stringMatching(/r3: the value is not valid JSON/),
       });
       expect(Object.keys(await records())).toHaveLength(1_198);
     });

@@ -63,7 +63,7 @@ it('rebuilds projections while commands arrive, and audits the rebuilds', async 
   for (const report of reports) expect(report).toMatch(/in use +the new version/);
   await expectCompleteTables();
   expect(await metactl('audit list --node n2')).toContain('projection.rebuild');
-  expect(await metactl('audit verify --node n2')).toContain('the chains are whole');
+  expect(await metactl('audit verify --node n2')).toContain('the audit hash chains are intact');
 });
 
 it('loses no row when the nodes are killed in the middle of a transaction', async () => {

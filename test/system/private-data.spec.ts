@@ -6,7 +6,7 @@ import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.
 import { OneNode } from '../fixtures/secured/one-node.js';
 
 const SECRETS = ['a-first-secret-of-nodes', 'a-second-secret-of-nodes'] as const;
-const tightened = /"closed":(\d+).*others had rights to the data directory/;
+const tightened = /"closed":(\d+).*the data directory was accessible to other users/;
 
 let folder: string;
 let data: string;
@@ -60,9 +60,9 @@ describe('the private data of a node', () => {
   it('includes node secrets, which are reloaded when their file changes and never logged', async () => {
     const node = await start();
     writeFileSync(secretFile, `${SECRETS[1]},${SECRETS[0]}\n`);
-    await node.says(/"count":2.*node secrets read again/);
+    await node.says(/"count":2.*reloaded the node secrets/);
     writeFileSync(secretFile, '\n');
-    await node.says(/is empty.*node secrets stay as they were/);
+    await node.says(/is empty.*failed to reload the node secrets/);
     await node.stop();
     for (const secret of SECRETS) expect(node.text).not.toContain(secret);
   });

@@ -176,7 +176,7 @@ describe('a kind that is applied', () => {
 });
 
 describe('a kind that changes', () => {
-  const lacks = 'its tables have no column model yet: others are being built';
+  const lacks = 'the live tables have no column model yet; new tables are being built';
   const grown = {
     ...pool,
     fields: { ...pool.fields, model: { type: 'text', optional: true }, tags: { type: 'list' } },

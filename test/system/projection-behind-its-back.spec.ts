@@ -85,7 +85,7 @@ describe('a database that is restored to an earlier state while nothing is writt
       const [row] = await node.sql<{ n: number }>('SELECT count(*)::integer AS n FROM resource');
       return row?.n === resources();
     });
-    expect(node.troubles.join()).toContain('went back');
+    expect(node.troubles.join()).toContain('has lost committed data');
   });
 });
 

@@ -41,9 +41,9 @@ it.each(cases)('a binary array of %s reaches the server unchanged', async (type,
 });
 
 it('a binary array rejects a cell of the wrong type', () => {
-  expect(() => binaryArray('text', [1])).toThrow('a number is no text');
-  expect(() => binaryArray('bigint', [1.5])).toThrow('is no bigint');
-  expect(() => binaryArray('integer', ['1'])).toThrow('is no integer');
+  expect(() => binaryArray('text', [1])).toThrow('cannot encode a number as PostgreSQL type text');
+  expect(() => binaryArray('bigint', [1.5])).toThrow('as PostgreSQL type bigint');
+  expect(() => binaryArray('integer', ['1'])).toThrow('as PostgreSQL type integer');
 });
 
 it('a COPY that the server rejects leaves the connection usable', async () => {

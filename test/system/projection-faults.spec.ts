@@ -61,7 +61,7 @@ describe('tables that do not match the log', () => {
     await node.becomes('resource', { state: 'live', version: 2 });
     await node.proven();
     // During the rebuild, some tables may also be reported as ahead of the log.
-    const others = node.troubles.filter((trouble) => !trouble.includes(': rows up to index'));
+    const others = node.troubles.filter((trouble) => !trouble.includes(': the tables hold rows up to index'));
     expect(others).toHaveLength(1);
   });
 
@@ -100,7 +100,7 @@ describe('tables written by an earlier release', () => {
     await node.sql(`UPDATE projection_checkpoint SET digest = '0123456789abcdef'`);
     begin({ schema: node.schema, log: node.log });
     await node.becomes('resource', { state: 'detached' });
-    expect(node.status('resource')?.reason).toContain('another version of this program');
+    expect(node.status('resource')?.reason).toContain('a different release of metad');
     const page = await eventually('a page', () => node.query('ListResources', { limit: 5 }));
     expect(page.items).toHaveLength(5);
     for (const { name } of allDefinitions()) await node.becomes(name, { version: 2 });

@@ -231,7 +231,7 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
     earlier.work(1, 300);
     await known(earlier);
     const next = start([zones], { node: 'n2', leaderOf });
-    const reason = 'nodes of another program need the tables as they are';
+    const reason = 'the tables cannot be rebuilt yet: nodes that run a different binary still use them';
     await next.becomes('used_zone', { state: 'detached', reason });
     earlier.work(2, 300);
     await earlier.proven();

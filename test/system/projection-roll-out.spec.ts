@@ -95,7 +95,7 @@ describe('a rebuild on all nodes', () => {
     away.add('n2');
     const { jobs } = node('n1').projections;
     const job = await jobs.rebuildAll('resource', fromLog);
-    await expect(jobs.rebuildAll('resource', fromLog)).rejects.toThrow('rolled out already');
+    await expect(jobs.rebuildAll('resource', fromLog)).rejects.toThrow('already being rebuilt on all nodes');
     await eventually('n2 is named', async () =>
       (await jobs.show(job.jobId)).reason?.includes('n2 is away'),
     );

@@ -95,10 +95,10 @@ describe('the audit of nodes that share a table', () => {
     await cluster.rows('n1', `UPDATE audit SET proved_by = 'token:bob' WHERE id = ${second.id}`);
     expect(await verify()).toMatchObject({
       code: 7,
-      out: expect.stringMatching(`row ${second.id} .place 2. was changed or put in`),
+      out: expect.stringMatching(`row ${second.id} .place 2. was changed or inserted`),
     });
     await cluster.rows('n1', `DELETE FROM audit WHERE id IN (${first.id}, ${second.id})`);
-    expect((await verify('--node', 'n1')).out).toMatch(/ 2 removed before row \d+ \(place 3\)/);
+    expect((await verify('--node', 'n1')).out).toMatch(/ 2 row\(s\) removed before row \d+ \(place 3\)/);
     expect(await verify('--node', 'n2')).toMatchObject({ code: 0 });
 
     // Until the next row is written, only an external copy reveals that the newest are missing.
@@ -106,9 +106,9 @@ describe('the audit of nodes that share a table', () => {
     expect(await verify('--node', 'n2')).toMatchObject({ code: 0 });
     expect(await verify('--node', 'n2', '--against', kept)).toMatchObject({
       code: 7,
-      out: expect.stringMatching(/2 removed behind place 0/),
+      out: expect.stringMatching(/2 row\(s\) removed after place 0/),
     });
     await refuse('n2');
-    expect((await verify('--node', 'n2')).out).toMatch(/ 2 removed before row \d+ \(place 3\)/);
+    expect((await verify('--node', 'n2')).out).toMatch(/ 2 row\(s\) removed before row \d+ \(place 3\)/);
   });
 });

@@ -43,7 +43,7 @@ describe('a cluster that has lost its majority', () => {
     const file = join(nodes.folder, 'plan.json');
     expect(await metactl('recover', 'plan', '--dead', 'n2,n3')).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/n2 answers: it is not dead/),
+      err: expect.stringMatching(/n2 is listed as dead but still responds/),
     });
     for (const name of ['n2', 'n3']) {
       await nodes.kill(name);
@@ -86,7 +86,7 @@ describe('a cluster that has lost its majority', () => {
     });
     for (const node of returned) {
       expect(await node.exited()).toBe(1);
-      expect(node.text).toMatch(/goes on with this cluster since it was restored or recovered/);
+      expect(node.text).toMatch(/reports that the cluster was restored or recovered/);
     }
     expect(await cellOf('since')).toBe('eu-1');
   });

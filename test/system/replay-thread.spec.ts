@@ -41,14 +41,14 @@ const stateOf = async (node: string): Promise<readonly unknown[]> =>
 const saidBy = (node: string): ReadonlySet<string> =>
   new Set(
     readFileSync(join(cluster.folder, `${node}.log`), 'utf8').match(
-      /[^"]*by a second thread[^"]*/g,
+      /[^"]*in the worker thread[^"]*/g,
     ),
   );
 
 describe('a node that starts with many entries after its snapshots', () => {
   it.each([
-    ['works', '', 'replayed by a second thread'],
-    ['dies', deadly, 'not replayed by a second thread: it is done here'],
+    ['works', '', "replayed a partition's log in the worker thread"],
+    ['dies', deadly, "failed to replay a partition's log in the worker thread; replaying it in the main thread"],
   ])('has the same state as the others when the thread %s', async (_what, preloaded, said) => {
     const options = {
       NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(preloaded)}`,

@@ -92,7 +92,7 @@ describe('a backup made under load', () => {
     await nodes.stop('n1');
     await restoreTo('early', history.span[0]);
     const early = launch('n1', 'early');
-    await early.says(/n\d knows a history in which n1 has another disk/);
+    await early.says(/n\d reports that n1 is registered with a different disk/);
     expect(await early.exited()).toBe(1);
     await nodes.stop('n2', 'n3');
     // Twice: people take a moment, look, and take an earlier one.
@@ -111,7 +111,7 @@ describe('a backup made under load', () => {
     }
     await nodes.stop('n3');
     const leftBehind = launch('n3');
-    await leftBehind.says(/since it was restored or recovered, without this disk/);
+    await leftBehind.says(/the cluster was restored or recovered without this disk/);
     expect(await leftBehind.exited()).toBe(1);
     const { position } = lost;
     await expect(client.query('GetResource', db, { position })).rejects.toMatchObject({

@@ -156,7 +156,7 @@ describeWith(missingNatsServer(), 'a secured node', () => {
     writeFileSync(join(folder, 'tokens.yaml'), operator.entry);
     const from = node.text.length;
     node.signal('SIGHUP');
-    await node.says(/tokens read again/, from);
+    await node.says(/reloaded the tokens file/, from);
     expect((await https('/metrics', writer.token)).status).toBe(401);
     const set = await https(admin, operator.token, { level: 'info' });
     expect([set.status, set.body]).toEqual([200, { level: 'info', before: 'trace' }]);

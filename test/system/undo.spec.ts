@@ -56,7 +56,7 @@ describe('metactl undo', () => {
     expect(shown.out).toMatch(/^KIND .*\nresource +one +acme\/db-1 +node=n2 +node=n1$/m);
     expect(await undo(...which, '--apply')).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/Change 1 records back\? Say so with --yes/),
+      err: expect.stringMatching(/Revert 1 records\? Pass --yes to confirm/),
     });
     expect(await undo(...which, '--apply', '--yes')).toMatchObject({
       code: 0,
@@ -171,7 +171,7 @@ describe('SetRecord', () => {
   it('is checked before it is kept', async () => {
     const ask = (body: Data) => operator.cluster.request('admin._any.record.set', body);
     const faulty = { namespace: '_all', commandId, data: { ...data, kind: 'tenant' } };
-    expect((await ask(faulty)).error?.message).toMatch(/namespace must be that of the record/);
+    expect((await ask(faulty)).error?.message).toMatch(/namespace must be the record's own/);
     const unknown = { namespace: 'one', commandId, data: { ...data, kind: 'tenent' } };
     expect((await ask(unknown)).error).toMatchObject({ code: 'UNKNOWN_KIND' });
   });

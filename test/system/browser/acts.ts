@@ -75,7 +75,7 @@ export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
       await submit(page, 'Transfer ownership');
       await fact(page, 'owner', 'worker-2').waitFor();
       await open(page, 'Release resource');
-      await page.getByLabel('Also while worker-2 owns it').check();
+      await page.getByLabel('Apply even though worker-2 owns the record').check();
       await submit(page, 'Release resource');
       await page.getByText('This record was removed').waitFor();
       expect(desk.faults).toEqual([]);

@@ -190,8 +190,8 @@ inBrowser('a rebuild', () => {
     await keyboard.press('Enter');
     await tabTo('Rebuild');
     await keyboard.press('Enter');
-    await page.getByLabel('At most, rows per second').waitFor();
-    await page.getByLabel('At most, rows per second').focus();
+    await page.getByLabel('Maximum rows per second').waitFor();
+    await page.getByLabel('Maximum rows per second').focus();
     await keyboard.type('30');
     await keyboard.press('Enter');
     const job = page.getByRole('article', { name: /^Rebuild of resource on/ });
@@ -226,7 +226,7 @@ inBrowser('a rebuild', () => {
     const page = await desk.show('projections');
     await page.getByRole('button', { name: 'Actions for history' }).click();
     await page.getByRole('button', { name: /^Rebuild/ }).click();
-    await page.getByLabel('At most, rows per second').fill('20');
+    await page.getByLabel('Maximum rows per second').fill('20');
     await page.getByRole('button', { name: 'Rebuild', exact: true }).click();
     await page.getByRole('button', { name: /^Cancel: Rebuild of history/ }).click();
     await page.getByRole('button', { name: 'Cancel the job' }).click();
@@ -306,11 +306,11 @@ inBrowser('a token', () => {
   it('of a reader looks, and says why it is not enough to act', async () => {
     const reader = await WatchedPage.open(base, { token: tokens.reader });
     const page = await reader.show('records/resource/prod/acme%2Fdb-1');
-    await page.getByText('changes take a writer’s or an operator’s token for prod').waitFor();
+    await page.getByText('Changes require a writer’s or an operator’s token for prod').waitFor();
     await reader.show('projections');
     const verify = page.getByRole('button', { name: /^Verify/ });
     await page.getByRole('button', { name: 'Actions for tenant' }).click();
-    await page.getByText('this takes an operator’s token').waitFor();
+    await page.getByText('This action requires an operator’s token').waitFor();
     expect(await verify.isDisabled()).toBe(true);
     await page.getByRole('button', { name: 'Close' }).click();
     await page.getByRole('button', { name: 'Token held' }).click();

@@ -43,7 +43,7 @@ describeWith(missingChromium(), 'the members of a cluster, on the dashboard', ()
     await desk.page.getByRole('button', { name: 'Actions for n3' }).click();
     await desk.page.getByRole('button', { name: /^Replace/ }).click();
     await confirm('Replace');
-    await desk.page.getByText('n3 is expected to come').waitFor();
+    await desk.page.getByText('n3 is accepted but has not joined yet').waitFor();
     nodes.launch('n3', first);
     await nodes.ready('n3');
     await desk.page.locator('h1', { hasText: 'Everything is in order' }).waitFor();

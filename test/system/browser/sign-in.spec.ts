@@ -108,7 +108,7 @@ describeWith(missingChromium(), 'users', () => {
     const { page } = desk;
     await page.evaluate(() => sessionStorage.clear());
     await page.goto(`${node.http}/?code=stolen&state=guessed`);
-    await page.getByText('This tab has not asked to sign in').waitFor();
+    await page.getByText('This sign-in was not started in this tab').waitFor();
     const strange = desk.faults.filter((fault) => !fault.includes(provider.issuer));
     expect(strange.filter((fault) => !/401|403/.test(fault))).toEqual([]);
   });

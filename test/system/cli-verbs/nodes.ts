@@ -95,7 +95,7 @@ export function nodesChapter(operator: () => Operator): void {
       const moved = await metactl('partition', 'transfer', '1', to, '--node', third);
       expect(moved).toMatchObject({ code: 0, out: expect.stringMatching(`leader +${to}`) });
       const stranger = await metactl('partition', 'transfer', '1', 'n9');
-      expect(stranger).toMatchObject({ code: 4, err: expect.stringMatching(/to is no voter/) });
+      expect(stranger).toMatchObject({ code: 4, err: expect.stringMatching(/to is not a voter/) });
     });
 
     it('shows the feature level of each node, and raises it only to what all nodes support', async () => {
@@ -110,7 +110,7 @@ export function nodesChapter(operator: () => Operator): void {
       const raised = await metactl('cluster', 'level', '--raise');
       expect(raised).toMatchObject({
         code: 0,
-        out: expect.stringMatching(`${newest} is in force already`),
+        out: expect.stringMatching(`${newest} is already active`),
       });
     });
 
@@ -156,7 +156,7 @@ export function nodesChapter(operator: () => Operator): void {
         expect(await probe(http, 'startupz')).toEqual({ status: 200, text: 'ok\n' });
       });
       const { text } = await probed(http, 'readyz?verbose', isReady);
-      expect(text).toContain('[+] leaders: all partitions are led');
+      expect(text).toContain('[+] leaders: all partitions have a leader');
     });
   });
 

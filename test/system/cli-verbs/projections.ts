@@ -50,7 +50,7 @@ export function projectionsChapter(operator: () => Operator): void {
       expect(left.code).toBe(0);
       // The nodes share their tables, so one node rebuilds them for all.
       const activate = ['projection', 'activate', 'resource', '--node', 'n1'];
-      expect(left.err).toBe(`to put it in use: metactl ${activate.join(' ')}\n`);
+      expect(left.err).toBe(`to activate the new version: metactl ${activate.join(' ')}\n`);
       expect(await metactl(...activate)).toMatchObject({ code: 0 });
     });
 
@@ -129,7 +129,7 @@ export function projectionsChapter(operator: () => Operator): void {
       const adopt = ['schema', 'adopt', '--node', 'n1'];
       expect(await metactl(...adopt)).toMatchObject({
         code: 1,
-        err: expect.stringMatching(/Take the tables .* Say so with --yes/),
+        err: expect.stringMatching(/Take over the tables .* Pass --yes to confirm/),
       });
       expect(await metactl(...adopt, '--yes')).toMatchObject({ code: 0 });
       expect(await json('projection', 'list')).toHaveLength(18);

@@ -19,7 +19,7 @@ describe('assignments', () => {
     ['node', /expected key=value/],
     ['=x', /expected key=value/],
     ['a:=x', /must be JSON/],
-    ['a:=9223372036854775807', /more digits than are kept/],
+    ['a:=9223372036854775807', /too large to be stored exactly/],
     ['__proto__.polluted=1', /field name is not allowed/],
     ['a.constructor=1', /field name is not allowed/],
   ])('reject %s', (text, words) => {
