@@ -120,7 +120,7 @@ export class When<V extends Value, E extends DomainEvent> {
     assert.equal(this.decision.accepted, false, 'expected the command to be rejected, but it was accepted');
     const { rejection } = this.decision;
     assert.deepEqual({ code: rejection.code, rule: rejection.rule }, { code, rule });
-    assert.notEqual(rejection.message, 'the rejection has an empty message', 'a refusal says why');
+    assert.notEqual(rejection.message, '', 'the rejection has an empty message');
     return this;
   }
 
