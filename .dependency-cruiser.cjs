@@ -201,7 +201,8 @@ module.exports = {
     },
     {
       name: 'write-side-never-asks-the-read-side',
-      comment: 'Consensus, events, projections and the state machine must not import request handlers.',
+      comment:
+        'Consensus, events, projections and the state machine must not import request handlers.',
       severity: 'error',
       from: { path: '^(src/(consensus|events|projection)|libs/state-machine)/' },
       to: { path: '^src/(command|query|watch)/' },

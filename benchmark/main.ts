@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { baseline } from './measures/baseline.js';
-import { alone } from './measures/commands.js';
+import { measureMetadAlone } from './measures/commands.js';
 import { consensus } from './measures/consensus.js';
 import { failover } from './measures/failover.js';
 import { growth } from './measures/growth.js';
@@ -61,8 +61,8 @@ options
 type Measure = (options: VersusOptions, argument: string) => Promise<Report | FigureReport | null>;
 
 const MEASURES: Readonly<Record<string, Measure>> = {
-  commands: (options) => alone('commands', options),
-  reads: (options) => alone('reads', options, [false]),
+  commands: (options) => measureMetadAlone('commands', options),
+  reads: (options) => measureMetadAlone('reads', options, [false]),
   watch,
   'look-ups': lookUps,
   consensus,

@@ -3,7 +3,7 @@ import { AdminModule } from './admin/admin.module.js';
 import { ApplicationModule } from './application/application.module.js';
 import { AuditModule } from './audit/audit.module.js';
 import { CommandModule } from './command/command.module.js';
-import { Stages } from './common/stages.js';
+import { LifecycleHooks } from './common/stages.js';
 import { ConsensusModule } from './consensus/consensus.module.js';
 import { DashboardModule } from './dashboard/dashboard.module.js';
 import { EventBusModule } from './events/event-bus.module.js';
@@ -22,14 +22,14 @@ import { WatchModule } from './watch/index.js';
 @Module({})
 export class AppModule implements OnModuleInit {
   constructor(
-    private readonly stages: Stages,
+    private readonly hooks: LifecycleHooks,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
   ) {}
 
   onModuleInit(): void {
     const { projections } = this;
     if (projections === null) return;
-    this.stages.add({
+    this.hooks.add({
       name: 'projection',
       start: async () => projections.start(),
       flush: (timeoutMs) => projections.flush(timeoutMs),

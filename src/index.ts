@@ -2,8 +2,23 @@ export { serve } from './serve.js';
 export type { ServeOptions } from './serve.js';
 export type { CommandContext } from './application/command-enhancers.js';
 export { defineKind, defineProjection, defineRules } from '@metad/kinds/custom';
-export type { CommandOf, EventOf, KindRules, OwnKind, RecordOf } from '@metad/kinds/custom';
-export type { OwnProjection, SeenRecord } from '@metad/kinds/custom';
+export type {
+  CommandOf,
+  EventOf,
+  KindRules,
+  CustomKind,
+  /** @deprecated Use `CustomKind`. */
+  CustomKind as OwnKind,
+  RecordOf,
+} from '@metad/kinds/custom';
+export type {
+  CustomProjection,
+  /** @deprecated Use `CustomProjection`. */
+  CustomProjection as OwnProjection,
+  ProjectedRecord,
+  /** @deprecated Use `ProjectedRecord`. */
+  ProjectedRecord as SeenRecord,
+} from '@metad/kinds/custom';
 export { accept, reject, rejection, renew } from '@metad/eventsourcing';
 export type { DecideContext, Decision, RecordState, Rejection } from '@metad/eventsourcing';
 export { MetadError } from '@metad/contract';

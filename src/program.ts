@@ -1,21 +1,21 @@
 import 'reflect-metadata';
 import { loadHasher, MetadError } from '@metad/contract';
-import { programKinds } from '@metad/kinds/custom';
+import { compileKinds } from '@metad/kinds/custom';
 import { UnknownFlagError } from './config/command-line.js';
 import { ConfigurationError, type Configuration } from './config/configuration.js';
 import { createLogger } from './common/logger.js';
 import { KnownKinds } from './consensus/known-kinds.js';
-import { definitionsOf } from './projection/projected-kinds.js';
-import { schemaFlags, schemaScript } from './projection/schema/schema-script.js';
-import { versionOfPackage } from './cli/version.js';
+import { listProjectionDefinitions } from './projection/projected-kinds.js';
+import { parseSchemaFlags, schemaScript } from './projection/schema/schema-script.js';
+import { readPackageVersion } from './cli/version.js';
 import { runNode } from './run-node.js';
 import type { ServeOptions } from './serve.js';
-import { checkedConfiguration } from './node/checked-configuration.js';
-import { configPrint } from './node/config-print.js';
-import { secretsIn } from './config/masking.js';
-import { gather } from './config/sources.js';
-import { warningsOf } from './config/warnings.js';
-import { readableLine } from '@metad/foundation';
+import { readAndCheckConfiguration } from './node/checked-configuration.js';
+import { formatConfiguration } from './node/config-print.js';
+import { collectSecrets } from './config/masking.js';
+import { gatherSettings } from './config/sources.js';
+import { configurationWarnings } from './config/warnings.js';
+import { formatLogLine } from '@metad/foundation';
 import { createToken, TOKEN_USAGE, TokenUsageError } from './auth/tokens/create-token.js';
 
 const USAGE = `metad — run one node of a metad cluster
@@ -36,10 +36,10 @@ const lingerMsMax = 200;
 
 /** Runs the `metad` subcommand that the arguments name. Resolves with the exit code. */
 export async function main(args: readonly string[], options: ServeOptions): Promise<number> {
-  if (args[0] === '--version') return say(versionOfPackage());
+  if (args[0] === '--version') return printResult(readPackageVersion());
   const [command = 'serve', ...flags] = args[0]?.startsWith('--') ? ['serve', ...args] : args;
   if (command === 'help' || args.includes('--help') || args.includes('-h')) {
-    return say(command === 'token' ? TOKEN_USAGE : USAGE);
+    return printResult(command === 'token' ? TOKEN_USAGE : USAGE);
   }
   if (command === 'config') return printConfiguration(flags);
   if (command === 'token') return printToken(flags);
@@ -47,26 +47,29 @@ export async function main(args: readonly string[], options: ServeOptions): Prom
   // Make all files and directories that are created from here on private to their owner.
   process.umask(0o077);
   if (command === 'restore') return restoreNode(flags, options);
-  if (command !== 'serve') return complain(`unknown command ${command}\n\n${USAGE}`);
-  const environment = faultsAsLines(() => gather(flags, process.env).environment);
+  if (command !== 'serve') return printError(`unknown command ${command}\n\n${USAGE}`);
+  const environment = orReportErrors(() => gatherSettings(flags, process.env).environment);
   if (environment === null) return 1;
-  const configuration = faultsAsLines(() => checkedConfiguration(environment));
+  const configuration = orReportErrors(() => readAndCheckConfiguration(environment));
   if (configuration === null) return 1;
   const logger = loggerOf(configuration, environment);
-  const kinds = faultsAsLines(() =>
+  const kinds = orReportErrors(() =>
     programOf(options, (kind, command, err) =>
-      logger.error({ kind, command, err }, 'the rules of a kind threw an error; the command is rejected'),
+      logger.error(
+        { kind, command, err },
+        'the rules of a kind threw an error; the command is rejected',
+      ),
     ),
   );
   if (kinds === null) return 1;
   await loadHasher();
-  for (const { variable, reason } of warningsOf(environment)) {
+  for (const { variable, reason } of configurationWarnings(environment)) {
     logger.warn({ variable, reason }, 'configuration warning');
   }
   const code = await runNode({
     configuration,
     logger,
-    version: versionOfPackage(),
+    version: readPackageVersion(),
     kinds,
     extensions: {
       imports: options.imports ?? [],
@@ -81,30 +84,32 @@ export async function main(args: readonly string[], options: ServeOptions): Prom
 
 const programOf = (
   { kinds = [], builtIn, projections }: ServeOptions,
-  onFailure?: Parameters<typeof programKinds>[2],
-) => programKinds(kinds, builtIn, onFailure, projections);
+  onFailure?: Parameters<typeof compileKinds>[2],
+) => compileKinds(kinds, builtIn, onFailure, projections);
 
 const loggerOf = (configuration: Configuration, environment: NodeJS.ProcessEnv) =>
-  createLogger(configuration, secretsIn(environment));
+  createLogger(configuration, collectSecrets(environment));
 
 /**
  * Runs `read`. If it throws configuration errors, prints each on its own line and returns null. The
  * lines are JSON, like the rest of the log, unless standard error is a terminal.
  */
-function faultsAsLines<Result>(read: () => Result): Result | null {
+function orReportErrors<Result>(read: () => Result): Result | null {
   try {
     return read();
   } catch (error) {
-    const faults = faultsOf(error);
-    for (const fault of faults) {
-      const line = JSON.stringify({ level: 'fatal', msg: 'configuration error', ...fault });
-      complain(process.stderr.isTTY ? readableLine(line, false).trimEnd() : line);
+    const problems = configurationErrorsOf(error);
+    for (const problem of problems) {
+      const line = JSON.stringify({ level: 'fatal', msg: 'configuration error', ...problem });
+      printError(process.stderr.isTTY ? formatLogLine(line, false).trimEnd() : line);
     }
     return null;
   }
 }
 
-function faultsOf(error: unknown): readonly { readonly variable?: string; reason: string }[] {
+function configurationErrorsOf(
+  error: unknown,
+): readonly { readonly variable?: string; reason: string }[] {
   if (error instanceof ConfigurationError) return error.faults;
   if (error instanceof UnknownFlagError || error instanceof MetadError)
     return [{ reason: error.message }];
@@ -113,20 +118,20 @@ function faultsOf(error: unknown): readonly { readonly variable?: string; reason
 
 /** Runs `metad restore`, which creates the data directory of a stopped node from a backup. */
 async function restoreNode(args: readonly string[], options: ServeOptions): Promise<number> {
-  const { restoreBackup, restoreFlags } = await import('./cli/restore.js');
-  const wanted = faultsAsLines(() => restoreFlags(args, process.env));
-  const kinds = faultsAsLines(() => programOf(options));
+  const { restoreBackup, parseRestoreArgs: restoreFlags } = await import('./cli/restore.js');
+  const wanted = orReportErrors(() => restoreFlags(args, process.env));
+  const kinds = orReportErrors(() => programOf(options));
   if (wanted === null || kinds === null) return 1;
   const { isDone, text } = await restoreBackup(wanted, kinds);
-  return isDone ? say(text) : complain(text);
+  return isDone ? printResult(text) : printError(text);
 }
 
-function printConfiguration([verb, ...flags]: readonly string[]): number {
-  if (verb !== 'print') return complain(USAGE);
-  const printed = faultsAsLines(() => configPrint(flags, process.env));
+function printConfiguration([subcommand, ...flags]: readonly string[]): number {
+  if (subcommand !== 'print') return printError(USAGE);
+  const printed = orReportErrors(() => formatConfiguration(flags, process.env));
   if (printed === null) return 1;
-  say(printed.out);
-  for (const { variable, reason } of printed.faults) complain(`${variable} ${reason}`);
+  printResult(printed.out);
+  for (const { variable, reason } of printed.faults) printError(`${variable} ${reason}`);
   return printed.faults.length === 0 ? 0 : 1;
 }
 
@@ -135,40 +140,44 @@ function printConfiguration([verb, ...flags]: readonly string[]): number {
  * database administrator.
  */
 async function printSchema(
-  [verb, ...args]: readonly string[],
+  [subcommand, ...args]: readonly string[],
   options: ServeOptions,
 ): Promise<number> {
-  if (verb !== 'print') return complain(USAGE);
-  const program = faultsAsLines(() => programOf(options));
-  const wanted = faultsAsLines(() => schemaFlags(args, process.env));
+  if (subcommand !== 'print') return printError(USAGE);
+  const program = orReportErrors(() => programOf(options));
+  const wanted = orReportErrors(() => parseSchemaFlags(args, process.env));
   if (program === null || wanted === null) return 1;
   const { registry, projections } = program;
-  return say(await schemaScript(definitionsOf(new KnownKinds(registry), projections), wanted));
+  return printResult(
+    await schemaScript(listProjectionDefinitions(new KnownKinds(registry), projections), wanted),
+  );
 }
 
 /**
  * Runs `metad token create`. Only the token goes to standard output, so that it can be piped; its
  * entry for the tokens file goes to standard error.
  */
-function printToken([verb, ...flags]: readonly string[]): number {
-  if (verb !== 'create') return complain(TOKEN_USAGE);
+function printToken([subcommand, ...flags]: readonly string[]): number {
+  if (subcommand !== 'create') return printError(TOKEN_USAGE);
   try {
     const { token, entry } = createToken(flags, Date.now());
-    complain('# The token is printed only once, on standard output. Add this entry to the tokens file:');
-    complain(entry);
-    return say(token);
+    printError(
+      '# The token is printed only once, on standard output. Add this entry to the tokens file:',
+    );
+    printError(entry);
+    return printResult(token);
   } catch (error) {
-    if (error instanceof TokenUsageError) return complain(`${error.message}\n\n${TOKEN_USAGE}`);
+    if (error instanceof TokenUsageError) return printError(`${error.message}\n\n${TOKEN_USAGE}`);
     throw error;
   }
 }
 
-function say(text: string): number {
+function printResult(text: string): number {
   process.stdout.write(`${text}\n`);
   return 0;
 }
 
-function complain(text: string): number {
+function printError(text: string): number {
   process.stderr.write(`${text}\n`);
   return 1;
 }

@@ -1,9 +1,9 @@
-import type { AnyProjection, RuledKind } from '@metad/kinds/custom';
+import type { AnyProjection, CustomKindWithRules } from '@metad/kinds/custom';
 import type { Extensions } from './common/extensions.js';
 
 export interface ServeOptions extends Partial<Extensions> {
   /** The application's custom kinds, optionally with rules written in code. */
-  readonly kinds?: readonly RuledKind[];
+  readonly kinds?: readonly CustomKindWithRules[];
   /**
    * Set to false to leave out the built-in kinds: tenants, resources, instances, shard maps and
    * routing tables.

@@ -14,7 +14,8 @@ export async function connectCeiling(address: PeerAddress): Promise<PeerClient> 
   return {
     insert: put,
     put,
-    get: (_record, done) => setImmediate(done, new Error('the ceiling benchmark does not support reads')),
+    get: (_record, done) =>
+      setImmediate(done, new Error('the ceiling benchmark does not support reads')),
     close: () => requester.close(),
   };
 }

@@ -2,24 +2,24 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { setTimeout as pause } from 'node:timers/promises';
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 import type { Configuration } from '../../src/config/configuration.js';
 import { TestRequest } from '../../src/transport/testing/test-request.js';
 import type { Logger } from '../../src/common/logger.js';
-import { NodeShares } from '../../src/limits/node-shares.js';
+import { NamespaceLimiters } from '../../src/limits/node-shares.js';
 import { systemClock } from '@metad/client';
 import { DEFAULT_QUOTA, toRecordBody } from '@metad/state-machine';
-import { Stages } from '../../src/common/stages.js';
+import { LifecycleHooks } from '../../src/common/stages.js';
 import { EventFeed } from '../../src/watch/channel/event-feed.js';
 import { WatchHub } from '../../src/watch/channel/watch-hub.js';
 import { InboxDelivery } from '../../src/watch/inbox-delivery.js';
 import { WatchSessions } from '../../src/watch/session/watch-sessions.js';
-import { WatchShares } from '../../src/watch/session/watch-shares.js';
-import { WatchedLog } from '../../src/watch/testing/watched-log.js';
+import { WatchConcurrencyLimits } from '../../src/watch/session/watch-shares.js';
+import { FakeWatchLog } from '../../src/watch/testing/watched-log.js';
 import { WatchMessages } from '../../src/watch/watch-message.js';
 import { WatchService } from '../../src/watch/watch.service.js';
-import { informed } from '../../src/consensus/kinds/testing/applied.js';
+import { createUpToDateRefresher } from '../../src/consensus/kinds/testing/applied.js';
 
 /**
  * Measures the CPU cost of watch delivery in isolation. This process writes a log and runs one
@@ -36,8 +36,8 @@ const watcherProgram = fileURLToPath(new URL('./watcher-process.js', import.meta
 const QUOTA = { ...DEFAULT_QUOTA, watches: 4_096 };
 
 /** A test log that serializes records in the same format as a real node. */
-class BenchmarkLog extends WatchedLog {
-  override bodyText(record: Parameters<WatchedLog['bodyText']>[0]): string {
+class BenchmarkLog extends FakeWatchLog {
+  override bodyText(record: Parameters<FakeWatchLog['bodyText']>[0]): string {
     return JSON.stringify(toRecordBody(record));
   }
 }
@@ -51,13 +51,15 @@ class Stage {
 
   constructor(readonly connection: NatsConnection) {
     const { log } = this;
-    const subjects = subjectsUnder('metad.v1');
+    const subjects = createSubjects('metad.v1');
     const logger = console as unknown as Logger;
     const messages = new WatchMessages(log);
     const consensus = { serves: (): boolean => this.leads };
     this.feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
     this.hub = new WatchHub(log, log, messages, logger);
-    const shares = new WatchShares(new NodeShares({ of: () => QUOTA }, systemClock));
+    const shares = new WatchConcurrencyLimits(
+      new NamespaceLimiters({ of: () => QUOTA }, systemClock),
+    );
     const sessions = new WatchSessions(
       this.hub,
       log,
@@ -74,10 +76,10 @@ class Stage {
       sessions,
       inboxes,
       log,
-      informed(),
+      createUpToDateRefresher(),
       systemClock,
       configuration,
-      new Stages(),
+      new LifecycleHooks(),
       { expose: () => undefined },
     );
     connection.subscribe(subjects.watches, {

@@ -1,7 +1,7 @@
 import { logIndex, logTime, partitionId, seededRandom, term } from '@metad/foundation';
 import type { Entry } from '@metad/raft';
 import { encodeCommand, PartitionMachine } from '@metad/state-machine';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 
 // Measures the cost of applying one entry during log replay. Eight partitions are fed in slices, as
 // the applier does. CPU time covers all threads, because garbage collection runs in parallel. Run:
@@ -40,7 +40,7 @@ function entryAt(index: number, partition: number): Entry {
 const machines = Array.from({ length: PARTITIONS }, (_, at) => {
   return new PartitionMachine({
     partition: partitionId(at + 1),
-    registry: KINDS,
+    registry: BUILT_IN_KINDS,
     hashSeed: at,
     sink: () => undefined,
   });

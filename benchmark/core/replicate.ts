@@ -1,5 +1,5 @@
 import { nodeName } from '@metad/foundation';
-import { ReplicaGroup, perform } from '@metad/raft/testing';
+import { ReplicaGroup, processReady } from '@metad/raft/testing';
 
 // Measures the cost of one entry in the Raft core. Three replicas run in memory with instant writes
 // and delivery, so only the core and a minimal driver are measured. Run: npm run bench:core
@@ -47,7 +47,7 @@ function measureSteps(steps: number): number {
   const begin = process.hrtime.bigint();
   for (let at = 0; at < steps; at += 1) {
     replica.step({ kind: 'heartbeat', from: self, to: name, term, commit, readRound: at });
-    perform(follower, replica.takeReady());
+    processReady(follower, replica.takeReady());
   }
   return steps / (Number(process.hrtime.bigint() - begin) / 1e9);
 }

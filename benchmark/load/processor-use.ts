@@ -33,7 +33,7 @@ export class ProcessorUse {
       at: performance.now() / 1000,
       busy: machineBusy(),
       own: (own.user + own.system) / 1e6,
-      servers: processorSecondsOf(this.serverPids),
+      servers: totalCpuSeconds(this.serverPids),
     };
   }
 }
@@ -49,11 +49,11 @@ function machineBusy(): number {
 }
 
 /** Returns the total CPU seconds used by the given processes and their descendants. */
-export const processorSecondsOf = (roots: readonly number[]): number =>
-  [...familyOf(roots).values()].reduce((sum, seconds) => sum + seconds, 0);
+export const totalCpuSeconds = (roots: readonly number[]): number =>
+  [...cpuSecondsByProcess(roots).values()].reduce((sum, seconds) => sum + seconds, 0);
 
 /** Returns the CPU seconds used by each of the given processes and their descendants, by pid. */
-export function familyOf(roots: readonly number[]): ReadonlyMap<number, number> {
+export function cpuSecondsByProcess(roots: readonly number[]): ReadonlyMap<number, number> {
   const parents = new Map<number, number>();
   const used = new Map<number, number>();
   for (const entry of readdirSync('/proc')) {

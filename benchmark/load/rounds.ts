@@ -1,6 +1,6 @@
 import type { ClientKind } from '../peers/peer.js';
 import type { LoadPlan, LoadResult } from './load-plan.js';
-import type { Side } from './side.js';
+import type { SystemUnderTest } from './side.js';
 
 /** A workload and its name in result tables, such as `commands@256`. */
 export interface Load {
@@ -22,7 +22,7 @@ export interface RoundOptions {
    */
   readonly endsAt?: number;
   /** Hook that is awaited before each measurement of a system. */
-  ready?(side: Side): Promise<void>;
+  ready?(side: SystemUnderTest): Promise<void>;
 }
 
 /** Medians over the rounds; latencies in microseconds. */
@@ -47,8 +47,8 @@ const electionsMax = 2;
  * Measures one workload on all systems, reversing their order in each round, so that drift on the
  * machine (heat, other processes, the page cache) affects all systems equally.
  */
-export async function alternate(
-  sides: readonly Side[],
+export async function measureAlternating(
+  sides: readonly SystemUnderTest[],
   load: Load,
   options: RoundOptions,
 ): Promise<Map<string, Measured>> {
@@ -64,13 +64,17 @@ export async function alternate(
       // Let background work finish so that it does not affect the next measurement.
       await side.servers.settled?.();
       results.get(side.label)?.push(result);
-      console.log(`  ${load.name} ${side.label} round ${round + 1}: ${oneLine(result)}`);
+      console.log(`  ${load.name} ${side.label} round ${round + 1}: ${formatLoadResult(result)}`);
     }
   }
   return new Map([...results].map(([label, rounds]) => [label, medians(rounds)]));
 }
 
-async function oneRound(side: Side, load: Load, options: RoundOptions): Promise<LoadResult> {
+async function oneRound(
+  side: SystemUnderTest,
+  load: Load,
+  options: RoundOptions,
+): Promise<LoadResult> {
   const { seconds, warmupSeconds } = options;
   let best: LoadResult | null = null;
   for (let repeat = 0; repeat <= options.repeatsMax; repeat += 1) {
@@ -84,7 +88,10 @@ async function oneRound(side: Side, load: Load, options: RoundOptions): Promise<
 }
 
 /** Runs a measurement and repeats it if a leader changed, to keep elections out of the result. */
-async function betweenElections(side: Side, run: () => Promise<LoadResult>): Promise<LoadResult> {
+async function betweenElections(
+  side: SystemUnderTest,
+  run: () => Promise<LoadResult>,
+): Promise<LoadResult> {
   for (let elections = 0; ; elections += 1) {
     const before = await side.leaders();
     const result = await run();
@@ -93,7 +100,7 @@ async function betweenElections(side: Side, run: () => Promise<LoadResult>): Pro
   }
 }
 
-export function oneLine(result: LoadResult): string {
+export function formatLoadResult(result: LoadResult): string {
   const { perSecond, latency, cores, failed, unsent, firstError } = result;
   const rate = `${perSecond}/s p50 ${millis(latency.p50)} p99 ${millis(latency.p99)} ms`;
   const use = `cores load ${cores.load} servers ${cores.servers} others ${cores.others}`;
@@ -123,7 +130,7 @@ export function medians(rounds: readonly LoadResult[]): Measured {
  * Returns the throughput of `a` divided by that of `b`, or 0 if there is nothing to compare. Uses
  * the median of the per-round ratios, because background noise affects adjacent measurements alike.
  */
-export function ratioByTurns(a: Measured | undefined, b: Measured | undefined): number {
+export function medianThroughputRatio(a: Measured | undefined, b: Measured | undefined): number {
   const ratios = (a?.rounds ?? []).flatMap(({ perSecond }, turn) => {
     const other = b?.rounds[turn]?.perSecond ?? 0;
     return other > 0 ? [perSecond / other] : [];

@@ -2,11 +2,11 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LoadPlan, LoadResult } from './load-plan.js';
 import { LoadProcess } from './load-process.js';
-import { familyOf } from './processor-use.js';
+import { cpuSecondsByProcess } from './processor-use.js';
 import type { ClientKind, PeerServers } from '../peers/peer.js';
 
 /** One system in a comparison: its servers, and one load process per client implementation. */
-export class Side {
+export class SystemUnderTest {
   private readonly loads = new Map<ClientKind, LoadProcess>();
   /**
    * Resumes paused servers on exit, so that PostgreSQL workers can notice that their server is gone
@@ -25,10 +25,10 @@ export class Side {
     label: string,
     root: string,
     start: (directory: string) => Promise<PeerServers>,
-  ): Promise<Side> {
+  ): Promise<SystemUnderTest> {
     const directory = join(root, label);
     mkdirSync(directory, { recursive: true });
-    const side = new Side(label, await start(directory));
+    const side = new SystemUnderTest(label, await start(directory));
     await side.loadBy('lean');
     return side;
   }
@@ -75,7 +75,7 @@ export class Side {
   }
 
   private signal(signal: NodeJS.Signals): void {
-    for (const pid of familyOf(this.servers.pids()).keys()) {
+    for (const pid of cpuSecondsByProcess(this.servers.pids()).keys()) {
       try {
         process.kill(pid, signal);
       } catch {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import { wakeAlone, type Sleeper } from './wake.js';
+import { resumeExclusively, type PausableCluster } from './wake.js';
 
 /**
  * Creates a fake cluster that logs its calls. `found` lists the successive results of `leaders`.
  */
-function sleeper(name: string, happened: string[], found: (string | null)[] = []): Sleeper {
+function sleeper(name: string, happened: string[], found: (string | null)[] = []): PausableCluster {
   return {
     pause: () => void happened.push(`${name} stands still`),
     resume: () => void happened.push(`${name} runs`),
@@ -20,7 +20,7 @@ describe('waking one cluster', () => {
   it('pauses all other clusters first', async () => {
     const happened: string[] = [];
     const [a, b, c] = ['a', 'b', 'c'].map((name) => sleeper(name, happened, ['n1@1']));
-    await wakeAlone(b!, [a!, b!, c!]);
+    await resumeExclusively(b!, [a!, b!, c!]);
     expect(happened.slice(0, 4)).toEqual([
       'a stands still',
       'c stands still',
@@ -32,7 +32,7 @@ describe('waking one cluster', () => {
   it('waits until an election is over', async () => {
     const happened: string[] = [];
     const one = sleeper('a', happened, ['n1@1', 'n1@1', null, 'n2@2']);
-    await wakeAlone(one, [one]);
+    await resumeExclusively(one, [one]);
     const after = happened.slice(happened.indexOf('a led by n2@2'));
     expect(after.length).toBeGreaterThan(5);
     expect(new Set(after)).toEqual(new Set(['a led by n2@2']));

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** A cluster whose processes can be paused and resumed. */
-export interface Sleeper {
+export interface PausableCluster {
   pause(): void;
   resume(): void;
   /** Returns the current leaders and their terms, or null while there is no leader. */
@@ -17,7 +17,10 @@ const looksMax = 1_000;
  * Resumes one cluster and pauses all others. Resolves once its leaders are stable, because a
  * cluster that was paused may hold elections first.
  */
-export async function wakeAlone(one: Sleeper, all: readonly Sleeper[]): Promise<void> {
+export async function resumeExclusively(
+  one: PausableCluster,
+  all: readonly PausableCluster[],
+): Promise<void> {
   for (const other of all) if (other !== one) other.pause();
   one.resume();
   let known: string | null = null;

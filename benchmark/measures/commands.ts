@@ -1,10 +1,10 @@
 import { startMetad } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Report, ReportRow } from '../report/report.js';
-import { alternate } from '../load/rounds.js';
+import { measureAlternating } from '../load/rounds.js';
 import type { Load } from '../load/rounds.js';
 import type { Operation } from '../load/load-plan.js';
-import { Side } from '../load/side.js';
+import { SystemUnderTest } from '../load/side.js';
 import type { VersusOptions } from './versus.js';
 
 const shape = { records: 10_000, valueBytes: 256 };
@@ -18,7 +18,7 @@ const openOutstandingMax = 10_000;
  * Benchmarks commands or reads on metad alone. Closed loops measure peak throughput. Open loops
  * measure latency at a fixed request rate, whether or not the service keeps up.
  */
-export async function alone(
+export async function measureMetadAlone(
   what: 'commands' | 'reads',
   options: VersusOptions,
   settings: readonly boolean[] = [true, false],
@@ -29,7 +29,7 @@ export async function alone(
   for (const projections of settings) {
     const label = projections ? 'with projections' : 'without projections';
     const folder = projections ? 'with' : 'without';
-    const side = await Side.start(folder, options.directory, (directory) =>
+    const side = await SystemUnderTest.start(folder, options.directory, (directory) =>
       startMetad({ ...options, projections, directory }),
     );
     try {
@@ -46,12 +46,12 @@ export async function alone(
   return { what, machine: describeMachine(), sides, rows: list };
 }
 
-async function measure(side: Side, what: string, operation: Operation) {
+async function measure(side: SystemUnderTest, what: string, operation: Operation) {
   const fill = { operation: 'insert', arrival: { kind: 'closed', outstanding: 256 } } as const;
   await side.run({ ...fill, ...shape, seconds: 0, warmupSeconds: 0 });
   const rows: [string, ReportRow['sides'][string]][] = [];
   const take = async (load: Load): Promise<number> => {
-    const measured = (await alternate([side], load, rounds)).get(side.label);
+    const measured = (await measureAlternating([side], load, rounds)).get(side.label);
     if (measured) rows.push([load.name, measured]);
     return measured?.perSecond ?? 0;
   };

@@ -1,8 +1,8 @@
 import { startMetad } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { alternate } from '../load/rounds.js';
-import { ensureFolder, Side } from '../load/side.js';
+import { measureAlternating } from '../load/rounds.js';
+import { ensureFolder, SystemUnderTest } from '../load/side.js';
 import type { VersusOptions } from './versus.js';
 
 const valueBytes = 256;
@@ -61,14 +61,18 @@ async function overRecords(options: VersusOptions): Promise<Figure[]> {
   }
 }
 
-function start(options: VersusOptions, partitions: number, folder: string): Promise<Side> {
+function start(
+  options: VersusOptions,
+  partitions: number,
+  folder: string,
+): Promise<SystemUnderTest> {
   ensureFolder(options, folder);
-  return Side.start(folder, options.directory, (directory) =>
+  return SystemUnderTest.start(folder, options.directory, (directory) =>
     startMetad({ ...options, partitions, projections: false, directory }),
   );
 }
 
-const settle = (side: Side): Promise<unknown> =>
+const settle = (side: SystemUnderTest): Promise<unknown> =>
   side.run({
     operation: 'put',
     arrival,
@@ -78,7 +82,7 @@ const settle = (side: Side): Promise<unknown> =>
     seconds: settleSeconds,
   });
 
-const fill = (side: Side, records: number): Promise<unknown> =>
+const fill = (side: SystemUnderTest, records: number): Promise<unknown> =>
   side.run({
     operation: 'insert',
     arrival,
@@ -88,10 +92,10 @@ const fill = (side: Side, records: number): Promise<unknown> =>
     seconds: 0,
   });
 
-async function rateOf(side: Side, records: number, quick: boolean): Promise<number> {
+async function rateOf(side: SystemUnderTest, records: number, quick: boolean): Promise<number> {
   const plan = { operation: 'put', arrival, records, valueBytes } as const;
   const load = { name: `commands@256 of ${records}`, plan };
-  const measured = await alternate([side], load, quick ? quickRounds : rounds);
+  const measured = await measureAlternating([side], load, quick ? quickRounds : rounds);
   return measured.get(side.label)?.perSecond ?? 0;
 }
 

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { processorSecondsOf, residentBytes } from '../load/processor-use.js';
+import { totalCpuSeconds, residentBytes } from '../load/processor-use.js';
 import { startEtcd } from '../peers/etcd/servers.js';
 import { startMetad } from '../peers/metad/servers.js';
 import type { PeerServers } from '../peers/peer.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { ensureFolder, Side } from '../load/side.js';
+import { ensureFolder, SystemUnderTest } from '../load/side.js';
 import type { VersusOptions } from './versus.js';
 
 const idleSeconds = 10;
@@ -38,16 +38,16 @@ export async function idle(options: VersusOptions): Promise<FigureReport> {
 
 async function restCost(name: string, pids: readonly number[]): Promise<Figure> {
   await sleep(settleMs);
-  const before = processorSecondsOf(pids);
+  const before = totalCpuSeconds(pids);
   await sleep(idleSeconds * 1000);
-  const used = (processorSecondsOf(pids) - before) / idleSeconds;
+  const used = (totalCpuSeconds(pids) - before) / idleSeconds;
   return { name: `${name}: idle`, unit: '% of a core', value: Math.round(used * 1000) / 10 };
 }
 
 type Start = (directory: string) => Promise<PeerServers>;
 
 async function weight(name: string, options: VersusOptions, start: Start): Promise<Figure> {
-  const side = await Side.start(`weight of ${name}`, options.directory, start);
+  const side = await SystemUnderTest.start(`weight of ${name}`, options.directory, start);
   const arrival = { kind: 'closed', outstanding: 256 } as const;
   const plan = { operation: 'insert', arrival, records, valueBytes: 256 } as const;
   await side.run({ ...plan, seconds: 0, warmupSeconds: 0 });

@@ -1,5 +1,5 @@
 import { measureEcho, measureLookUps, type Rate } from '../client/look-ups.js';
-import { processorSecondsOf } from '../load/processor-use.js';
+import { totalCpuSeconds } from '../load/processor-use.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';
@@ -62,7 +62,7 @@ async function spent(
   measure: (servers: string) => Promise<Rate>,
 ): Promise<Spent> {
   const { nodes = [], broker = [] } = groups?.() ?? {};
-  const before = [processorSecondsOf(nodes), processorSecondsOf(broker)] as const;
+  const before = [totalCpuSeconds(nodes), totalCpuSeconds(broker)] as const;
   const own = process.cpuUsage();
   const rate = await measure(natsUrl);
   const { user, system } = process.cpuUsage(own);
@@ -70,7 +70,7 @@ async function spent(
   return {
     ...rate,
     client: each((user + system) / 1e6),
-    nodes: each(processorSecondsOf(nodes) - before[0]),
-    broker: each(processorSecondsOf(broker) - before[1]),
+    nodes: each(totalCpuSeconds(nodes) - before[0]),
+    broker: each(totalCpuSeconds(broker) - before[1]),
   };
 }

@@ -2,8 +2,8 @@ import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { declarations } from '../peers/metad/records.js';
 import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';
-import { alternate, ratioByTurns } from '../load/rounds.js';
-import { ensureFolder, Side } from '../load/side.js';
+import { measureAlternating, medianThroughputRatio } from '../load/rounds.js';
+import { ensureFolder, SystemUnderTest } from '../load/side.js';
 import type { VersusOptions } from './versus.js';
 
 const shape = { records: 50_000, valueBytes: 256 };
@@ -14,7 +14,7 @@ const quickRounds = { rounds: 2, seconds: 4, warmupSeconds: 1, repeatsMax: 0 };
 /** Compares command throughput on a dynamic kind and on a built-in kind with the same fields. */
 export async function ownKind(options: VersusOptions): Promise<FigureReport> {
   let servers: MetadServers | null = null;
-  const builtIn = await Side.start('resource', options.directory, async (directory) => {
+  const builtIn = await SystemUnderTest.start('resource', options.directory, async (directory) => {
     ensureFolder(options, 'resource');
     return (servers = await startMetad({ ...options, kind: 'resource', directory }));
   });
@@ -22,7 +22,7 @@ export async function ownKind(options: VersusOptions): Promise<FigureReport> {
     const running = servers as unknown as MetadServers;
     await running.admin('n1', 'kind', 'apply', { written: declarations.rental });
     const settings = { ...running.address.settings, kind: 'rental' };
-    const applied = await Side.start('rental', options.directory, async () => ({
+    const applied = await SystemUnderTest.start('rental', options.directory, async () => ({
       ...running,
       address: { ...running.address, settings },
       stop: async () => undefined,
@@ -33,9 +33,9 @@ export async function ownKind(options: VersusOptions): Promise<FigureReport> {
     }
     const load = { name: 'commands@256', plan: { operation: 'put', arrival, ...shape } as const };
     const taken = options.quick ? quickRounds : rounds;
-    const measured = await alternate([builtIn, applied], load, taken);
+    const measured = await measureAlternating([builtIn, applied], load, taken);
     await applied.stop();
-    const rateOf = ({ label }: Side): number => measured.get(label)?.perSecond ?? 0;
+    const rateOf = ({ label }: SystemUnderTest): number => measured.get(label)?.perSecond ?? 0;
     const [before, after] = [rateOf(builtIn), rateOf(applied)];
     const note = `256 outstanding, ${shape.records} records of each kind; medians of turns`;
     return {
@@ -48,7 +48,7 @@ export async function ownKind(options: VersusOptions): Promise<FigureReport> {
         {
           name: 'applied, of built-in',
           unit: 'ratio',
-          value: ratioByTurns(measured.get(applied.label), measured.get(builtIn.label)),
+          value: medianThroughputRatio(measured.get(applied.label), measured.get(builtIn.label)),
         },
       ],
     };

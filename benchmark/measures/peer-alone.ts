@@ -1,14 +1,14 @@
 import type { PeerName } from '../peers/peer.js';
 import { startPeer } from '../peers/servers.js';
-import { alternate } from '../load/rounds.js';
-import { Side } from '../load/side.js';
+import { measureAlternating } from '../load/rounds.js';
+import { SystemUnderTest } from '../load/side.js';
 
 /** Benchmarks one store alone, to check that its adapter works before using it in a comparison. */
 export async function measurePeer(
   peer: PeerName,
   options: { readonly directory: string },
 ): Promise<void> {
-  const side = await Side.start(peer, options.directory, (directory) =>
+  const side = await SystemUnderTest.start(peer, options.directory, (directory) =>
     startPeer(peer, { directory }),
   );
   const rounds = { rounds: 1, seconds: 4, warmupSeconds: 2, repeatsMax: 0 };
@@ -20,10 +20,10 @@ export async function measurePeer(
     for (const outstanding of [1, 64, 256, 1_000]) {
       const closed = { arrival: { kind: 'closed', outstanding } as const, ...shape };
       const put = { name: `commands@${outstanding}`, plan: { operation: 'put', ...closed } };
-      await alternate([side], put as never, rounds);
+      await measureAlternating([side], put as never, rounds);
       if (outstanding !== 256) continue;
       const get = { name: `reads@${outstanding}`, plan: { operation: 'get', ...closed } };
-      await alternate([side], get as never, rounds);
+      await measureAlternating([side], get as never, rounds);
     }
   } finally {
     await side.stop();

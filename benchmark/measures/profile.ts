@@ -1,10 +1,10 @@
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { processorSecondsOf as cpuOf } from '../load/processor-use.js';
+import { totalCpuSeconds as cpuOf } from '../load/processor-use.js';
 import { startMetad } from '../peers/metad/servers.js';
 import type { VersusOptions } from './versus.js';
-import { oneLine } from '../load/rounds.js';
-import { Side } from '../load/side.js';
+import { formatLoadResult } from '../load/rounds.js';
+import { SystemUnderTest } from '../load/side.js';
 
 const topMax = 45;
 
@@ -24,7 +24,7 @@ export async function profile(options: VersusOptions, outstanding: number): Prom
   const folder = join(options.directory, 'profiles');
   mkdirSync(folder);
   const nodeFlags = ['--cpu-prof', `--cpu-prof-dir=${folder}`, '--cpu-prof-interval=500'];
-  const side = await Side.start('metad', options.directory, (directory) =>
+  const side = await SystemUnderTest.start('metad', options.directory, (directory) =>
     startMetad({ ...options, directory, nodeFlags }),
   );
   const arrival = { kind: 'closed', outstanding } as const;
@@ -38,7 +38,7 @@ export async function profile(options: VersusOptions, outstanding: number): Prom
     console.log(`${name}: ${micros.toFixed(1)} µs of CPU per command`);
   }
   const until = monotonicMicros();
-  console.log(oneLine(result));
+  console.log(formatLoadResult(result));
   await side.stop();
   const files = readdirSync(folder).filter((name) => name.endsWith('.cpuprofile'));
   const profiles = files.map((name) => readProfile(join(folder, name)));

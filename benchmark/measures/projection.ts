@@ -2,11 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually } from '../../test/cluster/process/child.js';
 import { startMetad } from '../peers/metad/servers.js';
 import type { MetadServers } from '../peers/metad/servers.js';
-import { largestLag, type Listed } from '../projection/lag.js';
+import { largestLag, type ProjectionListReply } from '../projection/lag.js';
 import { ListClient } from '../projection/list-client.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { Side } from '../load/side.js';
+import { SystemUnderTest } from '../load/side.js';
 import type { VersusOptions } from './versus.js';
 
 const loadSeconds = 10;
@@ -19,7 +19,7 @@ const drainMsMax = 120_000;
 /** Measures projection lag under load, the time to catch up, and the latency of list queries. */
 export async function projection(options: VersusOptions): Promise<FigureReport> {
   let servers: MetadServers | null = null;
-  const side = await Side.start('metad', options.directory, async (directory) => {
+  const side = await SystemUnderTest.start('metad', options.directory, async (directory) => {
     servers = await startMetad({ tables: 'shared', ...options, projections: true, directory });
     return servers;
   });
@@ -40,7 +40,7 @@ export async function projection(options: VersusOptions): Promise<FigureReport> 
   }
 }
 
-async function underLoad(side: Side, servers: MetadServers): Promise<Figure[]> {
+async function underLoad(side: SystemUnderTest, servers: MetadServers): Promise<Figure[]> {
   const arrival = { kind: 'closed', outstanding: 256 } as const;
   const plan = { operation: 'put', arrival, records, valueBytes: 256 } as const;
   const load = side.run({ ...plan, seconds: loadSeconds, warmupSeconds: 1 });
@@ -64,7 +64,11 @@ async function underLoad(side: Side, servers: MetadServers): Promise<Figure[]> {
 }
 
 /** Samples the projection lag that the nodes report while commands arrive at a fixed rate. */
-async function atHalf(side: Side, servers: MetadServers, perSecond: number): Promise<Figure[]> {
+async function atHalf(
+  side: SystemUnderTest,
+  servers: MetadServers,
+  perSecond: number,
+): Promise<Figure[]> {
   const arrival = { kind: 'open', perSecond, outstandingMax: 4_096 } as const;
   const plan = { operation: 'put', arrival, records, valueBytes: 256 } as const;
   const lags: number[] = [];
@@ -75,7 +79,7 @@ async function atHalf(side: Side, servers: MetadServers, perSecond: number): Pro
   await sleep(2_000);
   while (under) {
     for (const { name } of servers.nodes) {
-      const { items } = (await servers.admin(name, 'projection', 'list')) as Listed;
+      const { items } = (await servers.admin(name, 'projection', 'list')) as ProjectionListReply;
       lags.push(Math.max(0, ...items.map(({ lagMs }) => lagMs)));
     }
     await sleep(lagEveryMs);
@@ -90,7 +94,11 @@ async function atHalf(side: Side, servers: MetadServers, perSecond: number): Pro
 }
 
 /** Measures the latency of sequential indexed list queries while commands are running. */
-async function listing(side: Side, servers: MetadServers, perSecond: number): Promise<Figure[]> {
+async function listing(
+  side: SystemUnderTest,
+  servers: MetadServers,
+  perSecond: number,
+): Promise<Figure[]> {
   const closed = { kind: 'closed', outstanding: 256 } as const;
   const plan = { records: listedRecords, valueBytes: 256, warmupSeconds: 0 };
   await side.run({ ...plan, operation: 'insert', arrival: closed, seconds: 0 });

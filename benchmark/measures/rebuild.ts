@@ -3,10 +3,10 @@ import { Client } from 'pg';
 import { eventually } from '../../test/cluster/process/child.js';
 import { PostgresServer } from '../../test/cluster/process/postgres-server.js';
 import { median } from '../load/rounds.js';
-import { Side } from '../load/side.js';
+import { SystemUnderTest } from '../load/side.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { largestLag } from '../projection/lag.js';
-import { bareLoopBeside, rebuildInNode } from '../projection/node-rebuild.js';
+import { timeBaselineUpserts, rebuildInNode } from '../projection/node-rebuild.js';
 import { projectionRate } from '../projection/projection-rate.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
@@ -39,7 +39,7 @@ async function inNode(options: VersusOptions): Promise<Figure[]> {
   const count = options.quick ? nodeRecordsQuick : nodeRecords;
   let started: MetadServers | null = null;
   const alone = { ...options, projections: true, tables: 'own', members: 1 } as const;
-  const side = await Side.start('node', options.directory, async (directory) => {
+  const side = await SystemUnderTest.start('node', options.directory, async (directory) => {
     return (started = await startMetad({ ...alone, kind: 'resource', directory }));
   });
   try {
@@ -51,7 +51,7 @@ async function inNode(options: VersusOptions): Promise<Figure[]> {
     await eventually('the tables to catch up', drained, 120_000);
     const [built, proved]: [number[], number[]] = [[], []];
     for (let turn = 0; turn < turns; turn += 1) {
-      const loopMs = await bareLoopBeside(servers, count, options.partitions);
+      const loopMs = await timeBaselineUpserts(servers, count, options.partitions);
       const { builtMs, provedMs } = await rebuildInNode(servers);
       built.push((loopMs / builtMs) * 100);
       proved.push((loopMs / provedMs) * 100);

@@ -5,10 +5,10 @@ import type { ClientKind, PeerName, PeerServers } from '../peers/peer.js';
 import { startPeer } from '../peers/servers.js';
 import type { Report, ReportRow } from '../report/report.js';
 import { describeMachine } from '../report/machine.js';
-import { alternate } from '../load/rounds.js';
+import { measureAlternating } from '../load/rounds.js';
 import type { Load, RoundOptions } from '../load/rounds.js';
-import { Side } from '../load/side.js';
-import { wakeAlone } from '../load/wake.js';
+import { SystemUnderTest } from '../load/side.js';
+import { resumeExclusively } from '../load/wake.js';
 
 const valueBytes = 256;
 const outstandings = [1, 64, 256, 1_000];
@@ -26,7 +26,7 @@ const onOwnNode = `metad on Node ${process.versions.node.split('.')[0]}`;
 /** Label of the cluster that, like the other stores, publishes events only to watchers. */
 const withoutFeed = 'metad, feed off';
 
-interface Form {
+interface RunSettings {
   readonly records: number;
   /**
    * Number of warm-up commands per system. JIT-compiled programs are slow at first, and a control
@@ -40,7 +40,7 @@ interface Form {
   readonly rounds: RoundOptions;
 }
 
-const FULL: Form = {
+const FULL: RunSettings = {
   records: 10_000,
   settleCommands: 100_000,
   settleCompiled: 100_000,
@@ -48,7 +48,7 @@ const FULL: Form = {
   rounds: { rounds: 3, seconds: 20, warmupSeconds: 2, repeatsMax: 0 },
 };
 /** Settings for `--quick`: as many rounds as fit into 100 s, including startup and shutdown. */
-export const QUICK: Form = {
+export const QUICK: RunSettings = {
   records: 2_000,
   settleCommands: 100_000,
   settleCompiled: 10_000,
@@ -79,14 +79,14 @@ export async function versus(options: VersusOptions, what: string): Promise<Repo
   const since = (): string => `after ${Math.round(performance.now() / 1_000)} s`;
   console.log(`  all systems are running ${since()}`);
   try {
-    await Promise.all(sides.map((side) => settle(side, form)));
+    await Promise.all(sides.map((side) => warmUpSystem(side, form)));
     console.log(`  all systems have warmed up ${since()}`);
     const rounds = { ...form.rounds, rounds: options.rounds ?? form.rounds.rounds };
     const rows: ReportRow[] = [];
-    for (const load of options.quick ? [commandsIn(form, 256)] : loadsOf(form)) {
-      const measured = await alternate(sides.filter(canRun(load)), load, {
+    for (const load of options.quick ? [commandLoad(form, 256)] : loadsOf(form)) {
+      const measured = await measureAlternating(sides.filter(canRun(load)), load, {
         ...rounds,
-        ready: (side) => wakeAlone(side, sides),
+        ready: (side) => resumeExclusively(side, sides),
       });
       rows.push({ load: load.name, sides: Object.fromEntries(measured) });
     }
@@ -106,10 +106,13 @@ export async function versus(options: VersusOptions, what: string): Promise<Repo
   }
 }
 
-async function startSides(peers: readonly PeerName[], options: VersusOptions): Promise<Side[]> {
+async function startSides(
+  peers: readonly PeerName[],
+  options: VersusOptions,
+): Promise<SystemUnderTest[]> {
   const { directory: root, quick, binary = await deployedNode() } = options;
   const start = (label: string, servers: (directory: string) => Promise<PeerServers>) =>
-    Side.start(label, root, servers);
+    SystemUnderTest.start(label, root, servers);
   const metad = (label: string, place: number, given: Partial<MetadOptions>) =>
     start(label, (directory) => startMetad({ ...options, ...given, place, directory }));
   const starting = [
@@ -132,7 +135,7 @@ async function startSides(peers: readonly PeerName[], options: VersusOptions): P
   throw failed.reason;
 }
 
-export async function settle(side: Side, form: Form): Promise<void> {
+export async function warmUpSystem(side: SystemUnderTest, form: RunSettings): Promise<void> {
   const { records, settledAt } = form;
   const wanted = side.servers.isCompiled === true ? form.settleCompiled : form.settleCommands;
   const arrival = { kind: 'closed', outstanding: 256 } as const;
@@ -145,24 +148,24 @@ export async function settle(side: Side, form: Form): Promise<void> {
   await side.servers.settled?.();
 }
 
-export function closed(
-  { records }: Form,
+export function closedLoopPlan(
+  { records }: RunSettings,
   operation: 'put' | 'get',
   outstanding: number,
 ): Load['plan'] {
   return { operation, arrival: { kind: 'closed', outstanding }, records, valueBytes };
 }
 
-export const commandsIn = (form: Form, outstanding: number): Load => ({
+export const commandLoad = (form: RunSettings, outstanding: number): Load => ({
   name: `commands@${outstanding}`,
-  plan: closed(form, 'put', outstanding),
+  plan: closedLoopPlan(form, 'put', outstanding),
 });
 
-function loadsOf(form: Form): Load[] {
-  const commands = outstandings.map((outstanding) => commandsIn(form, outstanding));
-  const reads: Load = { name: 'reads@256', plan: closed(form, 'get', 256) };
+function loadsOf(form: RunSettings): Load[] {
+  const commands = outstandings.map((outstanding) => commandLoad(form, outstanding));
+  const reads: Load = { name: 'reads@256', plan: closedLoopPlan(form, 'get', 256) };
   const client: ClientKind = 'library';
-  const byLibrary = [commandsIn(form, 256), reads].map(({ name, plan }) => ({
+  const byLibrary = [commandLoad(form, 256), reads].map(({ name, plan }) => ({
     name: `${name}, the package's client`,
     plan,
     client,
@@ -172,7 +175,7 @@ function loadsOf(form: Form): Load[] {
 
 const canRun =
   ({ name: load, plan, client }: Load) =>
-  ({ label, servers: { name } }: Side): boolean =>
+  ({ label, servers: { name } }: SystemUnderTest): boolean =>
     (![onOwnNode, withoutFeed].includes(label) || load === 'commands@256') &&
     (client !== 'library' || libraryPeers.includes(name)) &&
     (plan.operation !== 'get' || name !== 'ceiling');

@@ -1,5 +1,5 @@
 import { measureDelivery, type Delivery, type DeliveryLoad } from '../client/watch-delivery.js';
-import { processorSecondsOf } from '../load/processor-use.js';
+import { totalCpuSeconds } from '../load/processor-use.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';
@@ -67,13 +67,13 @@ function rowsOf(alone: Round, watched: Round): FigureReport['rows'] {
 
 async function round(servers: MetadServers, load: DeliveryLoad): Promise<Round> {
   const { nodes = [], broker = [] } = servers.groups?.() ?? {};
-  const used = () => [processorSecondsOf(nodes), processorSecondsOf(broker)] as const;
+  const used = () => [totalCpuSeconds(nodes), totalCpuSeconds(broker)] as const;
   let before = used();
   const onBegin = (): void => void (before = used());
   const delivery = await measureDelivery(servers.natsUrl, { ...load, onBegin });
   return {
     ...delivery,
-    nodesMicros: (processorSecondsOf(nodes) - before[0]) * 1e6,
-    brokerMicros: (processorSecondsOf(broker) - before[1]) * 1e6,
+    nodesMicros: (totalCpuSeconds(nodes) - before[0]) * 1e6,
+    brokerMicros: (totalCpuSeconds(broker) - before[1]) * 1e6,
   };
 }

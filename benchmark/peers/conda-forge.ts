@@ -3,8 +3,8 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, rm, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { programCache } from '../../tools/dev-cluster/index.js';
-import { runs } from '../../tools/dev-cluster/process/runs.js';
+import { programCacheDirectory } from '../../tools/dev-cluster/index.js';
+import { canRunProgram } from '../../tools/dev-cluster/process/runs.js';
 
 /** Settings for installing programs from conda-forge. */
 interface CondaForge {
@@ -16,12 +16,13 @@ interface CondaForge {
 
 const installMsMax = 600_000;
 
-export function usualCondaForge(): CondaForge {
-  return { installers: ['micromamba', 'mamba', 'conda'], cache: programCache() };
+export function defaultCondaForge(): CondaForge {
+  return { installers: ['micromamba', 'mamba', 'conda'], cache: programCacheDirectory() };
 }
 
 /** Returns the `bin` directory of a cached package, whether or not it is installed. */
-export const binOf = ({ cache }: CondaForge, name: string): string => join(cache, name, 'bin');
+export const packageBinDirectory = ({ cache }: CondaForge, name: string): string =>
+  join(cache, name, 'bin');
 
 /**
  * Installs a conda-forge package into the cache. Returns false if no installer is available, and
@@ -29,12 +30,12 @@ export const binOf = ({ cache }: CondaForge, name: string): string => join(cache
  * into its own directory. The first to finish creates a symlink to its directory, and the others
  * delete theirs.
  */
-export async function installed(
+export async function installPackage(
   { installers, cache }: CondaForge,
   name: string,
   version: number,
 ): Promise<boolean> {
-  const installer = installers.find((one) => runs(one));
+  const installer = installers.find((one) => canRunProgram(one));
   if (installer === undefined) return false;
   const kept = join(cache, name);
   process.stderr.write(`metad: installing ${name} from conda-forge into ${kept} (once) …\n`);

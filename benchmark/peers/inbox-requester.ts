@@ -1,5 +1,5 @@
 import { connect, type Msg, type NatsConnection } from '@nats-io/transport-node';
-import { makeLean } from '../../src/transport/nats/lean-wire.js';
+import { installFastPublish } from '../../src/transport/nats/lean-wire.js';
 
 type OnReply = (error: Error | null, message: Msg | null) => void;
 
@@ -33,7 +33,7 @@ export class InboxRequester {
 
   static async connect(servers: readonly string[]): Promise<InboxRequester> {
     const options = { servers: [...servers], maxReconnectAttempts: -1, reconnectTimeWait: 100 };
-    const connection = makeLean(await connect(options));
+    const connection = installFastPublish(await connect(options));
     const requester = new InboxRequester(connection);
     await connection.flush();
     return requester;

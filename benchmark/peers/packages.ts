@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { findNatsServer, findPostgres } from '../../tools/dev-cluster/index.js';
-import { binOf, installed, usualCondaForge } from './conda-forge.js';
+import { packageBinDirectory, installPackage, defaultCondaForge } from './conda-forge.js';
 import type { PeerName } from './peer.js';
 
 /** Version of an installed Debian package, for the results page. */
@@ -29,10 +29,10 @@ const deployed = 24;
  */
 export async function deployedNode(): Promise<string> {
   if (Number(process.versions.node.split('.')[0]) >= deployed) return process.execPath;
-  const places = usualCondaForge();
-  const program = join(binOf(places, 'nodejs'), 'node');
+  const places = defaultCondaForge();
+  const program = join(packageBinDirectory(places, 'nodejs'), 'node');
   if (runs(program, '--version')) return program;
-  const isThere = await installed(places, 'nodejs', deployed).catch(() => false);
+  const isThere = await installPackage(places, 'nodejs', deployed).catch(() => false);
   return isThere && runs(program, '--version') ? program : process.execPath;
 }
 
@@ -60,7 +60,10 @@ export class CannotStart extends Error {}
 /** Throws an error with the install command if a program that the given stores need is missing. */
 export async function assertInstalled(peers: readonly PeerName[]): Promise<void> {
   const unknown = peers.find((peer) => !(peer in NEEDED));
-  if (unknown !== undefined) throw new CannotStart(`unknown peer "${unknown}"; expected one of: ${Object.keys(NEEDED).join(', ')}`);
+  if (unknown !== undefined)
+    throw new CannotStart(
+      `unknown peer "${unknown}"; expected one of: ${Object.keys(NEEDED).join(', ')}`,
+    );
   const needed = new Set(peers.flatMap((peer) => NEEDED[peer]));
   const missing: string[] = [];
   for (const name of needed) if (!(await PROGRAMS[name]?.())) missing.push(name);

@@ -2,7 +2,7 @@ import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import { KIND_PROJECTIONS } from '@metad/kinds/projections';
 import {
-  projectionOf,
+  getProjectionDefinition,
   ProjectionVersion,
   upsertStatement,
   type PgDatabase,
@@ -28,7 +28,7 @@ export async function bareLoop(
   const { rows } = await database.run<{ version: number }>({
     text: `SELECT version FROM projection_version WHERE projection = 'resource' AND state = 'live'`,
   });
-  const version = new ProjectionVersion(projectionOf(projection)!, rows[0]!.version);
+  const version = new ProjectionVersion(getProjectionDefinition(projection)!, rows[0]!.version);
   const [like] = version.tables;
   await database.run({ text: `CREATE TABLE bare (LIKE ${like!.name} INCLUDING ALL)` });
   const table = { ...like!, name: 'bare' };

@@ -13,10 +13,10 @@ import {
 import {
   directDispatch,
   OrderedProcessor,
-  openVersions,
-  orderDefinitions,
+  openLiveVersions,
+  sortAndValidateProjections,
   PgDatabase,
-  projectionOf,
+  getProjectionDefinition,
   type EntrySource,
 } from '@metad/projection';
 import { Client } from 'pg';
@@ -166,10 +166,12 @@ async function main(): Promise<void> {
   await client.connect();
   const count = rate * seconds;
   const log = new PreparedLog(records + count);
-  const definitions = orderDefinitions(
-    [...KIND_PROJECTIONS, HistoryProjection].flatMap((type) => projectionOf(new type()) ?? []),
+  const definitions = sortAndValidateProjections(
+    [...KIND_PROJECTIONS, HistoryProjection].flatMap(
+      (type) => getProjectionDefinition(new type()) ?? [],
+    ),
   );
-  const versions = await openVersions(database, definitions);
+  const versions = await openLiveVersions(database, definitions);
   const ports = { source: log, database, clock, incarnation: 'cost' };
   const processor = new OrderedProcessor(
     { eventBus: directDispatch, ...ports, partitions: () => log.partitions },

@@ -1,6 +1,6 @@
 import type { MetadServers } from '../peers/metad/servers.js';
 
-export interface Listed {
+export interface ProjectionListReply {
   readonly items: readonly {
     readonly name: string;
     readonly lagEntries: number;
@@ -12,7 +12,7 @@ export interface Listed {
 export async function largestLag(servers: MetadServers): Promise<number> {
   const lags = await Promise.all(
     servers.nodes.map(async ({ name }) => {
-      const { items } = (await servers.admin(name, 'projection', 'list')) as Listed;
+      const { items } = (await servers.admin(name, 'projection', 'list')) as ProjectionListReply;
       return Math.max(0, ...items.map(({ lagEntries }) => lagEntries));
     }),
   );

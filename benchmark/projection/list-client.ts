@@ -1,5 +1,5 @@
 import { InboxRequester } from '../peers/inbox-requester.js';
-import { placeOf } from '../peers/metad/client.js';
+import { nodeNameOfRecord } from '../peers/metad/client.js';
 import { namespace } from '../peers/metad/records.js';
 
 /**
@@ -38,14 +38,15 @@ export class ListClient {
   }
 
   private async ask(consistency: Consistency): Promise<number> {
-    const params = { node: placeOf(this.asked) };
+    const params = { node: nodeNameOfRecord(this.asked) };
     this.asked += 1;
     const body = JSON.stringify({ params, consistency, limit: 50 });
     const began = performance.now();
     const answer = await this.requester.ask(`metad.v1.query.${namespace}.ListItems`, body);
     const ms = performance.now() - began;
     const { items } = JSON.parse(answer.string()) as { readonly items?: readonly object[] };
-    if (!items?.length) throw new Error(`the list query returned no items: ${answer.string().slice(0, 200)}`);
+    if (!items?.length)
+      throw new Error(`the list query returned no items: ${answer.string().slice(0, 200)}`);
     return ms;
   }
 }

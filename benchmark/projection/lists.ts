@@ -2,9 +2,9 @@ import { MetadClient } from '@metad/client';
 import pg from 'pg';
 import { measure, outstanding, type Rate } from '../client/look-ups.js';
 import { median } from '../load/rounds.js';
-import { Side } from '../load/side.js';
+import { SystemUnderTest } from '../load/side.js';
 import type { VersusOptions } from '../measures/versus.js';
-import { placeOf } from '../peers/metad/client.js';
+import { nodeNameOfRecord } from '../peers/metad/client.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { namespace } from '../peers/metad/records.js';
 import { describeMachine } from '../report/machine.js';
@@ -20,7 +20,7 @@ type Call = () => Promise<unknown>;
 export async function lists(options: VersusOptions): Promise<FigureReport> {
   const { records, turns } = options.quick ? quickForm : fullForm;
   let servers: MetadServers | null = null;
-  const side = await Side.start('metad', options.directory, async (directory) => {
+  const side = await SystemUnderTest.start('metad', options.directory, async (directory) => {
     return (servers = await startMetad({ ...options, projections: true, directory }));
   });
   const { natsUrl, databaseUrl, schema } = servers as unknown as MetadServers;
@@ -38,12 +38,12 @@ export async function lists(options: VersusOptions): Promise<FigureReport> {
     const byClient =
       (consistency: 'any' | 'linearizable'): Call =>
       async () => {
-        const params = { node: placeOf((asked += 1)) };
+        const params = { node: nodeNameOfRecord((asked += 1)) };
         full((await client.query('ListItems', params, { limit, consistency })).items);
       };
     const ask: Readonly<Record<string, Call>> = {
       'a bare select': async () => {
-        const values = [namespace, placeOf((asked += 1))];
+        const values = [namespace, nodeNameOfRecord((asked += 1))];
         full((await pool.query({ name: 'list', text, values })).rows);
       },
       'the client, any': byClient('any'),

@@ -3,7 +3,7 @@ import { logIndex, logTime, partitionId } from '@metad/foundation';
 import { loadHasher } from '@metad/contract';
 import { PgDatabase } from '@metad/projection';
 import type { MetadServers } from '../peers/metad/servers.js';
-import { partitionOfRecord, placeOf, tenantOf, tenants } from '../peers/metad/client.js';
+import { partitionOfRecord, nodeNameOfRecord, tenantOf, tenants } from '../peers/metad/client.js';
 import { namespace } from '../peers/metad/records.js';
 import { bareLoop, type PlacedRecord } from './bare-loop.js';
 
@@ -42,7 +42,7 @@ export async function rebuildInNode(servers: MetadServers): Promise<RebuildTimes
 /**
  * Writes a rebuild's rows to the node's database in a plain loop. Returns the milliseconds taken.
  */
-export async function bareLoopBeside(
+export async function timeBaselineUpserts(
   { databaseUrl, schema }: MetadServers,
   records: number,
   partitions: number,
@@ -82,7 +82,7 @@ function* recordsLike(count: number, partitions: number): Iterable<PlacedRecord>
           namespace,
           key: `${tenantId}/${resourceId}`,
           version: 1,
-          value: { tenantId, resourceId, node: placeOf(record), labels },
+          value: { tenantId, resourceId, node: nodeNameOfRecord(record), labels },
           index: logIndex(1),
           createdAt: time,
           updatedAt: time,

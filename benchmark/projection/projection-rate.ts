@@ -11,11 +11,11 @@ import {
 import {
   directDispatch,
   OrderedProcessor,
-  openVersions,
-  orderDefinitions,
-  Pace,
+  openLiveVersions,
+  sortAndValidateProjections,
+  JobThrottle,
   PgDatabase,
-  projectionOf,
+  getProjectionDefinition,
   ProjectionVersion,
   RebuildRun,
   createVersion,
@@ -176,7 +176,8 @@ class Asker {
   private async count(): Promise<void> {
     const text = 'SELECT count(*)::integer AS n FROM resource';
     const [row] = (await this.queries.run<{ n: number }>({ text })).rows;
-    if (Number(row?.n) < this.recordsMin) throw new Error(`expected at least ${this.recordsMin} rows, found ${String(row?.n)}`);
+    if (Number(row?.n) < this.recordsMin)
+      throw new Error(`expected at least ${this.recordsMin} rows, found ${String(row?.n)}`);
   }
 }
 
@@ -184,9 +185,11 @@ async function live(
   source: AssignmentLog,
   database: PgDatabase,
 ): Promise<[OrderedProcessor, number]> {
-  const [definition] = orderDefinitions([projectionOf(new KIND_PROJECTIONS[1]())!]);
+  const [definition] = sortAndValidateProjections([
+    getProjectionDefinition(new KIND_PROJECTIONS[1]())!,
+  ]);
   const ports = { source, database, clock, incarnation, partitions: () => partitions };
-  const versions = await openVersions(database, [definition!]);
+  const versions = await openLiveVersions(database, [definition!]);
   const processor = new OrderedProcessor({ ...ports, eventBus: directDispatch }, versions, {
     changesMax: batchRows,
   });
@@ -223,7 +226,7 @@ async function rebuild(
     committed: async () => source.head(),
     present: (partition: PartitionId) => source.stateAt(partition, source.head()),
   };
-  const run = new RebuildRun(ports, version, new Pace(clock, null), { source: 'log' });
+  const run = new RebuildRun(ports, version, new JobThrottle(clock, null), { source: 'log' });
   const started = performance.now();
   await run.build();
   const built = performance.now();
@@ -244,7 +247,7 @@ export async function projectionRate(url: string, records: number): Promise<Figu
   const queries = new PgDatabase({ ...options, applicationName: 'metad queries' });
   const perPartition = Math.ceil(records / partitionCount);
   const source = new AssignmentLog(perPartition);
-  await openVersions(database, [projectionOf(new KIND_PROJECTIONS[1]())!]);
+  await openLiveVersions(database, [getProjectionDefinition(new KIND_PROJECTIONS[1]())!]);
   const perSecond = (rows: number, ms: number): number => Math.round((rows / ms) * 1_000);
   try {
     const bareMs = await bareLoop(database, placedRecords(perPartition));

@@ -1,6 +1,6 @@
-import { alternate, ratioByTurns } from '../load/rounds.js';
+import { measureAlternating, medianThroughputRatio } from '../load/rounds.js';
 import type { Measured } from '../load/rounds.js';
-import { Side } from '../load/side.js';
+import { SystemUnderTest } from '../load/side.js';
 import { startMetad } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
@@ -15,10 +15,10 @@ const settleCommands = { quick: 40_000, full: 100_000 };
 
 /** Compares command throughput with no tables, with shared tables and with per-node tables. */
 export async function tables(options: VersusOptions): Promise<FigureReport> {
-  const sides: Side[] = [];
+  const sides: SystemUnderTest[] = [];
   const start = async (label: string, place: number, written?: 'own' | 'shared') => {
     const given = { ...options, place, projections: written !== undefined };
-    const side = await Side.start(label, options.directory, (directory) =>
+    const side = await SystemUnderTest.start(label, options.directory, (directory) =>
       startMetad({ ...given, ...(written ? { tables: written } : {}), directory }),
     );
     sides.push(side);
@@ -35,7 +35,7 @@ export async function tables(options: VersusOptions): Promise<FigureReport> {
       await side.servers.settled?.();
     }
     const load = { name: 'commands@256', plan: shape };
-    const measured = await alternate(sides, load, options.quick ? quickTurns : turns);
+    const measured = await measureAlternating(sides, load, options.quick ? quickTurns : turns);
     const note = '256 outstanding, three nodes, one PostgreSQL; medians of turns';
     return { what: 'tables', machine: describeMachine(), note, rows: figuresOf(measured) };
   } finally {
@@ -53,7 +53,7 @@ function figuresOf(measured: ReadonlyMap<string, Measured>): Figure[] {
   }
   for (const [label, side] of written) {
     const byCpu = Math.round((without.cpuMicros / side.cpuMicros) * 100) / 100;
-    const value = ratioByTurns(side, without);
+    const value = medianThroughputRatio(side, without);
     rows.push({ name: `${label}, of no tables`, unit: 'times', value });
     rows.push({ name: `${label}, by processor time`, unit: 'times', value: byCpu });
   }

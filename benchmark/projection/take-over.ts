@@ -210,7 +210,8 @@ class Writer {
 
   round(): Round {
     const { first, writtenAt, killedAt, lateForMs } = this;
-    if (!first) throw new Error(`partition ${this.partition} acknowledged no command after the kill`);
+    if (!first)
+      throw new Error(`partition ${this.partition} acknowledged no command after the kill`);
     return { ledMs: first.at - killedAt, writtenMs: writtenAt - killedAt, lateForMs };
   }
 

@@ -2,7 +2,7 @@ import { fork } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { NodeReport, Order, Plan, Recovered } from './plan.js';
+import type { NodeReport, NodeCommand, Plan, Recovered } from './plan.js';
 
 const answer = (node: ChildProcess): Promise<unknown> =>
   new Promise((resolve) => node.once('message', resolve));
@@ -51,7 +51,7 @@ export class BenchCluster {
     const victim = this.nodes[at] as ChildProcess;
     const others = this.nodes.filter((node) => node !== victim);
     const found: number[] = [];
-    for (const node of others) node.send({ do: 'takeOver' } satisfies Order);
+    for (const node of others) node.send({ do: 'takeOver' } satisfies NodeCommand);
     const killedAt = Date.now();
     const done = new Promise<void>((resolve) => {
       for (const node of others) {
@@ -68,11 +68,11 @@ export class BenchCluster {
     return found;
   }
 
-  order(order: Order): void {
+  order(order: NodeCommand): void {
     for (const node of this.nodes) node.send(order);
   }
 
-  tell(order: Order): Promise<unknown[]> {
+  tell(order: NodeCommand): Promise<unknown[]> {
     const answers = this.nodes.map((node) => answer(node));
     this.order(order);
     return Promise.all(answers);

@@ -1,6 +1,6 @@
 import { logIndex } from '@metad/foundation';
 import type { LogIndex } from '@metad/foundation';
-import type { Entry, SnapshotStore, StateImage, StateMachine } from '@metad/raft';
+import type { Entry, SnapshotStore, StateSnapshot, StateMachine } from '@metad/raft';
 
 /** Total number of keys per node, so that the state size does not depend on the partition count. */
 const KEYS = 65_536;
@@ -28,7 +28,7 @@ export class MapMachine implements StateMachine {
     return this.index;
   }
 
-  capture(): StateImage {
+  capture(): StateSnapshot {
     throw new Error('the benchmark takes no snapshots');
   }
 

@@ -1,4 +1,4 @@
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import { systemClock as clock } from '@metad/client';
 import {
   nodeName,
@@ -9,7 +9,7 @@ import {
 } from '@metad/foundation';
 import {
   createRaftNode,
-  immediateTurns,
+  setImmediateScheduler,
   NatsTransport,
   openNodeLog,
   type NodeLog,
@@ -19,7 +19,7 @@ import {
 import { MemoryNodeLog } from '@metad/raft/testing';
 import { connect } from '@nats-io/transport-node';
 import { MapMachine, noSnapshots } from './map-machine.js';
-import type { NodeReport, Order, Plan } from './plan.js';
+import type { NodeReport, NodeCommand, Plan } from './plan.js';
 
 // One process of the consensus benchmark: a Raft node with its log and its own load generator.
 
@@ -44,7 +44,7 @@ async function startNode(): Promise<{ node: RaftNode; transport: NatsTransport }
     random,
     self,
     cluster: 'bench',
-    subjects: subjectsUnder(`bench${process.ppid}.v1`),
+    subjects: createSubjects(`bench${process.ppid}.v1`),
   });
   const node = createRaftNode({
     self,
@@ -54,7 +54,7 @@ async function startNode(): Promise<{ node: RaftNode; transport: NatsTransport }
     stateMachine: () => new MapMachine(plan.partitions),
     clock,
     random,
-    turns: immediateTurns,
+    turns: setImmediateScheduler,
     onFatal: (error) => {
       throw error;
     },
@@ -187,7 +187,7 @@ async function main(): Promise<void> {
     before = { ...frames, rounds: stats.rounds };
     process.send?.(answer);
   };
-  process.on('message', (order: Order) => {
+  process.on('message', (order: NodeCommand) => {
     if (order.do === 'takeOver') takeOver(node);
     if (order.do === 'lead') void lead();
     if (order.do === 'load') {

@@ -13,12 +13,12 @@ import {
 } from '@metad/foundation';
 import {
   createRaftNode,
-  immediateTurns,
+  setImmediateScheduler,
   openNodeLog,
   type NodeLog,
   type RaftNode,
 } from '@metad/raft';
-import { MemoryHub, MemoryNodeLog } from '@metad/raft/testing';
+import { MemoryNetwork, MemoryNodeLog } from '@metad/raft/testing';
 import { MapMachine, noSnapshots } from './map-machine.js';
 
 // Measures the CPU time per commit with three nodes in one process. Frames are passed in memory,
@@ -84,14 +84,14 @@ const makeLog = async (root: string, node: NodeName): Promise<NodeLog> =>
     ? new MemoryNodeLog()
     : openNodeLog({ directory: join(root, node), clock, cluster: 'bench', node });
 
-async function startNode(hub: MemoryHub, root: string, self: NodeName): Promise<RaftNode> {
+async function startNode(hub: MemoryNetwork, root: string, self: NodeName): Promise<RaftNode> {
   const stop = (error: Error): never => {
     throw error;
   };
   const node = createRaftNode({
     self,
     clock,
-    turns: immediateTurns,
+    turns: setImmediateScheduler,
     snapshots: noSnapshots,
     log: await makeLog(root, self),
     transport: hub.transport(self),
@@ -147,7 +147,7 @@ async function main(): Promise<void> {
   const root = mkdtempSync(join(values.directory, 'metad-one-'));
   try {
     runTimers();
-    const hub = new MemoryHub(clock);
+    const hub = new MemoryNetwork(clock);
     const nodes: RaftNode[] = [];
     for (const name of names) nodes.push(await startNode(hub, root, name));
     const leaders = await leadersOf(nodes);

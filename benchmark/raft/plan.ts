@@ -12,7 +12,7 @@ export interface Plan {
 }
 
 /** A command from the benchmark driver to a node process. */
-export type Order =
+export type NodeCommand =
   | { readonly do: 'lead' }
   | { readonly do: 'load'; readonly outstanding: number }
   | { readonly do: 'report' }

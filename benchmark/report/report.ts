@@ -1,4 +1,4 @@
-import { ratioByTurns } from '../load/rounds.js';
+import { medianThroughputRatio } from '../load/rounds.js';
 import type { Measured } from '../load/rounds.js';
 import type { PeerName } from '../peers/peer.js';
 import type { Machine } from './machine.js';
@@ -47,7 +47,7 @@ function partiesOf({ sides }: Report): Record<'ours' | 'theirs', readonly string
 
 /** The median per-round ratio of side `a`'s rate to side `b`'s, with two decimal places. */
 export const ratioOf = ({ sides }: ReportRow, a: string, b: string): string =>
-  ratioByTurns(sides[a], sides[b]).toFixed(2);
+  medianThroughputRatio(sides[a], sides[b]).toFixed(2);
 
 /**
  * The line that scripts read: `commands@256 metad/etcd 1.23 metad/zookeeper 0.98 tables/etcd 0.71`.

@@ -10,7 +10,7 @@ import { installExample, runIn } from '../../test/fixtures/installed-example.js'
 import { LauncherUnderTest } from '../../test/fixtures/launcher.js';
 import { testPort } from '../../test/fixtures/ports.js';
 import { execute, openTestDatabase, type TestDatabase } from '../../test/fixtures/test-database.js';
-import { lastWord, type Reply } from '../../test/fixtures/whole-cluster.js';
+import { retryUntilFinalReply, type Reply } from '../../test/fixtures/whole-cluster.js';
 
 /** The example as a stranger has it: a folder of its own, and the package as it is published. */
 const repository = fileURLToPath(new URL('../..', import.meta.url));
@@ -48,7 +48,7 @@ const name = { region: 'eu-1', pool: 'a100' };
 /** As any client of NATS sends it. */
 async function send(command: string, data: object): Promise<Reply> {
   const body = JSON.stringify({ commandId: randomUUID(), data: { ...name, ...data } });
-  return lastWord(command, async () => {
+  return retryUntilFinalReply(command, async () => {
     const subject = `metad.v1.cmd.prod.${command}`;
     return (await nats.request(subject, body, { timeout: patienceMs })).json<Reply>();
   });
@@ -108,7 +108,9 @@ describe('a project with kinds of its own', () => {
     const written = { kind: 'gpu-region', about: 'Regions', key: ['region'] };
     const apply = 'metad.v1.admin._any.kind.apply';
     const reply = await nats.request(apply, JSON.stringify({ written }), { timeout: patienceMs });
-    expect(reply.json<Reply>().error?.message).toMatch(/table gpu_region, which a custom projection uses/);
+    expect(reply.json<Reply>().error?.message).toMatch(
+      /table gpu_region, which a custom projection uses/,
+    );
   });
 
   it('changes its rules: one node with others waits, until most nodes have them', async () => {

@@ -1,6 +1,6 @@
 import { Controller, Get, Inject, NotFoundException, Param, Put, Query } from '@nestjs/common';
 import { NodeLoad } from './node-load.js';
-import { PlacementService, type Whereabouts } from './placement.service.js';
+import { PlacementService, type ResourceLocation } from './placement.service.js';
 
 @Controller()
 export class PlacementController {
@@ -13,9 +13,10 @@ export class PlacementController {
   async where(
     @Param('tenant') tenant: string,
     @Param('resource') resource: string,
-  ): Promise<Whereabouts> {
+  ): Promise<ResourceLocation> {
     const found = await this.placement.where(tenant, resource);
-    if (found === null) throw new NotFoundException(`${tenant}/${resource} is not assigned to a node`);
+    if (found === null)
+      throw new NotFoundException(`${tenant}/${resource} is not assigned to a node`);
     return found;
   }
 

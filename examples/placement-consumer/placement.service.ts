@@ -5,7 +5,7 @@ import { AssignResource, GetResource } from '@metad/client/cqrs';
 import { InjectMetadataClient } from '@metad/client/nest';
 
 /** The node on which a resource runs, and how fresh that information is. */
-export interface Whereabouts {
+export interface ResourceLocation {
   readonly node: string;
   /** `cache`: read from the local cache, at most `staleMs` old. `cluster`: just queried. */
   readonly from: 'cache' | 'cluster';
@@ -42,7 +42,7 @@ export class PlacementService implements OnModuleInit, OnModuleDestroy {
    * Returns the resource's node, or null if it is unassigned. Queries the cluster if the cache
    * lacks the resource or is stale.
    */
-  async where(tenantId: string, resourceId: string): Promise<Whereabouts | null> {
+  async where(tenantId: string, resourceId: string): Promise<ResourceLocation | null> {
     const known = this.resources.get(`${tenantId}/${resourceId}`);
     const staleMs = this.resources.standing().staleMs ?? Number.POSITIVE_INFINITY;
     if (known !== null && staleMs <= staleMsMax) {

@@ -1,17 +1,17 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { NatsRequester, readReply } from '@metad/client';
 import {
-  CLAIM_RULE,
+  RESERVED_PREFIX_MESSAGE,
   invalidField,
-  looksProved,
+  hasReservedIdentityPrefix,
   MetadError,
-  mustBeName,
+  requireValidName,
   type Subjects,
 } from '@metad/contract';
 import { NODE_NAME, SUBJECTS } from '../common/tokens.js';
-import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-barrier.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import { AdminRouter, type ActCaller } from './admin-router.js';
+import { AdminRouter, type AdminCaller } from './admin-router.js';
 
 const timeoutMs = 30_000;
 /** The node name in an admin request that means any node. */
@@ -24,44 +24,45 @@ const ACTOR_HEADER = 'Metad-Actor';
  * another node over NATS.
  */
 @Injectable()
-export class AdminEntry {
+export class AdminRequestHandler {
   constructor(
     private readonly router: AdminRouter,
     private readonly requester: NatsRequester,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
     @Inject(NODE_NAME) private readonly node: string,
-    @Inject(KindsBarrier) private readonly kinds: Pick<KindsBarrier, 'through'>,
+    @Inject(KindsRefresher) private readonly kinds: Pick<KindsRefresher, 'withRefresh'>,
   ) {}
 
-  async execute(request: IncomingRequest, via: ActCaller['via'] = request.via): Promise<unknown> {
+  async execute(request: IncomingRequest, via: AdminCaller['via'] = request.via): Promise<unknown> {
     const [node = '', noun = '', verb = ''] = request.names;
     const { value, body } = request.read();
     const actor = request.header(ACTOR_HEADER) || null;
-    if (actor !== null && looksProved(actor)) throw invalidField(ACTOR_HEADER, CLAIM_RULE);
+    if (actor !== null && hasReservedIdentityPrefix(actor))
+      throw invalidField(ACTOR_HEADER, RESERVED_PREFIX_MESSAGE);
     const caller = { via, actor, provedBy: request.provedBy };
-    if (node !== ANY && node !== this.node) return this.pass(node, noun, verb, body, caller);
-    return this.kinds.through(() => this.router.execute(noun, verb, value, caller));
+    if (node !== ANY && node !== this.node) return this.forward(node, noun, verb, body, caller);
+    return this.kinds.withRefresh(() => this.router.execute(noun, verb, value, caller));
   }
 
   /**
    * Forwards an admin request to another node. Changes are audited on this node, because the other
    * one does not know the caller.
    */
-  private async pass(
+  private async forward(
     node: string,
     noun: string,
     verb: string,
     body: Uint8Array,
-    caller: ActCaller,
+    caller: AdminCaller,
   ): Promise<unknown> {
-    for (const [field, name] of Object.entries({ node, noun, verb })) mustBeName(field, name);
+    for (const [field, name] of Object.entries({ node, noun, verb })) requireValidName(field, name);
     const reply = await this.ask(node, this.subjects.admin(node, noun, verb), body);
-    const isRefusal = reply instanceof MetadError;
+    const isRejection = reply instanceof MetadError;
     if (!this.router.onlyReads(noun, verb)) {
-      const outcome = isRefusal ? reply.code : 'done';
+      const outcome = isRejection ? reply.code : 'done';
       this.router.report({ ...caller, noun, verb, body: { node }, outcome });
     }
-    if (isRefusal) throw reply;
+    if (isRejection) throw reply;
     return reply;
   }
 

@@ -4,25 +4,25 @@ import { Test } from '@nestjs/testing';
 import { describe, expect, it } from '@jest/globals';
 import { z } from 'zod';
 import { AdminOperationExplorer } from './admin-operation-explorer.js';
-import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
-import { AdminRouter, type ActCaller } from './admin-router.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from './admin-operation.js';
+import { AdminRouter, type AdminCaller } from './admin-router.js';
 
 @Injectable()
 class CounterOperations {
   private count = 0;
 
-  @ReadOperation('counter.show', EMPTY_BODY)
+  @ReadOperation('counter.show', EMPTY_BODY_SCHEMA)
   show() {
     return { count: this.count };
   }
 
-  @ReadOperation('counter.dump', EMPTY_BODY, { isPrivate: true })
+  @ReadOperation('counter.dump', EMPTY_BODY_SCHEMA, { isPrivate: true })
   dump() {
     return this.show();
   }
 
   @ChangeOperation('counter.add', z.strictObject({ amount: z.int().default(1) }))
-  add({ amount }: { amount: number }, { via }: ActCaller) {
+  add({ amount }: { amount: number }, { via }: AdminCaller) {
     this.count += amount;
     return { via };
   }

@@ -1,7 +1,7 @@
 import { SetMetadata } from '@nestjs/common';
 import { MetadataScanner, Reflector } from '@nestjs/core';
 import { z } from 'zod';
-import type { ActCaller } from './admin-router.js';
+import type { AdminCaller } from './admin-router.js';
 
 /**
  * The name of an admin operation, `<noun>.<verb>`, which ends the subject
@@ -22,11 +22,11 @@ interface OperationMetadata {
 /** An administrative operation, bound to the provider that implements it. */
 export interface AdminOperation extends OperationMetadata {
   /** Runs the operation with the request body as parsed by `schema`. */
-  handle(body: unknown, caller: ActCaller): unknown;
+  handle(body: unknown, caller: AdminCaller): unknown;
 }
 
 /** A method decorator that compiles only if the method accepts the output of the schema. */
-type OperationDecorator<Body> = <Method extends (body: Body, caller: ActCaller) => unknown>(
+type OperationDecorator<Body> = <Method extends (body: Body, caller: AdminCaller) => unknown>(
   target: object,
   key: string,
   descriptor: TypedPropertyDescriptor<Method>,
@@ -35,7 +35,7 @@ type OperationDecorator<Body> = <Method extends (body: Body, caller: ActCaller) 
 const OPERATION = Symbol('AdminOperation');
 
 /** The schema of an operation that takes no arguments. */
-export const EMPTY_BODY = z.strictObject({});
+export const EMPTY_BODY_SCHEMA = z.strictObject({});
 
 /**
  * Marks a provider's method as an administrative operation that is not audited. Readers may call it
@@ -63,7 +63,7 @@ export function ChangeOperation<Body>(
 }
 
 /** Returns the operations that the decorated methods of `provider` implement. */
-export function operationsOf(provider: object): AdminOperation[] {
+export function findAdminOperations(provider: object): AdminOperation[] {
   const reflector = new Reflector();
   const prototype = Object.getPrototypeOf(provider) as Record<string, AdminOperation['handle']>;
   return new MetadataScanner().getAllMethodNames(prototype).flatMap((key) => {

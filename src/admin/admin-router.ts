@@ -1,11 +1,11 @@
 import { Injectable } from '@nestjs/common';
-import { readWith, unknownName } from '@metad/contract';
+import { parseWithSchema, unknownNameError } from '@metad/contract';
 import { invariant } from '@metad/foundation';
 import { asMetadError } from '../transport/incoming-request.js';
-import { operationsOf, type AdminOperation } from './admin-operation.js';
+import { findAdminOperations, type AdminOperation } from './admin-operation.js';
 
 /** The caller of an admin operation, as far as it is known. */
-export interface ActCaller {
+export interface AdminCaller {
   /**
    * How the request arrived. `node` means that another node sent it as part of an operation that it
    * is running.
@@ -17,7 +17,7 @@ export interface ActCaller {
   readonly provedBy: string | null;
 }
 
-export interface AdministrativeAct extends ActCaller {
+export interface AdminOperationRecord extends AdminCaller {
   readonly noun: string;
   readonly verb: string;
   readonly body: unknown;
@@ -27,26 +27,26 @@ export interface AdministrativeAct extends ActCaller {
   readonly reason?: string;
 }
 
-const NOBODY: ActCaller = { via: 'nats', actor: null, provedBy: null };
+const ANONYMOUS_CALLER: AdminCaller = { via: 'nats', actor: null, provedBy: null };
 
 /** Validates, runs and audits administrative operations. `AdminOperationExplorer` registers them. */
 @Injectable()
 export class AdminRouter {
   private readonly operations = new Map<string, AdminOperation>();
-  private listener: (act: AdministrativeAct) => void = () => undefined;
+  private listener: (act: AdminOperationRecord) => void = () => undefined;
 
   /**
    * Sets the listener that is called after each operation that makes changes, whether it succeeded
    * or failed. If one node delegates to another, only the first reports the operation, because it
    * knows the caller.
    */
-  onAct(listener: (act: AdministrativeAct) => void): void {
+  onOperation(listener: (act: AdminOperationRecord) => void): void {
     this.listener = listener;
   }
 
   /** Registers the methods of `provider` that have `@ReadOperation` or `@ChangeOperation`. */
   register(provider: object): void {
-    for (const operation of operationsOf(provider)) {
+    for (const operation of findAdminOperations(provider)) {
       const { name } = operation;
       invariant(!this.operations.has(name), `the operation ${name} is registered only once`);
       this.operations.set(name, operation);
@@ -57,7 +57,7 @@ export class AdminRouter {
    * Reports an operation that this node forwarded to another one, which does not know the original
    * caller.
    */
-  report(act: AdministrativeAct): void {
+  report(act: AdminOperationRecord): void {
     this.listener(act);
   }
 
@@ -83,10 +83,11 @@ export class AdminRouter {
     noun: string,
     verb: string,
     body: unknown,
-    caller: ActCaller = NOBODY,
+    caller: AdminCaller = ANONYMOUS_CALLER,
   ): Promise<unknown> {
     const found = this.operations.get(`${noun}.${verb}`);
-    if (!found) throw unknownName('UNKNOWN_COMMAND', `${noun}.${verb}`, this.operations.keys());
+    if (!found)
+      throw unknownNameError('UNKNOWN_COMMAND', `${noun}.${verb}`, this.operations.keys());
     if (!found.changes || caller.via === 'node') return perform(found, body, caller);
     const act = { ...caller, noun, verb, body };
     try {
@@ -104,5 +105,5 @@ export class AdminRouter {
 const perform = async (
   operation: AdminOperation,
   body: unknown,
-  caller: ActCaller,
-): Promise<unknown> => operation.handle(readWith(operation.schema, body), caller);
+  caller: AdminCaller,
+): Promise<unknown> => operation.handle(parseWithSchema(operation.schema, body), caller);

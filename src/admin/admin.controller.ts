@@ -1,23 +1,23 @@
 import { Controller, UseFilters } from '@nestjs/common';
 import { Ctx, MessagePattern } from '@nestjs/microservices';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import { PATTERNS } from '../transport/patterns.js';
+import { MESSAGE_PATTERNS } from '../transport/patterns.js';
 import { RpcErrorFilter } from '../transport/rpc-error.filter.js';
-import { AdminEntry } from './admin-entry.js';
+import { AdminRequestHandler } from './admin-entry.js';
 
 /** Receives administrative requests over NATS. */
 @Controller()
 export class AdminController {
-  constructor(private readonly admin: AdminEntry) {}
+  constructor(private readonly admin: AdminRequestHandler) {}
 
   /** Handles `admin.<node>.<noun>.<verb>`, which operators send. */
-  @MessagePattern(PATTERNS.admin)
+  @MessagePattern(MESSAGE_PATTERNS.admin)
   execute(@Ctx() request: IncomingRequest): Promise<unknown> {
     return this.admin.execute(request);
   }
 
   /** Handles `peer.<node>.<noun>.<verb>`, which other nodes send. No global filter applies here. */
-  @MessagePattern(PATTERNS.peer)
+  @MessagePattern(MESSAGE_PATTERNS.peer)
   @UseFilters(RpcErrorFilter)
   executeForPeer(@Ctx() request: IncomingRequest): Promise<unknown> {
     return this.admin.execute(request, 'node');

@@ -2,7 +2,7 @@ import { Module } from '@nestjs/common';
 import { DiscoveryModule } from '@nestjs/core';
 import { CommandModule } from '../command/command.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
-import { AdminEntry } from './admin-entry.js';
+import { AdminRequestHandler } from './admin-entry.js';
 import { AdminOperationExplorer } from './admin-operation-explorer.js';
 import { AdminController } from './admin.controller.js';
 import { ClusterOperations } from './cluster.operations.js';
@@ -22,19 +22,19 @@ import { ProjectionOperations } from './projections/projection.operations.js';
 import { SchemaOperations } from './projections/schema.operations.js';
 import { QuotaOperations } from './quota.operations.js';
 import { RecordOperations } from './record.operations.js';
-import { SystemLeader } from './system-leader.js';
+import { SystemPartitionLeader } from './system-leader.js';
 
 /** Provides the administrative operations, which inspect and control this node and the cluster. */
 @Module({
   imports: [DiscoveryModule, CommandModule, ProjectionModule],
   controllers: [AdminController],
   providers: [
-    AdminEntry,
+    AdminRequestHandler,
     AdminOperationExplorer,
     KindAdministration,
     MemberAdministration,
     PartitionTransfer,
-    SystemLeader,
+    SystemPartitionLeader,
     LogOperations,
     LogLevelOperations,
     BackupOperations,
@@ -50,6 +50,6 @@ import { SystemLeader } from './system-leader.js';
     KindOperations,
     RecordOperations,
   ],
-  exports: [AdminEntry],
+  exports: [AdminRequestHandler],
 })
 export class AdminModule {}

@@ -1,11 +1,11 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { RaftNode } from '@metad/raft';
 import { z } from 'zod';
-import { LevelRaises } from '../consensus/membership/level-raises.js';
+import { FeatureLevelRaiser } from '../consensus/membership/level-raises.js';
 import { RAFT_NODE } from '../consensus/opened-raft.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
-import { SystemLeader } from './system-leader.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from './admin-operation.js';
+import { SystemPartitionLeader } from './system-leader.js';
 
 const raiseBody = z.strictObject({ dryRun: z.boolean().default(false) });
 /** Time limit for the leader to ask all members and commit the new feature level. */
@@ -17,12 +17,12 @@ export class ClusterOperations {
   constructor(
     private readonly directory: PartitionDirectory,
     @Inject(RAFT_NODE) private readonly node: RaftNode,
-    private readonly leader: SystemLeader,
-    private readonly levels: LevelRaises,
+    private readonly leader: SystemPartitionLeader,
+    private readonly levels: FeatureLevelRaiser,
   ) {}
 
   /** Returns the partition map and the leaders, by which clients route their requests. */
-  @ReadOperation('cluster.map', EMPTY_BODY)
+  @ReadOperation('cluster.map', EMPTY_BODY_SCHEMA)
   map(): object {
     const { clusterId, incarnation, featureLevel } = this.directory.cluster();
     const map = this.directory.map();
@@ -33,12 +33,12 @@ export class ClusterOperations {
   @ChangeOperation('cluster.raise', raiseBody)
   raise(body: z.infer<typeof raiseBody>): Promise<object> {
     const raise = (): Promise<object> => this.levels.raise(body.dryRun);
-    return this.leader.do(['cluster', 'raise-here', body], raiseMs, raise);
+    return this.leader.runOnLeader(['cluster', 'raise-here', body], raiseMs, raise);
   }
 
   /** Handles a `cluster.raise` that another node forwarded to the leader of partition 0. */
   @ChangeOperation('cluster.raise-here', raiseBody)
   raiseHere(body: z.infer<typeof raiseBody>): Promise<object> {
-    return this.leader.here(() => this.levels.raise(body.dryRun));
+    return this.leader.runIfLeader(() => this.levels.raise(body.dryRun));
   }
 }

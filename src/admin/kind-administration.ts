@@ -3,21 +3,21 @@ import {
   invalidArgument,
   invalidField,
   MetadError,
-  unknownName,
-  type FieldFault,
+  unknownNameError,
+  type FieldError,
 } from '@metad/contract';
 import { delay, type Clock } from '@metad/foundation';
-import { decideKinds, type KindCommand } from '@metad/state-machine';
-import type { ProgramKinds } from '@metad/kinds/custom';
-import { differences, type AppliedKind } from '@metad/kinds/rules';
+import { decideKindCommand, type KindCommand } from '@metad/state-machine';
+import type { CompiledKinds } from '@metad/kinds/custom';
+import { diffDeclarations, type DynamicKind } from '@metad/kinds/rules';
 import { CLOCK, PROGRAM_KINDS } from '../common/tokens.js';
 import { Consensus } from '../consensus/consensus.js';
-import { PeerAdmin } from '../consensus/membership/peer-admin.js';
-import { KindChanges } from '../consensus/kinds/kind-changes.js';
+import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
+import { KindChangeCoordinator } from '../consensus/kinds/kind-changes.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { ProjectionService } from '../projection/projection.service.js';
-import { SystemLeader } from './system-leader.js';
+import { SystemPartitionLeader } from './system-leader.js';
 
 const pollMs = 20;
 /**
@@ -44,7 +44,7 @@ interface RemoveRequest {
 }
 
 /** The reply of the leader of partition 0 to a kind change. */
-interface Led {
+interface LeaderReply {
   readonly generation: number;
 }
 
@@ -54,11 +54,11 @@ export class KindAdministration {
   constructor(
     private readonly consensus: Consensus,
     private readonly kinds: KnownKinds,
-    @Inject(PROGRAM_KINDS) private readonly application: Pick<ProgramKinds, 'projections'>,
-    private readonly changes: KindChanges,
+    @Inject(PROGRAM_KINDS) private readonly application: Pick<CompiledKinds, 'projections'>,
+    private readonly changes: KindChangeCoordinator,
     private readonly directory: PartitionDirectory,
-    private readonly peers: PeerAdmin,
-    private readonly leader: SystemLeader,
+    private readonly peers: PeerAdminClient,
+    private readonly leader: SystemPartitionLeader,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
@@ -69,7 +69,7 @@ export class KindAdministration {
       kind,
       about,
       fields: Object.keys(fields).length,
-      ...standing(this.kinds.now.find(kind)),
+      ...statusOf(this.kinds.now.find(kind)),
     }));
     return { generation, items };
   }
@@ -81,7 +81,7 @@ export class KindAdministration {
     );
     if (declaration === undefined) {
       const known = this.kinds.declarations.map(({ kind }) => kind);
-      throw unknownName('UNKNOWN_KIND', name, known);
+      throw unknownNameError('UNKNOWN_KIND', name, known);
     }
     const { kind } = declaration;
     const applied = this.kinds.now.find(kind);
@@ -89,7 +89,7 @@ export class KindAdministration {
       kind,
       declaration,
       written: applied?.written ?? null,
-      ...standing(applied),
+      ...statusOf(applied),
       ...(applied?.next !== undefined && { next: applied.next }),
     };
   }
@@ -110,20 +110,23 @@ export class KindAdministration {
     await this.leader.caughtUp();
     const command = { type: 'ApplyKind', written } as const;
     const before = this.kinds.now;
-    const after = decideKinds(before, command);
+    const after = decideKindCommand(before, command);
     const kind = String(written['kind']);
     const table = kind.replaceAll('-', '_');
     if (this.application.projections.some(({ name }) => name === table)) {
-      throw invalidField('kind', `conflicts with the table ${table}, which a custom projection uses`);
+      throw invalidField(
+        'kind',
+        `conflicts with the table ${table}, which a custom projection uses`,
+      );
     }
     const known = before.find(kind);
-    const changes = differences(known?.written ?? {}, written);
+    const changes = diffDeclarations(known?.written ?? {}, written);
     const outcome = known === null ? 'created' : changes.length === 0 ? 'unchanged' : 'changed';
     const isChecked = after.applied.some((one) => one.kind === kind && one.next !== undefined);
     const about = { kind, changes, ...(isChecked && { checksRecords: true }) };
     if (dryRun) return { ...about, outcome, generation: before.generation, dryRun };
     const isSettled = await this.settled(kind, await this.change(command));
-    return { ...about, outcome: isSettled ? outcome : 'changing', ...(await this.spread()) };
+    return { ...about, outcome: isSettled ? outcome : 'changing', ...(await this.waitForNodes()) };
   }
 
   /**
@@ -137,12 +140,12 @@ export class KindAdministration {
       kind,
       await this.change({ type: 'RemoveKind', ...request }),
     );
-    return { kind, outcome: isSettled ? 'removed' : 'going', ...(await this.spread()) };
+    return { kind, outcome: isSettled ? 'removed' : 'going', ...(await this.waitForNodes()) };
   }
 
   /** Commits a kind change on this node, which must be the leader of partition 0. */
-  lead(command: KindCommand): Promise<Led> {
-    return this.leader.here(() => this.decide(command));
+  changeAsLeader(command: KindCommand): Promise<LeaderReply> {
+    return this.leader.runIfLeader(() => this.decide(command));
   }
 
   /**
@@ -152,10 +155,10 @@ export class KindAdministration {
   private async change(command: KindCommand): Promise<number> {
     const asked = ['kind', 'change', command] as const;
     const { leader } = this;
-    return (await leader.do(asked, leaderMs, () => this.decide(command))).generation;
+    return (await leader.runOnLeader(asked, leaderMs, () => this.decide(command))).generation;
   }
 
-  private async decide(command: KindCommand): Promise<Led> {
+  private async decide(command: KindCommand): Promise<LeaderReply> {
     return { generation: await this.changes.change(command) };
   }
 
@@ -190,7 +193,7 @@ export class KindAdministration {
   }
 
   /** Waits for all nodes to learn the current kinds, and lists those that did not confirm it. */
-  private async spread(): Promise<{ generation: number; silent: string[] }> {
+  private async waitForNodes(): Promise<{ generation: number; silent: string[] }> {
     const { generation } = this.kinds.now;
     const members = this.directory.members();
     const asked = members.map(async (node) => {
@@ -214,7 +217,7 @@ export class KindAdministration {
   }
 }
 
-const standing = (applied: AppliedKind | null): object => ({
+const statusOf = (applied: DynamicKind | null): object => ({
   applied: applied !== null,
   state: applied?.next === undefined ? 'ready' : applied.next === null ? 'going' : 'changing',
   generation: applied?.generation ?? 0,
@@ -229,7 +232,7 @@ function inRequest(error: unknown): unknown {
   const faults = error instanceof MetadError ? error.details['faults'] : undefined;
   if (faults === undefined) return error;
   return invalidArgument(
-    (faults as FieldFault[]).map(({ field, reason }) => ({
+    (faults as FieldError[]).map(({ field, reason }) => ({
       field: field === '' ? 'written' : `written.${field}`,
       reason,
     })),

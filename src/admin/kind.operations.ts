@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { KindCheck } from '../consensus/kinds/kind-check.js';
-import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
+import { KindRecordChecker } from '../consensus/kinds/kind-check.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from './admin-operation.js';
 import { KindAdministration } from './kind-administration.js';
 
 const kind = z.string().min(1).max(64);
@@ -26,10 +26,10 @@ const checkBody = z.strictObject({
 export class KindOperations {
   constructor(
     private readonly kinds: KindAdministration,
-    private readonly kindCheck: KindCheck,
+    private readonly kindCheck: KindRecordChecker,
   ) {}
 
-  @ReadOperation('kind.list', EMPTY_BODY)
+  @ReadOperation('kind.list', EMPTY_BODY_SCHEMA)
   list(): object {
     return this.kinds.list();
   }
@@ -52,7 +52,7 @@ export class KindOperations {
   /** Handles a change that another node forwarded to the leader of partition 0. */
   @ChangeOperation('kind.change', changeBody)
   change(body: z.infer<typeof changeBody>): Promise<object> {
-    return this.kinds.lead(body);
+    return this.kinds.changeAsLeader(body);
   }
 
   /** Waits until this node and its tables have the given generation of the kinds. */

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { LOG_LEVELS } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { LOGGER } from '../common/tokens.js';
-import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from './admin-operation.js';
 
 const setBody = z.strictObject({ level: z.enum(LOG_LEVELS) });
 
@@ -12,7 +12,7 @@ const setBody = z.strictObject({ level: z.enum(LOG_LEVELS) });
 export class LogLevelOperations {
   constructor(@Inject(LOGGER) private readonly logger: Pick<Logger, 'level'>) {}
 
-  @ReadOperation('log-level.show', EMPTY_BODY)
+  @ReadOperation('log-level.show', EMPTY_BODY_SCHEMA)
   show(): object {
     return { level: this.logger.level };
   }

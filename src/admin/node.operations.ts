@@ -1,14 +1,14 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { Clock } from '@metad/foundation';
 import { z } from 'zod';
-import type { Hello } from '@metad/raft';
-import { NodeFacts } from '../common/node-facts.js';
+import type { JoinHandshake } from '@metad/raft';
+import { LocalNodeInfo } from '../common/node-facts.js';
 import { CLOCK } from '../common/tokens.js';
-import { LevelRaises } from '../consensus/membership/level-raises.js';
+import { FeatureLevelRaiser } from '../consensus/membership/level-raises.js';
 import { RulesAgreement } from '../consensus/membership/rules-agreement.js';
 import { Membership } from '../consensus/membership/membership.js';
 import { PeerHandshake } from '../consensus/membership/peer-handshake.js';
-import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from './admin-operation.js';
 
 const name = z.string().regex(/^[A-Za-z0-9_-]{1,64}$/);
 const helloBody = z.looseObject({
@@ -30,8 +30,8 @@ const rulesBody = z.strictObject({
 @Injectable()
 export class NodeOperations {
   constructor(
-    private readonly facts: NodeFacts,
-    private readonly levels: LevelRaises,
+    private readonly facts: LocalNodeInfo,
+    private readonly levels: FeatureLevelRaiser,
     private readonly handshake: PeerHandshake,
     private readonly membership: Membership,
     private readonly agreement: RulesAgreement,
@@ -40,18 +40,18 @@ export class NodeOperations {
 
   /** Answers a peer's handshake. A peer with an empty disk asks to join the cluster this way. */
   @ReadOperation('node.hello', helloBody)
-  hello(peer: z.infer<typeof helloBody>): Hello {
-    this.membership.heard(peer);
+  hello(peer: z.infer<typeof helloBody>): JoinHandshake {
+    this.membership.recordHello(peer);
     return this.handshake.hello();
   }
 
-  @ReadOperation('node.describe', EMPTY_BODY)
+  @ReadOperation('node.describe', EMPTY_BODY_SCHEMA)
   describe(): object {
     return { ...this.facts, ...this.levels.own() };
   }
 
   /** Returns the wall-clock time of this node. */
-  @ReadOperation('node.clock', EMPTY_BODY)
+  @ReadOperation('node.clock', EMPTY_BODY_SCHEMA)
   time(): object {
     return { now: this.clock.now() };
   }

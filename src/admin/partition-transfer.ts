@@ -3,10 +3,10 @@ import { NatsRequester, readReply } from '@metad/client';
 import { invalidField, MetadError, type Subjects } from '@metad/contract';
 import { nodeName, partitionId, type NodeName } from '@metad/foundation';
 import { NoLeaderError, type RaftNode } from '@metad/raft';
-import { LeaderSearches } from '../command/leader-search.js';
+import { LeaderSearchQueue } from '../command/leader-search.js';
 import { SUBJECTS } from '../common/tokens.js';
 import { RAFT_NODE } from '../consensus/opened-raft.js';
-import { droppedError } from '../consensus/proposal-outcome.js';
+import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 
 interface TransferRequest {
   readonly partition: number;
@@ -27,7 +27,7 @@ export class PartitionTransfer {
     @Inject(RAFT_NODE) private readonly node: RaftNode,
     private readonly requester: NatsRequester,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
-    private readonly searches: LeaderSearches,
+    private readonly searches: LeaderSearchQueue,
   ) {}
 
   /**
@@ -37,7 +37,7 @@ export class PartitionTransfer {
   run(request: TransferRequest): Promise<object> {
     // Do not retry a forwarded request, because the forwarding node searches for the leader.
     if (request.forwarded === true) return this.attempt(request);
-    return this.searches.through(() => this.attempt(request));
+    return this.searches.withRetries(() => this.attempt(request));
   }
 
   private async attempt({ partition, to, forwarded }: TransferRequest): Promise<object> {
@@ -50,13 +50,16 @@ export class PartitionTransfer {
     const target = nodeName(to);
     if (!status.conf.voters.includes(target)) {
       const voters = status.conf.voters.join(', ');
-      throw invalidField('to', `is not a voter of partition ${partition}; its voters are ${voters}`);
+      throw invalidField(
+        'to',
+        `is not a voter of partition ${partition}; its voters are ${voters}`,
+      );
     }
     const { leader } = status;
-    if (leader === null) throw droppedError(id, 'noLeader', null);
+    if (leader === null) throw proposalDroppedError(id, 'noLeader', null);
     if (leader === target) return { partition, leader };
     if (leader !== node.self) {
-      if (forwarded === true) throw droppedError(id, 'notLeader', leader);
+      if (forwarded === true) throw proposalDroppedError(id, 'notLeader', leader);
       return this.forward(leader, { partition, to, forwarded: true });
     }
     await this.transfer(partition, target);
@@ -76,7 +79,7 @@ export class PartitionTransfer {
     const subject = this.subjects.peer(leader, 'partition', 'transfer');
     const outcome = await this.requester.request(subject, JSON.stringify(request), forwardMs);
     if (outcome.kind === 'noResponders') {
-      throw droppedError(partitionId(request.partition), 'noLeader', leader);
+      throw proposalDroppedError(partitionId(request.partition), 'noLeader', leader);
     }
     if (outcome.kind === 'timeout') throw unknown(`${leader} did not answer`, request.partition);
     const reply = readReply(outcome.message.data);
@@ -86,4 +89,6 @@ export class PartitionTransfer {
 }
 
 const unknown = (what: string, partition: number): MetadError =>
-  new MetadError('OUTCOME_UNKNOWN', `${what}; check which node leads the partition now`, { partition });
+  new MetadError('OUTCOME_UNKNOWN', `${what}; check which node leads the partition now`, {
+    partition,
+  });

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import { MetadError } from '@metad/contract';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import type { PartitionStatus, RaftNode } from '@metad/raft';
-import { comparedMax } from '../consensus/comparison/state-comparison.js';
+import { comparedPartitionsMax } from '../consensus/comparison/state-comparison.js';
 import { RAFT_NODE } from '../consensus/opened-raft.js';
-import { PartitionMachines } from '../consensus/partition-machines.js';
+import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { ChangeOperation, ReadOperation } from './admin-operation.js';
 import { MemberAdministration } from './members/member-administration.js';
 import { PartitionTransfer } from './partition-transfer.js';
@@ -14,7 +14,7 @@ import { partition, voters } from './schemas.js';
 const replicasBody = z.strictObject({ partition });
 const pinBody = z.strictObject({ partition, voters });
 const describeBody = z.strictObject({ partition: partition.optional() });
-const marksBody = z.strictObject({ partitions: z.array(partition).max(comparedMax) });
+const marksBody = z.strictObject({ partitions: z.array(partition).max(comparedPartitionsMax) });
 const transferBody = z.strictObject({
   partition,
   to: z.string().min(1).max(64),
@@ -26,7 +26,7 @@ const transferBody = z.strictObject({
 export class PartitionOperations {
   constructor(
     @Inject(RAFT_NODE) private readonly node: RaftNode,
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly members: MemberAdministration,
     private readonly transfers: PartitionTransfer,
   ) {}
@@ -74,7 +74,7 @@ export class PartitionOperations {
 /** Converts a replica's Raft status to a row of the `partition.describe` reply. */
 function describeReplica(
   status: PartitionStatus,
-  machines: PartitionMachines,
+  machines: PartitionStateMachines,
 ): Record<string, unknown> {
   const { partition: id, role, term, leader, commit, applied, lastIndex, firstIndex } = status;
   const { conf, state, reason, lastTerm } = status;
@@ -96,7 +96,7 @@ function describeReplica(
   };
 }
 
-function digestOf(id: PartitionId, machines: PartitionMachines): string | null {
+function digestOf(id: PartitionId, machines: PartitionStateMachines): string | null {
   return machines.has(id) ? machines.user(id).digest() : null;
 }
 

@@ -1,19 +1,19 @@
 import { Injectable } from '@nestjs/common';
-import { MetadError, NAME_RULE, NAME_TOKEN } from '@metad/contract';
+import { MetadError, INVALID_NAME_MESSAGE, NAME_PATTERN } from '@metad/contract';
 import {
-  decideSystem,
+  decideSystemCommand,
   DEFAULT_QUOTA,
   EVERY_NAMESPACE,
-  namespaceUses,
+  sumNamespaceUsage,
   type NamespaceQuota,
   type SystemCommand,
 } from '@metad/state-machine';
 import { z } from 'zod';
 import { Membership } from '../consensus/membership/membership.js';
-import { PartitionMachines } from '../consensus/partition-machines.js';
+import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { Quotas } from '../consensus/quotas.js';
-import { ChangeOperation, EMPTY_BODY, ReadOperation } from './admin-operation.js';
-import { SystemLeader } from './system-leader.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from './admin-operation.js';
+import { SystemPartitionLeader } from './system-leader.js';
 
 const changeMs = 5_000;
 /**
@@ -27,7 +27,10 @@ const limit = z.enum(Object.keys(DEFAULT_QUOTA) as (keyof NamespaceQuota)[]);
 const setBody = z.strictObject({
   namespace: z
     .string()
-    .refine((text) => text === EVERY_NAMESPACE || NAME_TOKEN.test(text), `${NAME_RULE}, or *`),
+    .refine(
+      (text) => text === EVERY_NAMESPACE || NAME_PATTERN.test(text),
+      `${INVALID_NAME_MESSAGE}, or *`,
+    ),
   /** The limits to set. Omitted limits stay unchanged, and null clears all limits that were set. */
   quota: z.partialRecord(limit, z.int().min(0).max(limitMax)).nullable(),
 });
@@ -37,29 +40,29 @@ type SetBody = z.infer<typeof setBody>;
 @Injectable()
 export class QuotaOperations {
   constructor(
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly quotas: Quotas,
     private readonly membership: Membership,
-    private readonly leader: SystemLeader,
+    private readonly leader: SystemPartitionLeader,
   ) {}
 
   /**
    * Lists each namespace's usage and quota. It is private because a tenant must not learn the names
    * of other tenants.
    */
-  @ReadOperation('quota.list', EMPTY_BODY, { isPrivate: true })
+  @ReadOperation('quota.list', EMPTY_BODY_SCHEMA, { isPrivate: true })
   async list(): Promise<object> {
     const { machines, quotas } = this;
     await this.leader.caughtUp();
     const stores = machines.partitions().map((id) => machines.user(id).records);
-    const uses = [{ namespace: EVERY_NAMESPACE }, ...namespaceUses(stores, quotas.named())];
+    const uses = [{ namespace: EVERY_NAMESPACE }, ...sumNamespaceUsage(stores, quotas.named())];
     const left = uses.splice(listedMax).length;
     return { items: uses.map((use) => ({ ...use, quota: quotas.of(use.namespace) })), left };
   }
 
   @ChangeOperation('quota.set', setBody)
   async set(body: SetBody): Promise<object> {
-    await this.leader.do(['quota', 'change', body], changeMs, () => this.change(body));
+    await this.leader.runOnLeader(['quota', 'change', body], changeMs, () => this.change(body));
     await this.leader.caughtUp();
     return { namespace: body.namespace, quota: this.quotas.of(body.namespace) };
   }
@@ -67,10 +70,10 @@ export class QuotaOperations {
   /** Carries out a `quota.set` on the leader of partition 0. */
   @ChangeOperation('quota.change', setBody)
   change(body: SetBody): Promise<object> {
-    return this.leader.here(async () => {
+    return this.leader.runIfLeader(async () => {
       const command: SystemCommand = { type: 'SetQuota', ...body };
       // Check before proposing: below the required feature level, older nodes cannot decode it.
-      const { refusal } = decideSystem(this.machines.system.state(), command);
+      const { refusal } = decideSystemCommand(this.machines.system.state(), command);
       const result = refusal ?? (await this.membership.propose(command));
       if (result.accepted) return {};
       throw new MetadError('RULE_VIOLATED', result.message, { rule: result.rule });

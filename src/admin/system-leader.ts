@@ -1,9 +1,9 @@
 import { Injectable } from '@nestjs/common';
-import { LeaderSearches } from '../command/leader-search.js';
+import { LeaderSearchQueue } from '../command/leader-search.js';
 import { Consensus } from '../consensus/consensus.js';
-import { PeerAdmin } from '../consensus/membership/peer-admin.js';
+import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
 import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
-import { droppedError } from '../consensus/proposal-outcome.js';
+import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 
 /** Time limit for this node to apply what partition 0 had committed before a request. */
 const catchUpMs = 2_000;
@@ -12,11 +12,11 @@ const catchUpMs = 2_000;
  * Runs cluster-wide operations on the leader of partition 0, whichever node received the request.
  */
 @Injectable()
-export class SystemLeader {
+export class SystemPartitionLeader {
   constructor(
     private readonly consensus: Consensus,
-    private readonly peers: PeerAdmin,
-    private readonly searches: LeaderSearches,
+    private readonly peers: PeerAdminClient,
+    private readonly searches: LeaderSearchQueue,
   ) {}
 
   /**
@@ -26,29 +26,29 @@ export class SystemLeader {
    */
   async caughtUp(): Promise<void> {
     const { consensus, searches } = this;
-    await searches.through(() => consensus.linearize(SYSTEM_PARTITION, catchUpMs));
+    await searches.withRetries(() => consensus.linearize(SYSTEM_PARTITION, catchUpMs));
   }
 
   /** Runs `act` if this node leads partition 0, and throws NOT_LEADER otherwise. */
-  async here<Reply>(act: () => Promise<Reply>): Promise<Reply> {
+  async runIfLeader<Reply>(act: () => Promise<Reply>): Promise<Reply> {
     const { consensus } = this;
     if (consensus.serves(SYSTEM_PARTITION)) return act();
-    throw droppedError(SYSTEM_PARTITION, 'notLeader', consensus.leaderOf(SYSTEM_PARTITION));
+    throw proposalDroppedError(SYSTEM_PARTITION, 'notLeader', consensus.leaderOf(SYSTEM_PARTITION));
   }
 
   /**
    * Runs `act` if this node leads partition 0, and otherwise sends the operation `noun.verb` to the
    * leader. The request may be retried, so the operation must be idempotent.
    */
-  do<Reply>(
+  runOnLeader<Reply>(
     [noun, verb, body]: readonly [noun: string, verb: string, body: object],
     timeoutMs: number,
     act: () => Promise<Reply>,
   ): Promise<Reply> {
     const { consensus, peers, searches } = this;
-    return searches.through(() => {
+    return searches.withRetries(() => {
       const leader = consensus.leaderOf(SYSTEM_PARTITION);
-      if (leader === null || leader === consensus.node.self) return this.here(act);
+      if (leader === null || leader === consensus.node.self) return this.runIfLeader(act);
       return peers.ask<Reply>(leader, noun, verb, body, timeoutMs);
     });
   }

@@ -1,4 +1,4 @@
-import { asNumber } from '@metad/projection';
+import { bigintToNumberTransformer } from '@metad/projection';
 import { Column } from 'typeorm/decorator/columns/Column.js';
 import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
 import { Entity } from 'typeorm/decorator/entity/Entity.js';
@@ -16,7 +16,7 @@ export class EventCursorEntity {
   partition!: number;
 
   /** The last log entry whose events have all been handled. */
-  @Column('bigint', { transformer: asNumber })
+  @Column('bigint', { transformer: bigintToNumberTransformer })
   index!: number;
 
   /** The node that is delivering events of the partition now, if any. */

@@ -16,9 +16,9 @@ export const CREATE_EVENT_CURSOR = `CREATE TABLE IF NOT EXISTS _event_cursor (
 )`;
 
 /** How long a node may deliver a partition's events without renewing its lease on the cursor. */
-export const leaseMs = 6_000;
+export const cursorLeaseMs = 6_000;
 
-const leaseEnd = (): string => `clock_timestamp() + interval '${leaseMs} milliseconds'`;
+const leaseEnd = (): string => `clock_timestamp() + interval '${cursorLeaseMs} milliseconds'`;
 
 /**
  * Reads, leases and advances the event delivery cursors of one cluster incarnation on behalf of one

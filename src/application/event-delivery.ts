@@ -14,18 +14,18 @@
 import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
 import { EventBus } from '@nestjs/cqrs';
 import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
-import { logIndex, Rounds, type Clock, type PartitionId } from '@metad/foundation';
+import { logIndex, PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import { describeFailure } from '@metad/projection';
 import type { Logger } from '../common/logger.js';
-import { Stages } from '../common/stages.js';
+import { LifecycleHooks } from '../common/stages.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import { OpenedRaft } from '../consensus/opened-raft.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { ApplicationHandlers } from '../events/application-handlers.js';
+import { ApplicationEventHandlers } from '../events/application-handlers.js';
 import { PositionCompacted } from '../events/event-source.js';
 import { LiveEventSource } from '../events/live-event-source.js';
 import { ProjectionService, type ReadModelSession } from '../projection/projection.service.js';
-import { EventCursors, leaseMs } from './event-cursors.js';
+import { EventCursors, cursorLeaseMs } from './event-cursors.js';
 
 /** The pause between two passes over the partitions. */
 const pollMs = 50;
@@ -37,7 +37,7 @@ const readEntriesMax = 512;
 
 @Injectable()
 export class EventDelivery implements OnApplicationBootstrap {
-  private readonly passes: Rounds;
+  private readonly passes: PeriodicTask;
   /** The last index of each partition that was in this node's log when the process started. */
   private readonly indexAtStart = new Map<PartitionId, number>();
   /** How far this node has delivered each partition that it is currently responsible for. */
@@ -49,17 +49,17 @@ export class EventDelivery implements OnApplicationBootstrap {
 
   constructor(
     private readonly eventBus: EventBus,
-    private readonly handlers: ApplicationHandlers,
+    private readonly handlers: ApplicationEventHandlers,
     private readonly source: LiveEventSource,
     private readonly directory: PartitionDirectory,
     private readonly raft: OpenedRaft,
-    private readonly stages: Stages,
+    private readonly hooks: LifecycleHooks,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
     const onError = (error: unknown): void => this.recordFailure(error);
-    this.passes = new Rounds(clock, pollMs, () => this.deliverAll(), onError);
+    this.passes = new PeriodicTask(clock, pollMs, () => this.deliverAll(), onError);
   }
 
   onApplicationBootstrap(): void {
@@ -67,7 +67,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     for (const { partition } of log.recovered()) {
       this.indexAtStart.set(partition, log.partition(partition).lastIndex());
     }
-    this.stages.add({ name: 'handlers', start: async () => this.start(), stop: () => this.stop() });
+    this.hooks.add({ name: 'handlers', start: async () => this.start(), stop: () => this.stop() });
   }
 
   private start(): void {
@@ -109,18 +109,18 @@ export class EventDelivery implements OnApplicationBootstrap {
   ): Promise<void> {
     const { clock } = this;
     const cursors = await this.cursorsOf(session);
-    let leaseEndsAt = clock.monotonic() + leaseMs;
+    let leaseEndsAt = clock.monotonic() + cursorLeaseMs;
     const stored = await cursors.acquire(partition, this.initialIndex(session, partition));
     if (stored === null) return;
     // The stored cursor is lower only if the database has lost recent transactions.
     let index = Math.max(stored, this.delivered.get(partition) ?? 0);
 
     const renew = async (): Promise<void> => {
-      const endsAt = clock.monotonic() + leaseMs;
+      const endsAt = clock.monotonic() + cursorLeaseMs;
       leaseEndsAt = (await cursors.renew(partition, index)) ? endsAt : -Infinity;
     };
     // If renewals fail, the lease runs out and the turn ends.
-    const renewals = new Rounds(clock, leaseMs / 3, renew, () => undefined);
+    const renewals = new PeriodicTask(clock, cursorLeaseMs / 3, renew, () => undefined);
     renewals.start();
     try {
       const { after, entries } = await this.read(partition, index, last);

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import { AuditChain, trimmed } from './audit-chain.js';
+import { AuditChain, createTrimMarker } from './audit-chain.js';
 import type { AuditEvent, StoredAuditEvent } from './audit-event.js';
-import { ChainCheck } from './chain-check.js';
+import { AuditChainVerifier } from './chain-check.js';
 
 const event = (action: string): AuditEvent => ({
   at: 1_764_000_000_000,
@@ -26,7 +26,7 @@ const BARE = { place: null, hash: null };
 
 function verdictOf(rows: readonly StoredAuditEvent[], known?: readonly StoredAuditEvent[]) {
   const links = known?.map(({ place, hash }) => [place ?? 0, hash ?? ''] as const);
-  const check = new ChainCheck('n1', 'command', new Map(links));
+  const check = new AuditChainVerifier('n1', 'command', new Map(links));
   for (const row of [...rows].reverse()) check.take(row);
   return check.end();
 }
@@ -102,7 +102,7 @@ describe('an audit hash chain', () => {
     const chain = new AuditChain('n1', []);
     const kept = rowsOf([event('a'), event('b'), event('c')], chain);
     const [, last] = kept as [StoredAuditEvent, StoredAuditEvent];
-    const note = trimmed('command', { place: last.place ?? 0, hash: last.hash ?? '' }, 5);
+    const note = createTrimMarker('command', { place: last.place ?? 0, hash: last.hash ?? '' }, 5);
     const rows = [...kept.slice(2), ...rowsOf([note, event('d')], chain)];
     expect(verdictOf(rows)).toMatchObject({ rows: 3, place: 5, fault: null });
     expect(faultIn(rows.slice(1))).toBe('1 row(s) removed before row 11 (place 4)');

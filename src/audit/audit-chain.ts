@@ -3,7 +3,7 @@ import { canonicalJson } from '@metad/foundation';
 import type { AuditEvent, AuditKind, ChainedAuditEvent } from './audit-event.js';
 
 /** An audit row's sequence number in its hash chain, counted from 1 without gaps, and its hash. */
-export interface Link {
+export interface AuditChainLink {
   readonly place: number;
   readonly hash: string;
 }
@@ -16,7 +16,12 @@ export interface Link {
  *
  * For the first row of a chain, the previous hash is the empty string.
  */
-export function hashOf(node: string, place: number, before: string, event: AuditEvent): string {
+export function hashAuditEvent(
+  node: string,
+  place: number,
+  before: string,
+  event: AuditEvent,
+): string {
   const { at, kind, via, actor, provedBy, action, namespace, commandId, outcome, details } = event;
   const about = [at, kind, via, actor, provedBy, action, namespace, commandId, outcome];
   const text = canonicalJson([before, node, place, ...about, details]);
@@ -28,12 +33,12 @@ export function hashOf(node: string, place: number, before: string, event: Audit
  * trimmed without leaving gaps in another, and nodes that share a table never wait for each other.
  */
 export class AuditChain {
-  private readonly newest: Map<AuditKind, Link>;
+  private readonly newest: Map<AuditKind, AuditChainLink>;
 
   constructor(
     private readonly node: string,
     /** The last stored link of each kind's chain. */
-    newest: Iterable<readonly [AuditKind, Link]>,
+    newest: Iterable<readonly [AuditKind, AuditChainLink]>,
   ) {
     this.newest = new Map(newest);
   }
@@ -41,7 +46,7 @@ export class AuditChain {
   add(event: AuditEvent): ChainedAuditEvent {
     const before = this.newest.get(event.kind) ?? { place: 0, hash: '' };
     const place = before.place + 1;
-    const link = { place, hash: hashOf(this.node, place, before.hash, event) };
+    const link = { place, hash: hashAuditEvent(this.node, place, before.hash, event) };
     this.newest.set(event.kind, link);
     return { ...event, ...link };
   }
@@ -50,7 +55,11 @@ export class AuditChain {
 const TRIMMED = 'audit.trim';
 
 /** Creates the marker event that records the last link deleted when a chain is trimmed. */
-export const trimmed = (kind: AuditKind, { place, hash }: Link, at: number): AuditEvent => ({
+export const createTrimMarker = (
+  kind: AuditKind,
+  { place, hash }: AuditChainLink,
+  at: number,
+): AuditEvent => ({
   at,
   kind,
   via: 'node',
@@ -67,7 +76,7 @@ export const trimmed = (kind: AuditKind, { place, hash }: Link, at: number): Aud
  * Returns the last deleted link if `event` is a trim marker, and otherwise null. A client cannot
  * forge a marker, because its request would be recorded as a rejection.
  */
-export function trimmedUpTo({ action, outcome, details }: AuditEvent): Link | null {
+export function parseTrimMarker({ action, outcome, details }: AuditEvent): AuditChainLink | null {
   if (action !== TRIMMED || outcome !== 'done') return null;
   return { place: Number(details['place']), hash: String(details['hash']) };
 }

@@ -45,7 +45,7 @@ export interface StoredAuditEvent extends AuditEvent {
 }
 
 /** Formats an audit event for clients, with its time in ISO 8601. */
-export const shown = (event: StoredAuditEvent) => ({
+export const formatAuditEvent = (event: StoredAuditEvent) => ({
   ...event,
   at: new Date(event.at).toISOString(),
 });
@@ -61,7 +61,7 @@ const storable = (text: string): string => text.replace(unstorable, '\u{fffd}');
 const auditText = (text: string): string => storable(text.slice(0, textCharsMax));
 
 /** Returns the event with all client-supplied fields truncated and made safe to store. */
-export function bounded(event: AuditEvent): AuditEvent {
+export function sanitizeAuditEvent(event: AuditEvent): AuditEvent {
   return {
     ...event,
     actor: event.actor === null ? null : auditText(event.actor),

@@ -1,9 +1,9 @@
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import { expect, it } from '@jest/globals';
 import type { StoredAuditEvent } from './audit-event.js';
 import { AuditFeed } from './audit-feed.js';
 
-const subjects = subjectsUnder('metad.v1');
+const subjects = createSubjects('metad.v1');
 
 const row = (place: number): StoredAuditEvent => ({
   id: place,

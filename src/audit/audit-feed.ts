@@ -1,9 +1,9 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { Subjects } from '@metad/contract';
-import { CONNECTION, NODE_NAME, SUBJECTS } from '../common/tokens.js';
+import { NATS_CONNECTION, NODE_NAME, SUBJECTS } from '../common/tokens.js';
 import { NatsHealth } from '../transport/nats/nats-connection.js';
-import { shown, type StoredAuditEvent } from './audit-event.js';
+import { formatAuditEvent, type StoredAuditEvent } from './audit-event.js';
 
 /**
  * Publishes each audit row to NATS as JSON once it is stored. Only one batch is in flight, so a
@@ -18,7 +18,7 @@ export class AuditFeed {
 
   constructor(
     @Inject(NODE_NAME) private readonly node: string,
-    @Inject(CONNECTION) private readonly connection: Pick<NatsConnection, 'publish' | 'flush'>,
+    @Inject(NATS_CONNECTION) private readonly connection: Pick<NatsConnection, 'publish' | 'flush'>,
     @Inject(NatsHealth) private readonly nats: Pick<NatsHealth, 'connected'>,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
   ) {}
@@ -46,7 +46,10 @@ export class AuditFeed {
   private async send(rows: readonly StoredAuditEvent[]): Promise<void> {
     const { node, connection, subjects } = this;
     for (const row of rows) {
-      connection.publish(subjects.audit(node, row.kind), JSON.stringify({ node, ...shown(row) }));
+      connection.publish(
+        subjects.audit(node, row.kind),
+        JSON.stringify({ node, ...formatAuditEvent(row) }),
+      );
     }
     await connection.flush();
   }

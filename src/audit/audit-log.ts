@@ -2,8 +2,13 @@ import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { Clock } from '@metad/foundation';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
-import { bounded, type AuditEvent, type AuditKind, type StoredAuditEvent } from './audit-event.js';
-import { AuditQueue, type DropCounts } from './audit-queue.js';
+import {
+  sanitizeAuditEvent,
+  type AuditEvent,
+  type AuditKind,
+  type StoredAuditEvent,
+} from './audit-event.js';
+import { AuditQueue, type DroppedEventCounts } from './audit-queue.js';
 import { AUDIT_STORE, Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
 
 const defaultQueueMax = 4_096;
@@ -51,7 +56,7 @@ export class AuditLog {
 
   record(event: Omit<AuditEvent, 'at'>): void {
     this.recorded[event.kind] += 1;
-    this.queue.push(bounded({ ...event, at: this.clock.now() }));
+    this.queue.push(sanitizeAuditEvent({ ...event, at: this.clock.now() }));
     this.storeLater(pauseMs);
   }
 
@@ -65,7 +70,7 @@ export class AuditLog {
     return { ...this.recorded };
   }
 
-  get drops(): DropCounts {
+  get drops(): DroppedEventCounts {
     return this.queue.drops;
   }
 

@@ -1,6 +1,6 @@
 import type { AuditEvent, AuditKind } from './audit-event.js';
 
-export type DropCounts = Readonly<Record<AuditKind, number>>;
+export type DroppedEventCounts = Readonly<Record<AuditKind, number>>;
 
 /**
  * The audit events that are waiting to be stored. When the queue is full, the oldest event is
@@ -22,7 +22,7 @@ export class AuditQueue {
     return this.acts.length + this.refusals.length;
   }
 
-  get drops(): DropCounts {
+  get drops(): DroppedEventCounts {
     return { ...this.dropped };
   }
 

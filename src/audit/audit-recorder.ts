@@ -1,14 +1,14 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { AdminRouter } from '../admin/admin-router.js';
 import { CommandRejections } from '../command/command-rejections.js';
-import { Stages } from '../common/stages.js';
+import { LifecycleHooks } from '../common/stages.js';
 import { CONFIGURATION } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { Metrics } from '../telemetry/metrics.js';
 import { AuditFeed } from './audit-feed.js';
 import { AuditLog } from './audit-log.js';
-import { auditReadings } from './audit-readings.js';
-import { ofAct, ofRejection } from './audited.js';
+import { auditMetrics } from './audit-readings.js';
+import { adminOperationToAuditEvent, commandRejectionToAuditEvent } from './audited.js';
 
 /** Records admin operations and rejected commands, and passes stored rows to the audit feed. */
 @Injectable()
@@ -18,20 +18,20 @@ export class AuditRecorder implements OnModuleInit {
     private readonly feed: AuditFeed,
     private readonly router: AdminRouter,
     private readonly rejections: CommandRejections,
-    private readonly stages: Stages,
+    private readonly stages: LifecycleHooks,
     private readonly metrics: Metrics,
     @Inject(CONFIGURATION) private readonly configuration: Pick<Configuration, 'audit'>,
   ) {}
 
   onModuleInit(): void {
     const { audit, feed, router, rejections } = this;
-    router.onAct((act) => audit.record(ofAct(act)));
+    router.onOperation((act) => audit.record(adminOperationToAuditEvent(act)));
     rejections.onRejected((rejection) => {
       // A status of 500 or above means that the command cannot run now, not that it was rejected.
-      if (rejection.error.status < 500) audit.record(ofRejection(rejection));
+      if (rejection.error.status < 500) audit.record(commandRejectionToAuditEvent(rejection));
     });
     if (this.configuration.audit.isSentOn) audit.onStored((rows) => feed.take(rows));
-    this.metrics.expose(auditReadings(audit, feed));
+    this.metrics.expose(auditMetrics(audit, feed));
     this.stages.add({ name: 'audit', stop: () => audit.stop() });
   }
 }

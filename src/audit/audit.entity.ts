@@ -1,15 +1,15 @@
-import { asNumber, readAs } from '@metad/projection';
+import { bigintToNumberTransformer, createReadTransformer } from '@metad/projection';
 import { Column } from 'typeorm/decorator/columns/Column.js';
 import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
 import { Entity } from 'typeorm/decorator/entity/Entity.js';
 import type { AuditEvent, AuditKind, StoredAuditEvent } from './audit-event.js';
 
-const asEpochMs = readAs((time: Date) => time.getTime());
+const asEpochMs = createReadTransformer((time: Date) => time.getTime());
 
 /** A row of the audit log. `StoredAuditEvent` describes the fields. */
 @Entity('audit')
 export class AuditEntity implements StoredAuditEvent {
-  @PrimaryColumn('bigint', { generated: 'identity', transformer: asNumber })
+  @PrimaryColumn('bigint', { generated: 'identity', transformer: bigintToNumberTransformer })
   readonly id!: number;
 
   /** The node that recorded the event. Each node reads only its own rows. */
@@ -46,7 +46,7 @@ export class AuditEntity implements StoredAuditEvent {
   @Column('jsonb')
   readonly details!: AuditEvent['details'];
 
-  @Column('bigint', { nullable: true, transformer: asNumber })
+  @Column('bigint', { nullable: true, transformer: bigintToNumberTransformer })
   readonly place!: number | null;
 
   @Column('text', { nullable: true })

@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { shown, type StoredAuditEvent } from './audit-event.js';
+import { formatAuditEvent, type StoredAuditEvent } from './audit-event.js';
 import { AuditLog } from './audit-log.js';
 import { MetadError } from '@metad/contract';
 import { ReadOperation } from '../admin/admin-operation.js';
@@ -38,7 +38,7 @@ function pageOf(events: readonly StoredAuditEvent[], limit: number) {
   const items: object[] = [];
   let last = 0;
   for (const event of events.slice(0, limit)) {
-    const item = shown(event);
+    const item = formatAuditEvent(event);
     chars += JSON.stringify(item).length;
     if (items.length > 0 && chars > pageCharsMax) break;
     items.push(item);

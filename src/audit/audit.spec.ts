@@ -155,7 +155,7 @@ describe('admin operations', () => {
     const { z } = await import('zod');
     const router = new AdminRouter();
     const acts: unknown[] = [];
-    router.onAct((one) => acts.push(one));
+    router.onOperation((one) => acts.push(one));
     const schema = z.strictObject({ name: z.string() });
     class Operations {
       @ChangeOperation('projection.rebuild', schema)

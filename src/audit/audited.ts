@@ -1,13 +1,13 @@
-import type { AdministrativeAct } from '../admin/admin-router.js';
+import type { AdminOperationRecord } from '../admin/admin-router.js';
 import type { CommandRejection } from '../command/command-rejections.js';
-import type { RefusedAccess } from '../http/access/front-door.js';
+import type { AccessDenial } from '../http/access/front-door.js';
 import type { AuditEvent } from './audit-event.js';
 
-type Audited = Omit<AuditEvent, 'at'>;
+type NewAuditEvent = Omit<AuditEvent, 'at'>;
 
 const textOr = (value: unknown): string | null => (typeof value === 'string' ? value : null);
 
-export function ofAct({
+export function adminOperationToAuditEvent({
   noun,
   verb,
   via,
@@ -16,7 +16,7 @@ export function ofAct({
   body,
   outcome,
   reason,
-}: AdministrativeAct): Audited {
+}: AdminOperationRecord): NewAuditEvent {
   return {
     kind: 'administration',
     via,
@@ -34,7 +34,7 @@ export function ofAct({
  * Builds the audit event for a rejected command. It omits the command's data, which may be the very
  * content that the rules keep out.
  */
-export function ofRejection(rejection: CommandRejection): Audited {
+export function commandRejectionToAuditEvent(rejection: CommandRejection): NewAuditEvent {
   const { namespace, command, body, error, via, provedBy } = rejection;
   const meta = (body?.['meta'] ?? {}) as Readonly<Record<string, unknown>>;
   const { reason, correlationId } = meta;
@@ -56,7 +56,14 @@ export function ofRejection(rejection: CommandRejection): Audited {
   };
 }
 
-export function ofAccess({ name, address, method, path, code, reason }: RefusedAccess): Audited {
+export function deniedAccessToAuditEvent({
+  name,
+  address,
+  method,
+  path,
+  code,
+  reason,
+}: AccessDenial): NewAuditEvent {
   return {
     kind: 'access',
     via: 'http',

@@ -1,12 +1,12 @@
 import { appendFile, mkdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { AuditChain, trimmed, type Link } from './audit-chain.js';
+import { AuditChain, createTrimMarker, type AuditChainLink } from './audit-chain.js';
 import { AUDIT_KINDS, type AuditEvent, type AuditKind } from './audit-event.js';
 import type { StoredAuditEvent } from './audit-event.js';
 import type { AuditQuery, AuditStore } from './audit-store.js';
 
 /** The end of the audit log: its hash chains and the last row ID. */
-interface End {
+interface AuditLogTail {
   readonly chain: AuditChain;
   id: number;
 }
@@ -17,7 +17,7 @@ interface End {
  */
 export class FileAuditStore implements AuditStore {
   /** The end of the log. Null until loaded, and after a failed write, whose outcome is unknown. */
-  private end: End | null = null;
+  private end: AuditLogTail | null = null;
 
   constructor(
     private readonly file: string,
@@ -70,7 +70,9 @@ export class FileAuditStore implements AuditStore {
     if (size < this.fileBytesMax) return [];
     const oldest = this.filesMax - 1;
     const { ends } = await endsOf(this.newestFirst(oldest));
-    const notes = await this.write([...ends].map(([kind, last]) => trimmed(kind, last, at)));
+    const notes = await this.write(
+      [...ends].map(([kind, last]) => createTrimMarker(kind, last, at)),
+    );
     await rm(this.name(oldest), { force: true });
     for (let number = oldest - 1; number >= 0; number -= 1) {
       await rename(this.name(number), this.name(number + 1)).catch(ignoreAbsence);
@@ -78,7 +80,7 @@ export class FileAuditStore implements AuditStore {
     return notes;
   }
 
-  private async storedEnd(): Promise<End> {
+  private async storedEnd(): Promise<AuditLogTail> {
     const { id, ends } = await endsOf(this.newestFirst());
     return { id, chain: new AuditChain(this.node, ends) };
   }
@@ -104,7 +106,7 @@ export class FileAuditStore implements AuditStore {
 
 /** Returns the highest row ID and the last link of each kind's chain. */
 async function endsOf(newestFirst: AsyncIterable<StoredAuditEvent>) {
-  const ends = new Map<AuditKind, Link>();
+  const ends = new Map<AuditKind, AuditChainLink>();
   let newest = 0;
   for await (const { id, kind, place, hash } of newestFirst) {
     newest = Math.max(newest, id);

@@ -1,10 +1,10 @@
-import { failureOf, repositoryOf, sqlStateOf } from '@metad/projection';
+import { classifySqlError, repositoryOf, sqlStateOf } from '@metad/projection';
 import type { SqlDatabase, SqlSession } from '@metad/projection';
 import { IsNull } from 'typeorm/find-options/operator/IsNull.js';
 import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
 import { LessThanOrEqual } from 'typeorm/find-options/operator/LessThanOrEqual.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
-import { AuditChain, trimmed, type Link } from './audit-chain.js';
+import { AuditChain, createTrimMarker, type AuditChainLink } from './audit-chain.js';
 import { AUDIT_KINDS } from './audit-event.js';
 import type { AuditEvent, AuditKind, StoredAuditEvent } from './audit-event.js';
 import { Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
@@ -87,7 +87,8 @@ export class SqlAuditStore implements AuditStore {
       return await this.database.transaction(work, { durable: true });
     } catch (error) {
       this.chain = null;
-      if (failureOf(error) !== 'badData' || sqlStateOf(error) === UNIQUE_VIOLATION) throw error;
+      if (classifySqlError(error) !== 'badData' || sqlStateOf(error) === UNIQUE_VIOLATION)
+        throw error;
       throw new Unstorable((error as Error).message);
     }
   }
@@ -101,13 +102,15 @@ export class SqlAuditStore implements AuditStore {
     const values = [JSON.stringify(chained), this.node, this.incarnation()];
     const { rows } = await session.run<{ id: number }>({ text: INSERT, values });
     if (rows.length < events.length) {
-      throw new Error('cannot store audit events: the schema is not known to belong to this cluster');
+      throw new Error(
+        'cannot store audit events: the schema is not known to belong to this cluster',
+      );
     }
     return chained.map((event, at) => ({ id: rows[at]?.id ?? 0, ...event }));
   }
 
   private async loadChain(session: SqlSession): Promise<AuditChain> {
-    const ends = new Map<AuditKind, Link>();
+    const ends = new Map<AuditKind, AuditChainLink>();
     for (const kind of AUDIT_KINDS) {
       const link = await this.lastLink(session, kind);
       if (link) ends.set(kind, link);
@@ -120,13 +123,13 @@ export class SqlAuditStore implements AuditStore {
     session: SqlSession,
     kind: AuditKind,
     maxId = Number.MAX_SAFE_INTEGER,
-  ): Promise<Link | null> {
+  ): Promise<AuditChainLink | null> {
     const audit = await repositoryOf(session, AuditEntity);
     const row = await audit.findOne({
       where: { node: this.node, kind, id: LessThanOrEqual(maxId), place: Not(IsNull()) },
       order: { place: 'DESC' },
     });
-    return row as Link | null;
+    return row as AuditChainLink | null;
   }
 
   /**
@@ -143,7 +146,7 @@ export class SqlAuditStore implements AuditStore {
       if (!cut) continue;
       const last = await this.lastLink(session, kind, cut.id);
       const { affected } = await audit.delete({ ...where, id: LessThanOrEqual(cut.id) });
-      if (last && affected) markers.push(trimmed(kind, last, at));
+      if (last && affected) markers.push(createTrimMarker(kind, last, at));
     }
     return markers.length === 0 ? [] : this.insert(session, markers);
   }

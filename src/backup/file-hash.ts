@@ -28,7 +28,7 @@ export function hashFile(fileSystem: FileSystem, path: string): HashedFile {
 }
 
 /** Returns the size of a file in bytes, or null if it does not exist. */
-export function sizeOf(fileSystem: FileSystem, path: string): number | null {
+export function fileSizeOrNull(fileSystem: FileSystem, path: string): number | null {
   try {
     const file = fileSystem.open(path, 'read');
     const bytes = file.size();

@@ -5,7 +5,7 @@ import { z } from 'zod';
  * Name of the manifest file. It is renamed into place last, so its presence marks a complete
  * backup.
  */
-export const MANIFEST = 'backup.json';
+export const MANIFEST_FILE_NAME = 'backup.json';
 
 const count = z.int().min(0);
 const time = z.iso.datetime();
@@ -44,7 +44,7 @@ const manifestSchema = z.strictObject({
 export type BackupManifest = Readonly<z.infer<typeof manifestSchema>>;
 export type BackedUpPartition = BackupManifest['partitions'][number];
 
-export type BackupFaultCode =
+export type BackupErrorCode =
   /** The location has no manifest, for example because the first run was interrupted. */
   | 'NO_BACKUP'
   /** Backup files are corrupt or missing. */
@@ -62,16 +62,16 @@ export type BackupFaultCode =
  */
 export class BackupFault extends Error {
   override readonly name = 'BackupFault';
-  readonly code: BackupFaultCode;
+  readonly code: BackupErrorCode;
 
-  constructor(message: string, about: ErrorOptions & { readonly code?: BackupFaultCode } = {}) {
+  constructor(message: string, about: ErrorOptions & { readonly code?: BackupErrorCode } = {}) {
     super(message, about);
     this.code = about.code ?? 'BACKUP_DAMAGED';
   }
 }
 
 /** Returns the time range to which all partitions can be restored. */
-export function momentsOf({ partitions }: Pick<BackupManifest, 'partitions'>) {
+export function restorableTimeRange({ partitions }: Pick<BackupManifest, 'partitions'>) {
   const from = partitions.map((each) => each.from).reduce((a, b) => (a > b ? a : b));
   const until = partitions.map((each) => each.until).reduce((a, b) => (a < b ? a : b));
   return { from, until };
@@ -93,12 +93,12 @@ export function openManifest(sealed: string, secret = ''): BackupManifest {
   const given = Buffer.from(seal);
   if (given.length !== wanted.length || !timingSafeEqual(given, wanted)) {
     const why = secret === '' ? 'or was sealed with a secret' : 'or was sealed with another secret';
-    throw new BackupFault(`${MANIFEST} is damaged, ${why}`);
+    throw new BackupFault(`${MANIFEST_FILE_NAME} is damaged, ${why}`);
   }
   const read = manifestSchema.safeParse(JSON.parse(text));
   if (read.success) return read.data;
   const { path, message } = read.error.issues[0] as z.core.$ZodIssue;
-  throw new BackupFault(`${MANIFEST} cannot be read: ${path.join('.')}: ${message}`);
+  throw new BackupFault(`${MANIFEST_FILE_NAME} cannot be read: ${path.join('.')}: ${message}`);
 }
 
 const sealOf = (text: string, secret: string): string =>

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { keptSnapshots } from './create/kept-snapshots.js';
-import { filesToJoin, spanAfter, type EntriesFile } from './span.js';
+import { selectSnapshotsToKeep } from './create/kept-snapshots.js';
+import { selectFilesToMerge, longestSpanAfter, type BackupArchiveFile } from './span.js';
 
-const fileOf = (first: number, last: number, bytes = 1): EntriesFile => ({
+const fileOf = (first: number, last: number, bytes = 1): BackupArchiveFile => ({
   path: `archive/${first}-${last}`,
   first,
   last,
@@ -17,9 +17,9 @@ describe('a span', () => {
   it('extends as far as the entries are contiguous, using only the necessary files', () => {
     const given = fc.tuple(fc.array(anyFile, { maxLength: 12 }), fc.nat(20));
     const property = fc.property(given, ([files, after]) => {
-      const covers = (some: readonly EntriesFile[], index: number): boolean =>
+      const covers = (some: readonly BackupArchiveFile[], index: number): boolean =>
         some.some(({ first, last }) => first <= index && index <= last);
-      const { last, files: taken } = spanAfter(files, after);
+      const { last, files: taken } = longestSpanAfter(files, after);
       let expected = after;
       while (covers(files, expected + 1)) expected += 1;
       expect(last).toBe(expected);
@@ -31,15 +31,15 @@ describe('a span', () => {
   });
 
   it('has a file count logarithmic in its size, and rewrites each entry only a few times', () => {
-    let files: readonly EntriesFile[] = [];
+    let files: readonly BackupArchiveFile[] = [];
     let written = 0;
     for (let index = 1; index <= 5_000; index += 1) {
       files = [...files, fileOf(index, index, 1_000)];
-      const joined = filesToJoin({ files });
+      const joined = selectFilesToMerge({ files });
       if (joined.length === 0) continue;
       const bytes = joined.reduce((sum, file) => sum + file.bytes, 0);
       written += bytes;
-      const [first] = joined as [EntriesFile];
+      const [first] = joined as [BackupArchiveFile];
       files = [...files.slice(0, -joined.length), fileOf(first.first, index, bytes)];
     }
     expect(files.length).toBeLessThan(25);
@@ -50,11 +50,12 @@ describe('a span', () => {
 describe('kept snapshots', () => {
   it('are the first, the latest, and some spread evenly between them', () => {
     let kept: readonly number[] = [];
-    for (let index = 10; index <= 1_000; index += 10) kept = keptSnapshots([...kept, index], 10);
+    for (let index = 10; index <= 1_000; index += 10)
+      kept = selectSnapshotsToKeep([...kept, index], 10);
     expect(kept).toHaveLength(6);
     expect([kept[0], kept.at(-1)]).toEqual([10, 1_000]);
     const gaps = kept.slice(1).map((index, at) => index - (kept[at] as number));
     expect(Math.max(...gaps)).toBeLessThan(500);
-    expect(keptSnapshots([10, 20, 30], 20)).toEqual([20, 30]);
+    expect(selectSnapshotsToKeep([10, 20, 30], 20)).toEqual([20, 30]);
   });
 });

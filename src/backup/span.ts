@@ -1,7 +1,7 @@
 /**
  * An archive file in a backup, with its relative path and the range of entries that it contains.
  */
-export interface EntriesFile {
+export interface BackupArchiveFile {
   readonly path: string;
   readonly first: number;
   readonly last: number;
@@ -11,7 +11,7 @@ export interface EntriesFile {
 /**
  * A contiguous range of log entries that follows a snapshot or starts at the beginning of the log.
  */
-export interface Span {
+export interface ContiguousLogSpan {
   /**
    * Index of the snapshot that the entries follow, or 0 if they start at the beginning of the log.
    */
@@ -19,17 +19,20 @@ export interface Span {
   /** Index of the last entry, or `after` if the span is empty. */
   readonly last: number;
   /** Archive files that contain the entries, in order. Their ranges may overlap. */
-  readonly files: readonly EntriesFile[];
+  readonly files: readonly BackupArchiveFile[];
 }
 
 /** Returns the longest contiguous span after index `after`, using as few files as possible. */
-export function spanAfter(files: readonly EntriesFile[], after: number): Span {
-  const taken: EntriesFile[] = [];
+export function longestSpanAfter(
+  files: readonly BackupArchiveFile[],
+  after: number,
+): ContiguousLogSpan {
+  const taken: BackupArchiveFile[] = [];
   let last = after;
   for (;;) {
     const next = files
       .filter((file) => file.first <= last + 1 && file.last > last)
-      .reduce<EntriesFile | null>(
+      .reduce<BackupArchiveFile | null>(
         (best, file) => (file.last > (best?.last ?? 0) ? file : best),
         null,
       );
@@ -40,26 +43,31 @@ export function spanAfter(files: readonly EntriesFile[], after: number): Span {
 }
 
 /** Returns one span for each possible starting point of a restore, earliest first. */
-export const spansOf = (files: readonly EntriesFile[], snapshots: readonly number[]): Span[] =>
-  [0, ...snapshots].sort((a, b) => a - b).map((after) => spanAfter(files, after));
+export const findRestorableSpans = (
+  files: readonly BackupArchiveFile[],
+  snapshots: readonly number[],
+): ContiguousLogSpan[] =>
+  [0, ...snapshots].sort((a, b) => a - b).map((after) => longestSpanAfter(files, after));
 
 /** Minimum number of small files at the end of a span that are worth merging. */
 const joinedMin = 8;
 /** Maximum size of an archive file produced by merging. */
-export const fileBytesMax = 64 * 1024 * 1024;
+export const archiveFileBytesMax = 64 * 1024 * 1024;
 
 /**
  * Returns the newest files of a span if they are worth merging. Only adjacent small files are
  * merged, so each entry is rewritten only a few times and the number of files grows with the total
  * size.
  */
-export function filesToJoin({ files }: Pick<Span, 'files'>): readonly EntriesFile[] {
+export function selectFilesToMerge({
+  files,
+}: Pick<ContiguousLogSpan, 'files'>): readonly BackupArchiveFile[] {
   let bytes = 0;
   let from = files.length;
   while (from > 0) {
-    const next = files[from - 1] as EntriesFile;
+    const next = files[from - 1] as BackupArchiveFile;
     const isLarge = from < files.length && next.bytes > 2 * bytes;
-    if (isLarge || bytes + next.bytes > fileBytesMax) break;
+    if (isLarge || bytes + next.bytes > archiveFileBytesMax) break;
     bytes += next.bytes;
     from -= 1;
   }

@@ -2,8 +2,8 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { brokerOf } from './broker-address.js';
-import { standingOf } from './metactl/session/context.js';
+import { brokerAddressFromEnv } from './broker-address.js';
+import { resolveConnectionSettings } from './metactl/session/context.js';
 
 const env = {
   NATS_URL: 'nats://a:4222, nats://b:4222',
@@ -17,7 +17,7 @@ const env = {
 
 describe('the broker address from the environment', () => {
   it('includes all credentials in the environment', () => {
-    expect(brokerOf(env.NATS_URL, env)).toEqual({
+    expect(brokerAddressFromEnv(env.NATS_URL, env)).toEqual({
       servers: ['nats://a:4222', 'nats://b:4222'],
       nkey: '/keys/ops.nk',
       tlsCa: '/tls/ca.pem',
@@ -28,16 +28,16 @@ describe('the broker address from the environment', () => {
   });
 
   it('is the same for metactl', () => {
-    const { broker } = standingOf(undefined, env);
-    expect(broker).toEqual(brokerOf(env.NATS_URL, env));
+    const { broker } = resolveConnectionSettings(undefined, env);
+    expect(broker).toEqual(brokerAddressFromEnv(env.NATS_URL, env));
   });
 
   it('can be read from a file, which keeps it out of the process list', () => {
     const file = join(mkdtempSync(join(tmpdir(), 'metad-url-')), 'nats');
     writeFileSync(file, 'nats://ops:secret@c:4222\n');
-    const { broker } = standingOf(undefined, { NATS_URL_FILE: file });
+    const { broker } = resolveConnectionSettings(undefined, { NATS_URL_FILE: file });
     expect(broker.servers).toEqual(['nats://ops:secret@c:4222']);
-    const missing = () => standingOf(undefined, { NATS_URL_FILE: `${file}-not` });
+    const missing = () => resolveConnectionSettings(undefined, { NATS_URL_FILE: `${file}-not` });
     expect(missing).toThrow(/^NATS_URL_FILE cannot be read: ENOENT/);
   });
 });

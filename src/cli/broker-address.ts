@@ -8,7 +8,7 @@ import {
   type NodeConnectionOptions,
 } from '@nats-io/transport-node';
 import { requiresTls } from '@metad/foundation';
-import { brokerLogin, brokerUrls } from '../config/broker-url.js';
+import { parseBrokerLogin, splitBrokerUrls } from '../config/broker-url.js';
 import { maskedUrl } from '../config/masked-url.js';
 import { CannotConnect } from './errors.js';
 
@@ -30,20 +30,20 @@ export interface BrokerAddress {
 /**
  * Builds a broker address from comma-separated URLs and credentials, omitting empty credentials.
  */
-export function brokerAt(
+export function createBrokerAddress(
   urls: string,
   access: { readonly [N in keyof Omit<BrokerAddress, 'servers'>]: string | undefined },
 ): BrokerAddress {
   const given = Object.entries(access).filter(([, value]) => value);
-  return { servers: brokerUrls(urls), ...Object.fromEntries(given) };
+  return { servers: splitBrokerUrls(urls), ...Object.fromEntries(given) };
 }
 
 /**
  * Builds a broker address with the credentials in the environment variables NATS_CREDS, NATS_NKEY,
  * NATS_TLS_* and NATS_INBOX_PREFIX.
  */
-export const brokerOf = (urls: string, env: NodeJS.ProcessEnv): BrokerAddress =>
-  brokerAt(urls, {
+export const brokerAddressFromEnv = (urls: string, env: NodeJS.ProcessEnv): BrokerAddress =>
+  createBrokerAddress(urls, {
     creds: env['NATS_CREDS'],
     nkey: env['NATS_NKEY'],
     tlsCa: env['NATS_TLS_CA'],
@@ -59,7 +59,7 @@ export const brokerOf = (urls: string, env: NodeJS.ProcessEnv): BrokerAddress =>
 export async function connectBroker(address: BrokerAddress, name: string): Promise<NatsConnection> {
   const { creds, nkey, user, password, token, tlsCa, tlsCert, tlsKey } = address;
   const options: NodeConnectionOptions = {
-    ...brokerLogin(address.servers),
+    ...parseBrokerLogin(address.servers),
     name,
     maxReconnectAttempts: -1,
     timeout: 5_000, // Limits the handshake, during which a server may stop responding.

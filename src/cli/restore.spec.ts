@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { BUILT_IN } from '@metad/kinds/custom';
-import { restoreBackup, restoreFlags } from './restore.js';
+import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
+import { restoreBackup, parseRestoreArgs } from './restore.js';
 
 const backup = '/backups/prod';
 
@@ -11,7 +11,7 @@ describe('metad restore', () => {
   it('reads the settings of the first node', () => {
     const flags = ['--node', 'n2', '--at', '2026-12-22T12:00:00+01:00', '--data-dir', '/data'];
     const environment = { METAD_MEMBERS: 'n3,n1,n2', METAD_BACKUP_SECRET: 'sesame' };
-    expect(restoreFlags([backup, ...flags], environment)).toEqual({
+    expect(parseRestoreArgs([backup, ...flags], environment)).toEqual({
       backup,
       secret: 'sesame',
       moment: Date.UTC(2026, 11, 22, 11),
@@ -21,7 +21,7 @@ describe('metad restore', () => {
       cluster: null,
     });
     const named = { METAD_BACKUP: backup, METAD_NODE: 'n1', METAD_CLUSTER: 'drill' };
-    expect(restoreFlags([], named)).toEqual({
+    expect(parseRestoreArgs([], named)).toEqual({
       backup,
       secret: '',
       moment: null,
@@ -40,13 +40,13 @@ describe('metad restore', () => {
     [[backup, '--node', 'n1', '--members', 'n1,n1'], /must not name a node twice/],
     [[backup, '--node', 'n1', '--since', '1h'], /unknown flag --since/],
   ])('rejects %j', (flags, reason) => {
-    expect(() => restoreFlags(flags, {})).toThrow(reason);
+    expect(() => parseRestoreArgs(flags, {})).toThrow(reason);
   });
 
   it('explains in one line why nothing was restored', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'metad-restore-'));
-    const wanted = restoreFlags([folder, '--node', 'n1', '--data-dir', join(folder, 'n1')], {});
-    expect(await restoreBackup(wanted, BUILT_IN)).toEqual({
+    const wanted = parseRestoreArgs([folder, '--node', 'n1', '--data-dir', join(folder, 'n1')], {});
+    expect(await restoreBackup(wanted, BUILT_IN_COMPILED_KINDS)).toEqual({
       isDone: false,
       text: expect.stringMatching(/^not restored: .* contains no complete backup.*$/),
     });

@@ -3,16 +3,16 @@ import { restore, type RestoreOptions } from '../backup/restore/restore.js';
 import { RestoreRefused } from '../backup/restore/moment.js';
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { LogTime } from '@metad/foundation';
-import type { ProgramKinds } from '@metad/kinds/custom';
-import { DirectoryError, directoryFault, LockedError } from '@metad/raft';
+import type { CompiledKinds } from '@metad/kinds/custom';
+import { DirectoryError, toDirectoryError, LockedError } from '@metad/raft';
 import { UnknownFlagError } from '../config/command-line.js';
-import { givenIn, readPlace } from '../config/configuration.js';
-import { gather } from '../config/sources.js';
+import { nonEmptyVariable, readNodeLocation } from '../config/configuration.js';
+import { gatherSettings } from '../config/sources.js';
 import { systemClock } from '@metad/client';
-import { Progress } from './metactl/output/progress.js';
+import { ProgressBar } from './metactl/output/progress.js';
 
 /** Options of `metad restore`, parsed from its arguments and environment. */
-type WantedRestore = Pick<
+type RestoreArgs = Pick<
   RestoreOptions,
   'backup' | 'secret' | 'moment' | 'directory' | 'node' | 'expected' | 'cluster'
 >;
@@ -22,7 +22,7 @@ type WantedRestore = Pick<
  * Reads METAD_BACKUP and METAD_BACKUP_SECRET as metactl does. Throws `UnknownFlagError` or
  * `ConfigurationError`.
  */
-export function restoreFlags(args: readonly string[], process: NodeJS.ProcessEnv): WantedRestore {
+export function parseRestoreArgs(args: readonly string[], process: NodeJS.ProcessEnv): RestoreArgs {
   const flags = [...args];
   const named = flags[0]?.startsWith('--') === false ? flags.shift() : undefined;
   const backup = named ?? process['METAD_BACKUP'] ?? '';
@@ -35,10 +35,12 @@ export function restoreFlags(args: readonly string[], process: NodeJS.ProcessEnv
   const time = at < 0 ? null : (flags.splice(at, 2)[1] ?? '');
   const moment = time === null ? null : parseIsoTime(time);
   if (time !== null && moment === null) {
-    throw new UnknownFlagError('--at requires a time with a time zone, such as 2026-12-22T12:00:00Z');
+    throw new UnknownFlagError(
+      '--at requires a time with a time zone, such as 2026-12-22T12:00:00Z',
+    );
   }
-  const { environment } = gather(flags, process);
-  const { node, members, dataDir } = readPlace(environment);
+  const { environment } = gatherSettings(flags, process);
+  const { node, members, dataDir } = readNodeLocation(environment);
   return {
     backup,
     secret: process['METAD_BACKUP_SECRET'] ?? '',
@@ -46,16 +48,19 @@ export function restoreFlags(args: readonly string[], process: NodeJS.ProcessEnv
     directory: dataDir,
     node,
     expected: members.filter((member) => member !== node),
-    cluster: givenIn(environment, 'METAD_CLUSTER') ?? null,
+    cluster: nonEmptyVariable(environment, 'METAD_CLUSTER') ?? null,
   };
 }
 
 /** Restores a backup and returns whether it succeeded, with the message to print. */
 export async function restoreBackup(
-  wanted: WantedRestore,
-  program: ProgramKinds,
+  wanted: RestoreArgs,
+  program: CompiledKinds,
 ): Promise<{ readonly isDone: boolean; readonly text: string }> {
-  const [checked, replayed] = [new Progress('checked', 'bytes'), new Progress('restored', 'steps')];
+  const [checked, replayed] = [
+    new ProgressBar('checked', 'bytes'),
+    new ProgressBar('restored', 'steps'),
+  ];
   try {
     const made = await restore({
       ...wanted,
@@ -73,7 +78,7 @@ export async function restoreBackup(
       lines.push(`then start ${expected.join(', ')}, with empty directories`);
     return { isDone: true, text: lines.join('\n') };
   } catch (error) {
-    const fault = directoryFault(error, wanted.directory);
+    const fault = toDirectoryError(error, wanted.directory);
     const known = [BackupFault, RestoreRefused, DirectoryError, LockedError];
     if (!known.some((type) => fault instanceof type)) throw fault;
     return { isDone: false, text: `not restored: ${(fault as Error).message}` };

@@ -12,7 +12,7 @@ import {
 } from '@metad/client';
 import { headers, type NatsConnection } from '@nats-io/transport-node';
 import { connectBroker, type BrokerAddress } from './broker-address.js';
-import { NoAnswer, NobodyAnswers, NotPermitted } from './errors.js';
+import { CliTimeoutError, NoRespondersError, NotPermitted } from './errors.js';
 
 /**
  * Sends JSON requests over NATS without retries. An error reply is thrown as a `MetadError`; other
@@ -38,7 +38,7 @@ export class ServiceRequester implements Requester {
     const name = `metactl${randomBytes(12).toString('hex')}`;
     const prefix = inboxPrefix === undefined ? {} : { inboxPrefix };
     const said = headers();
-    said.set('Metad-Actor', whoRuns());
+    said.set('Metad-Actor', currentUserAtHost());
     this.wire = new NatsRequester(connection, systemClock, name, { ...prefix, headers: said });
     const follower = new ConnectionFollower(connection, systemClock, {
       lost: () => this.wire.interrupt(),
@@ -105,7 +105,7 @@ export class ServiceRequester implements Requester {
  * Returns `user@host` for this process, which the audit log and history record as the claimed
  * actor.
  */
-export function whoRuns(): string {
+export function currentUserAtHost(): string {
   const printable = (text: string): string => text.replace(/[^\x21-\x7e]/g, '_').slice(0, 100);
   try {
     return `${printable(userInfo().username)}@${printable(hostname())}`;
@@ -120,13 +120,15 @@ function unanswered(
   timeoutMs: number,
 ): Error {
   if (outcome.kind === 'timeout') {
-    return new NoAnswer(`no reply on ${subject} within ${timeoutMs} ms`);
+    return new CliTimeoutError(`no reply on ${subject} within ${timeoutMs} ms`);
   }
   if (outcome.reason === 'forbidden') {
     return new NotPermitted(`the broker does not permit this user to publish to ${subject}`);
   }
   if (outcome.reason === 'nobody') {
-    return new NobodyAnswers(`no node is listening on ${subject}: check that a node is running`);
+    return new NoRespondersError(
+      `no node is listening on ${subject}: check that a node is running`,
+    );
   }
-  return new NobodyAnswers(`the request on ${subject} was not sent (${outcome.reason})`);
+  return new NoRespondersError(`the request on ${subject} was not sent (${outcome.reason})`);
 }

@@ -1,22 +1,22 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { checkQuota, checkWork, Room } from '@metad/state-machine';
+import { checkQuota, checkCommandWorkLimit, MemoryShareGuard } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
 import { MemoryGauge } from '../limits/memory/memory-gauge.js';
 import { CLOCK } from '../common/tokens.js';
 import { OpenedRaft } from '../consensus/opened-raft.js';
-import { entryStamp } from '../consensus/entry-stamp.js';
+import { createEntryStamp } from '../consensus/entry-stamp.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { PartitionMachines } from '../consensus/partition-machines.js';
-import { droppedError } from '../consensus/proposal-outcome.js';
+import { PartitionStateMachines } from '../consensus/partition-machines.js';
+import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 import { Quotas } from '../consensus/quotas.js';
 import type { RoutedCommand } from './command-router.js';
 
 /** Checks a command against the node's limits and quotas before it enters the log. */
 @Injectable()
-export class Admission {
+export class CommandAdmission {
   constructor(
     private readonly directory: PartitionDirectory,
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     @Inject(CLOCK) private readonly clock: Clock,
     private readonly raft: OpenedRaft,
     private readonly memory: MemoryGauge,
@@ -32,13 +32,13 @@ export class Admission {
     const { namespace, request, partition, checked } = routed;
     const { records } = this.machines.user(partition);
     const { featureLevel } = this.directory.cluster();
-    const work = checkWork(records, namespace, checked, featureLevel);
+    const work = checkCommandWorkLimit(records, namespace, checked, featureLevel);
     if (!checked.grows || request.dryRun === true) return work;
-    if (this.raft.log.isStorageFull()) throw droppedError(partition, 'storageFull', null);
+    if (this.raft.log.isStorageFull()) throw proposalDroppedError(partition, 'storageFull', null);
     const grownBytes = this.growthOf(routed, featureLevel);
     // A command that adds no bytes passes even when memory is full, so that owners can still renew
     // their claims.
-    if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.refusal();
+    if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.fullError();
     if (!this.quotas.isOwn(namespace)) this.room.check(namespace, this.memory, grownBytes);
     checkQuota(records, namespace, checked, this.quotas.of(namespace), grownBytes);
     return work;
@@ -50,12 +50,12 @@ export class Admission {
    */
   private growthOf({ namespace, command, request, partition }: RoutedCommand, level: number) {
     return (): number => {
-      const stamp = entryStamp(this.clock, level);
+      const stamp = createEntryStamp(this.clock, level);
       return this.machines.user(partition).dryRun(namespace, command, request, stamp).grownBytes;
     };
   }
 
-  private readonly room = new Room(() =>
+  private readonly room = new MemoryShareGuard(() =>
     this.machines.partitions().map((id) => this.machines.user(id).records),
   );
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { NatsRequester, RequestOutcome } from '@metad/client';
-import { MetadError, subjectsUnder, type ErrorCode } from '@metad/contract';
+import { MetadError, createSubjects, type ErrorCode } from '@metad/contract';
 import { partitionId } from '@metad/foundation';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
 import { CommandForwarder, forwardTimeoutMs } from './command-forwarder.js';
@@ -28,7 +28,7 @@ async function told(kind: 'command' | 'query', ...outcomes: RequestOutcome[]): P
   const askLeader = async (): Promise<RequestOutcome> =>
     (outcomes.length > 1 ? outcomes.shift() : outcomes[0]) as RequestOutcome;
   const requester = { askLeader } as unknown as NatsRequester;
-  const subjects = subjectsUnder('metad.v1');
+  const subjects = createSubjects('metad.v1');
   const directory = { cluster: () => ({ featureLevel: 2 }) };
   const forwarder = new CommandForwarder(requester, subjects, directory as never, clock);
   const body = Buffer.from('{}');

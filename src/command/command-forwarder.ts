@@ -1,12 +1,12 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { isAboutCommand, readReply, NatsRequester, type RequestOutcome } from '@metad/client';
+import { isDefiniteRejection, readReply, NatsRequester, type RequestOutcome } from '@metad/client';
 import { MetadError, type Subjects } from '@metad/contract';
-import { PROVED_COMMAND_LEVEL } from '@metad/state-machine';
+import { AUTHENTICATED_COMMAND_LEVEL } from '@metad/state-machine';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { CLOCK, SUBJECTS } from '../common/tokens.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { droppedError, unknownError } from '../consensus/proposal-outcome.js';
-import { isLeaderless } from './leader-search.js';
+import { proposalDroppedError, outcomeUnknownError } from '../consensus/proposal-outcome.js';
+import { isNoLeaderError } from './leader-search.js';
 
 const retryAfterMs = 100;
 /**
@@ -44,11 +44,11 @@ export class CommandForwarder {
     const { leaderCommand, leaderQuery, provedCommand } = this.subjects;
     // Leaders that run the previous release do not subscribe to the subject for authenticated
     // commands.
-    const isTold =
-      provedBy !== null && this.directory.cluster().featureLevel >= PROVED_COMMAND_LEVEL;
-    const toLeader = isTold ? provedCommand(partition, provedBy) : leaderCommand(partition);
+    const passesCaller =
+      provedBy !== null && this.directory.cluster().featureLevel >= AUTHENTICATED_COMMAND_LEVEL;
+    const toLeader = passesCaller ? provedCommand(partition, provedBy) : leaderCommand(partition);
     const subject = kind === 'command' ? toLeader : leaderQuery(partition);
-    return this.hand(partition, subject, withNames(body, names), kind === 'command');
+    return this.sendToLeader(partition, subject, withNames(body, names), kind === 'command');
   }
 
   /**
@@ -56,7 +56,7 @@ export class CommandForwarder {
    * If the leader fails without replying, the command may already be in the log, so it is sent
    * again to the next leader. Deduplication then returns the original outcome.
    */
-  async hand(
+  async sendToLeader(
     partition: PartitionId,
     subject: string,
     body: Uint8Array,
@@ -64,14 +64,14 @@ export class CommandForwarder {
   ): Promise<Uint8Array | MetadError> {
     const { clock, requester } = this;
     const dueAt = clock.monotonic() + forwardTimeoutMs;
-    const unknown = (): MetadError => unknownError(partition, 'the leader did not answer');
+    const unknown = (): MetadError => outcomeUnknownError(partition, 'the leader did not answer');
     for (let isInDoubt = false; ; isInDoubt = true) {
       const leftMs = dueAt - clock.monotonic();
       if (leftMs <= 0) throw unknown();
       const outcome = await requester.askLeader(subject, body, leftMs);
       const answer = readAnswer(outcome, partition);
-      if (answer !== null && (!isInDoubt || settles(answer, isCommand))) {
-        if (isLeaderless(answer)) throw answer;
+      if (answer !== null && (!isInDoubt || isFinalReply(answer, isCommand))) {
+        if (isNoLeaderError(answer)) throw answer;
         return answer;
       }
       if (outcome.kind === 'noResponders' && outcome.reason === 'closed') throw unknown();
@@ -81,9 +81,9 @@ export class CommandForwarder {
 }
 
 /** Returns true if a reply is final even though an earlier attempt may have taken effect. */
-function settles(answer: Uint8Array | MetadError, isCommand: boolean): boolean {
+function isFinalReply(answer: Uint8Array | MetadError, isCommand: boolean): boolean {
   if (!(answer instanceof MetadError)) return true;
-  return isCommand ? isAboutCommand(answer) : !isLeaderless(answer);
+  return isCommand ? isDefiniteRejection(answer) : !isNoLeaderError(answer);
 }
 
 /** Returns the reply or error of a forwarded request, or null if the request timed out. */
@@ -91,12 +91,12 @@ function readAnswer(
   outcome: RequestOutcome,
   partition: PartitionId,
 ): Uint8Array | MetadError | null {
-  if (outcome.kind === 'noResponders') return droppedError(partition, 'noLeader', null);
+  if (outcome.kind === 'noResponders') return proposalDroppedError(partition, 'noLeader', null);
   if (outcome.kind === 'timeout') return null;
   const { data, headers } = outcome.message;
   if ((headers?.get('Nats-Service-Error') ?? '') === '') return data;
-  const refusal = readReply(data);
-  return refusal instanceof MetadError ? refusal : data;
+  const rejection = readReply(data);
+  return rejection instanceof MetadError ? rejection : data;
 }
 
 /** Inserts `names` as the first fields of a JSON body, without parsing the body again. */

@@ -12,11 +12,11 @@ import {
 } from '@metad/state-machine';
 import { CLOCK } from '../common/tokens.js';
 import { Consensus } from '../consensus/consensus.js';
-import { entryStamp } from '../consensus/entry-stamp.js';
-import { KindsUptake } from '../consensus/kinds/kinds-uptake.js';
+import { createEntryStamp } from '../consensus/entry-stamp.js';
+import { KindsPropagator } from '../consensus/kinds/kinds-uptake.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { PartitionMachines } from '../consensus/partition-machines.js';
-import { Admission } from './admission.js';
+import { PartitionStateMachines } from '../consensus/partition-machines.js';
+import { CommandAdmission } from './admission.js';
 import type { RoutedCommand } from './command-router.js';
 import type { CommandSubmission } from './command-submission.js';
 import { RenewalBatcher } from './renewal-batcher.js';
@@ -30,10 +30,10 @@ export class CommandProposer {
   constructor(
     private readonly consensus: Consensus,
     private readonly directory: PartitionDirectory,
-    private readonly machines: PartitionMachines,
-    private readonly kinds: KindsUptake,
+    private readonly machines: PartitionStateMachines,
+    private readonly kinds: KindsPropagator,
     @Inject(CLOCK) private readonly clock: Clock,
-    private readonly admission: Admission,
+    private readonly admission: CommandAdmission,
   ) {}
 
   /**
@@ -66,7 +66,7 @@ export class CommandProposer {
   async dryRun(routed: RoutedCommand): Promise<CommandReply> {
     const { namespace, command, request, partition } = routed;
     this.admit(routed);
-    await this.kinds.bring(partition);
+    await this.kinds.propagate(partition);
     await this.consensus.linearize(partition, dryRunBarrierMs);
     const result = this.machines.user(partition).dryRun(namespace, command, request, this.stamp());
     return dryRunReply(result, this.scopeOf(routed));
@@ -90,7 +90,7 @@ export class CommandProposer {
     attachment?: object,
   ): Promise<ApplyResult> {
     // If the partition lacks the newest kind declarations, propose them before the command.
-    void this.kinds.bring(partition)?.catch(() => undefined);
+    void this.kinds.propagate(partition)?.catch(() => undefined);
     const entry = encodeCommand({ namespace, command, ...this.stamp(), body, provedBy });
     return this.consensus.propose(partition, entry, attachment);
   }
@@ -117,6 +117,6 @@ export class CommandProposer {
   });
 
   private stamp(): EntryStamp {
-    return entryStamp(this.clock, this.directory.cluster().featureLevel);
+    return createEntryStamp(this.clock, this.directory.cluster().featureLevel);
   }
 }

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { CommandRouter } from './command-router.js';
 
 type Parts = ConstructorParameters<typeof CommandRouter>;
 
 const routerAt = (featureLevel: number): CommandRouter => {
   const directory = { cluster: () => ({ featureLevel }), partitionOf: () => 3 };
-  const parts = [{ now: { registry: KINDS } }, directory];
+  const parts = [{ now: { registry: BUILT_IN_KINDS } }, directory];
   return new CommandRouter(...(parts as unknown as Parts));
 };
 const setting = {

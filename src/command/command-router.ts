@@ -1,11 +1,11 @@
 import { Injectable } from '@nestjs/common';
 import { MetadError, type CommandRequest } from '@metad/contract';
-import type { Setting } from '@metad/contract/requests';
+import type { SetRecordRequest } from '@metad/contract/requests';
 import { SET_RECORD_LEVEL } from '@metad/state-machine';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { movedError } from '../consensus/proposal-outcome.js';
+import { partitionMovedError } from '../consensus/proposal-outcome.js';
 import {
   checkCommand,
   checkSetRecord,
@@ -53,7 +53,7 @@ export class CommandRouter {
    * Validates and routes a `SetRecord` command, which only the admin API accepts. Throws
    * UNKNOWN_KIND, or RULE_VIOLATED if the cluster's feature level is too low.
    */
-  routeSetting({ namespace, ...request }: Setting): RoutedCommand {
+  routeSetting({ namespace, ...request }: SetRecordRequest): RoutedCommand {
     const { featureLevel } = this.directory.cluster();
     if (featureLevel < SET_RECORD_LEVEL) {
       const message =
@@ -73,7 +73,7 @@ export class CommandRouter {
    */
   mustBelongTo(partition: PartitionId, { partition: owner }: RoutedCommand): void {
     if (owner === partition) return;
-    throw movedError(owner, this.directory.map().generation);
+    throw partitionMovedError(owner, this.directory.map().generation);
   }
 
   private readonly partitionOf = ({ key, prefix }: Routing): number =>

@@ -1,5 +1,10 @@
-import { mustBeName, type CommandRequest } from '@metad/contract';
-import { nameOf, namespaceOf, parseEnvelope, type RequestBody } from '@metad/contract/requests';
+import { requireValidName, type CommandRequest } from '@metad/contract';
+import {
+  resolveRequestName,
+  resolveRequestNamespace,
+  parseEnvelope,
+  type RequestBody,
+} from '@metad/contract/requests';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { RoutedCommand } from './command-router.js';
@@ -39,12 +44,12 @@ export class CommandSubmission {
       const [namespace = '', command = '', user] = request.names;
       this.namespace = namespace;
       this.command = command;
-      if (user !== undefined) mustBeName('user', user);
+      if (user !== undefined) requireValidName('user', user);
     }
     this.body = request.read();
     const { namespace, command } = this.body.value;
-    this.namespace = namespaceOf(isAtLeader ? null : this.namespace, namespace);
-    this.command = nameOf('command', isAtLeader ? null : this.command, command);
+    this.namespace = resolveRequestNamespace(isAtLeader ? null : this.namespace, namespace);
+    this.command = resolveRequestName('command', isAtLeader ? null : this.command, command);
     parseEnvelope(this.body.value);
   }
 

@@ -4,7 +4,7 @@ import { Ctx, MessagePattern } from '@nestjs/microservices';
 import { partitionId } from '@metad/foundation';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { JsonText } from '../transport/json-text.js';
-import { PATTERNS } from '../transport/patterns.js';
+import { MESSAGE_PATTERNS } from '../transport/patterns.js';
 import { AcceptsCommands } from './accepts-commands.decorator.js';
 import { SubmitCommand } from './submit-command.js';
 
@@ -14,14 +14,14 @@ export class CommandController {
   constructor(private readonly commandBus: CommandBus) {}
 
   /** Handles `cmd.<namespace>.<command>`, which any node accepts. */
-  @MessagePattern(PATTERNS.command)
+  @MessagePattern(MESSAGE_PATTERNS.command)
   @AcceptsCommands('any')
   submit(@Ctx() request: IncomingRequest): Promise<JsonText> {
     return this.commandBus.execute(new SubmitCommand(request));
   }
 
   /** Handles `p.<partition>.cmd`, to which only the partition's leader subscribes. */
-  @MessagePattern(PATTERNS.leaderCommand)
+  @MessagePattern(MESSAGE_PATTERNS.leaderCommand)
   @AcceptsCommands('leader')
   submitToLeader(@Ctx() request: IncomingRequest): Promise<JsonText> {
     const partition = partitionId(Number(request.names[0]));

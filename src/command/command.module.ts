@@ -1,13 +1,13 @@
 import { Module } from '@nestjs/common';
-import { Admission } from './admission.js';
+import { CommandAdmission } from './admission.js';
 import { CommandForwarder } from './command-forwarder.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRejections } from './command-rejections.js';
 import { CommandRouter } from './command-router.js';
 import { CommandController } from './command.controller.js';
-import { LeaderSearches } from './leader-search.js';
-import { RecordSetting } from './record-setting.js';
-import { RefusedCommands } from './refused-commands.js';
+import { LeaderSearchQueue } from './leader-search.js';
+import { SetRecordService } from './record-setting.js';
+import { RecentRejections } from './refused-commands.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
 
 /** The write side: takes each command to the leader of its partition and into the Raft log. */
@@ -18,12 +18,18 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
     CommandRouter,
     CommandForwarder,
     CommandProposer,
-    Admission,
-    LeaderSearches,
-    RecordSetting,
+    CommandAdmission,
+    LeaderSearchQueue,
+    SetRecordService,
     CommandRejections,
-    RefusedCommands,
+    RecentRejections,
   ],
-  exports: [RecordSetting, CommandForwarder, LeaderSearches, CommandRejections, RefusedCommands],
+  exports: [
+    SetRecordService,
+    CommandForwarder,
+    LeaderSearchQueue,
+    CommandRejections,
+    RecentRejections,
+  ],
 })
 export class CommandModule {}

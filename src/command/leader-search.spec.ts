@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadError, type ErrorCode } from '@metad/contract';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
-import { LeaderSearches, searchMsMax } from './leader-search.js';
+import { LeaderSearchQueue, leaderSearchMsMax } from './leader-search.js';
 
 let clock: ManualClock;
-let searches: LeaderSearches;
+let searches: LeaderSearchQueue;
 let attempts: number;
 /** The error that every attempt throws, or null once there is a leader. */
 let refusal: MetadError | null;
@@ -13,7 +13,7 @@ const refusalOf = (code: ErrorCode) => new MetadError(code, 'not here', { partit
 
 beforeEach(() => {
   clock = new ManualClock();
-  searches = new LeaderSearches(clock);
+  searches = new LeaderSearchQueue(clock);
   attempts = 0;
   refusal = refusalOf('NO_LEADER');
 });
@@ -39,7 +39,7 @@ describe('a request without a leader', () => {
     'is retried after %s until a leader accepts it',
     async (code) => {
       refusal = refusalOf(code);
-      const request = follow(searches.through(attempt));
+      const request = follow(searches.withRetries(attempt));
       await clock.advance(1_500);
       expect(request.answer).toBe('waiting');
       refusal = null;
@@ -51,8 +51,8 @@ describe('a request without a leader', () => {
 
   it('fails when its time is up, and never with NOT_LEADER', async () => {
     refusal = refusalOf('NOT_LEADER');
-    const request = follow(searches.through(attempt));
-    await clock.advance(searchMsMax - 1);
+    const request = follow(searches.withRetries(attempt));
+    await clock.advance(leaderSearchMsMax - 1);
     expect(request.answer).toBe('waiting');
     await clock.advance(50);
     expect(request.answer).toMatch(/^NO_LEADER 20[0-4]\d$/);
@@ -60,7 +60,7 @@ describe('a request without a leader', () => {
 
   it('fails at once on any other error', async () => {
     refusal = new MetadError('VERSION_CONFLICT', 'is 7');
-    const request = follow(searches.through(attempt));
+    const request = follow(searches.withRetries(attempt));
     await clock.advance(0);
     expect([request.answer, attempts]).toEqual(['VERSION_CONFLICT undefined', 1]);
   });
@@ -82,7 +82,7 @@ describe('a request without a leader', () => {
 
 describe('many requests without a leader', () => {
   it('are retried one at a time, and all together once one succeeds', async () => {
-    const requests = Array.from({ length: 1_000 }, () => follow(searches.through(attempt)));
+    const requests = Array.from({ length: 1_000 }, () => follow(searches.withRetries(attempt)));
     await clock.advance(0);
     expect(attempts).toBe(1_000);
     await clock.advance(1_000);
@@ -93,17 +93,17 @@ describe('many requests without a leader', () => {
   });
 
   it('are rejected at once when the wait queue is full', async () => {
-    const requests = Array.from({ length: 16_388 }, () => follow(searches.through(attempt)));
+    const requests = Array.from({ length: 16_388 }, () => follow(searches.withRetries(attempt)));
     await clock.advance(0);
     const refused = requests.filter(({ answer }) => answer === 'NO_LEADER 0');
     expect([refused.length, searches.size]).toEqual([4, 16_384]);
   });
 
   it('are all rejected when the node stops forwarding', async () => {
-    const requests = [1, 2].map(() => follow(searches.through(attempt)));
+    const requests = [1, 2].map(() => follow(searches.withRetries(attempt)));
     await clock.advance(10);
     searches.stop();
-    requests.push(follow(searches.through(attempt)));
+    requests.push(follow(searches.withRetries(attempt)));
     await clock.advance(0);
     expect(requests.map(({ answer }) => answer)).toEqual([
       'NO_LEADER 10',

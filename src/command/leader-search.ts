@@ -4,7 +4,7 @@ import type { Clock } from '@metad/foundation';
 import { CLOCK } from '../common/tokens.js';
 
 /** Maximum time that a request waits for a partition leader, over all its attempts. */
-export const searchMsMax = 2_000;
+export const leaderSearchMsMax = 2_000;
 /**
  * Maximum number of requests on this node that may wait for a leader; further ones are rejected at
  * once. It is several times the in-flight limit of a namespace, so that one namespace cannot fill
@@ -15,10 +15,14 @@ const waitingMax = 16_384;
 const probeMs = 20;
 
 /** Error codes which mean that the request did not reach the leader and certainly had no effect. */
-const LEADERLESS: ReadonlySet<string> = new Set(['NO_LEADER', 'NOT_LEADER', 'PARTITION_MOVED']);
+const NO_LEADER_CODES: ReadonlySet<string> = new Set([
+  'NO_LEADER',
+  'NOT_LEADER',
+  'PARTITION_MOVED',
+]);
 
-export const isLeaderless = (error: unknown): error is MetadError =>
-  error instanceof MetadError && LEADERLESS.has(error.code);
+export const isNoLeaderError = (error: unknown): error is MetadError =>
+  error instanceof MetadError && NO_LEADER_CODES.has(error.code);
 
 /**
  * Hides leader changes from clients by retrying requests that found no leader, for at most
@@ -29,7 +33,7 @@ export const isLeaderless = (error: unknown): error is MetadError =>
  * is rejected at once, because its sender does the retrying.
  */
 @Injectable()
-export class LeaderSearches {
+export class LeaderSearchQueue {
   /** Waiting requests by partition. The request whose last attempt is oldest comes first. */
   private readonly waiting = new Map<number, Set<LeaderSearch>>();
   private count = 0;
@@ -48,15 +52,15 @@ export class LeaderSearches {
    * if it has none.
    */
   begin(deadline: string | null = null, startedAt = this.clock.monotonic()): LeaderSearch {
-    const leftMs = deadline === null ? searchMsMax : Date.parse(deadline) - this.clock.now();
-    return new LeaderSearch(this, startedAt, Math.min(searchMsMax, leftMs));
+    const leftMs = deadline === null ? leaderSearchMsMax : Date.parse(deadline) - this.clock.now();
+    return new LeaderSearch(this, startedAt, Math.min(leaderSearchMsMax, leftMs));
   }
 
   /**
    * Retries `attempt` while it fails for lack of a leader. Rethrows any other error, and throws
    * NO_LEADER when the time is up.
    */
-  async through<Result>(attempt: () => Promise<Result>, deadline?: string): Promise<Result> {
+  async withRetries<Result>(attempt: () => Promise<Result>, deadline?: string): Promise<Result> {
     const startedAt = this.clock.monotonic();
     let search: LeaderSearch | null = null;
     try {
@@ -64,7 +68,7 @@ export class LeaderSearches {
         try {
           return await attempt();
         } catch (error) {
-          if (!isLeaderless(error)) throw error;
+          if (!isNoLeaderError(error)) throw error;
           const begun = (search ??= this.begin(deadline, startedAt));
           await new Promise<void>((resolve, reject) => begun.refused(error, resolve, reject));
         }
@@ -144,7 +148,7 @@ class LeaderSearch {
   private onGivenUp: (error: MetadError) => void = () => undefined;
 
   constructor(
-    private readonly searches: LeaderSearches,
+    private readonly searches: LeaderSearchQueue,
     private readonly startedAt: number,
     msMax: number,
   ) {

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
-import type { FieldFault, MetadError } from '@metad/contract';
+import type { FieldError, MetadError } from '@metad/contract';
 import { readRequestBody, type RequestBody } from '@metad/contract/requests';
 import fc from 'fast-check';
 import { logTime } from '@metad/foundation';
@@ -100,7 +100,7 @@ describe('an accepted request body', () => {
     } catch (thrown) {
       error = thrown;
     }
-    const faults = (error as MetadError | undefined)?.details['faults'] as FieldFault[] | undefined;
+    const faults = (error as MetadError | undefined)?.details['faults'] as FieldError[] | undefined;
     expect(faults?.map((fault) => fault.field)).toEqual([field]);
   });
 });

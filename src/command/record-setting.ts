@@ -1,26 +1,26 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type CommandReply, type Subjects } from '@metad/contract';
-import type { Setting } from '@metad/contract/requests';
+import type { SetRecordRequest } from '@metad/contract/requests';
 import { SUBJECTS } from '../common/tokens.js';
 import { Consensus } from '../consensus/consensus.js';
-import { droppedError } from '../consensus/proposal-outcome.js';
+import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 import { CommandForwarder } from './command-forwarder.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRouter } from './command-router.js';
-import { LeaderSearches } from './leader-search.js';
+import { LeaderSearchQueue } from './leader-search.js';
 
 /**
  * Sends a `SetRecord` command, which the normal command subjects do not accept, to the leader of
  * the record's partition.
  */
 @Injectable()
-export class RecordSetting {
+export class SetRecordService {
   constructor(
     private readonly router: CommandRouter,
     private readonly consensus: Consensus,
     private readonly proposer: CommandProposer,
     private readonly forwarder: CommandForwarder,
-    private readonly searches: LeaderSearches,
+    private readonly searches: LeaderSearchQueue,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
   ) {}
 
@@ -28,17 +28,17 @@ export class RecordSetting {
    * Executes `SetRecord` on the partition's leader, forwarding it if needed. Throws the same errors
    * as any command.
    */
-  set(setting: Setting, provedBy: string | null): Promise<CommandReply> {
-    return this.searches.through(async () => {
+  set(setting: SetRecordRequest, provedBy: string | null): Promise<CommandReply> {
+    return this.searches.withRetries(async () => {
       const { partition } = this.router.routeSetting(setting);
       const leader = this.consensus.leaderOf(partition);
       if (leader === null || leader === this.consensus.node.self)
-        return this.lead(setting, provedBy);
+        return this.executeAsLeader(setting, provedBy);
       const subject = this.subjects.peer(leader, 'record', 'change');
       const body = Buffer.from(
         JSON.stringify({ ...setting, ...(provedBy !== null && { provedBy }) }),
       );
-      const reply = await this.forwarder.hand(partition, subject, body);
+      const reply = await this.forwarder.sendToLeader(partition, subject, body);
       if (reply instanceof MetadError) throw reply;
       return JSON.parse(Buffer.from(reply).toString()) as CommandReply;
     });
@@ -47,10 +47,10 @@ export class RecordSetting {
   /**
    * Executes `SetRecord` on this node. Throws NOT_LEADER if this node does not lead the partition.
    */
-  async lead(setting: Setting, provedBy: string | null): Promise<CommandReply> {
+  async executeAsLeader(setting: SetRecordRequest, provedBy: string | null): Promise<CommandReply> {
     const routed = this.router.routeSetting(setting);
     const { partition } = routed;
     if (this.consensus.serves(partition)) return this.proposer.execute(routed, provedBy);
-    throw droppedError(partition, 'notLeader', this.consensus.leaderOf(partition));
+    throw proposalDroppedError(partition, 'notLeader', this.consensus.leaderOf(partition));
   }
 }

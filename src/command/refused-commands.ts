@@ -5,7 +5,7 @@ import { CLOCK } from '../common/tokens.js';
 import { CommandRejections } from './command-rejections.js';
 
 /** A command that this node answered with an error. */
-export interface RefusedCommand {
+export interface RecentRejection {
   /** Time of the rejection, in milliseconds since the Unix epoch. */
   readonly at: number;
   readonly namespace: string;
@@ -14,23 +14,23 @@ export interface RefusedCommand {
 }
 
 /** Number of rejected commands that are kept. The newest replaces the oldest. */
-const refusalsMax = 256;
+const rejectionsMax = 256;
 
 /** Keeps the most recent rejected commands of this node for the dashboard. */
 @Injectable()
-export class RefusedCommands {
-  private readonly slots: RefusedCommand[] = [];
+export class RecentRejections {
+  private readonly slots: RecentRejection[] = [];
   private next = 0;
 
   constructor(rejections: CommandRejections, @Inject(CLOCK) clock: Pick<Clock, 'now'>) {
     rejections.onRejected(({ namespace, command, error }) => {
       this.slots[this.next] = { at: clock.now(), namespace, command, error };
-      this.next = (this.next + 1) % refusalsMax;
+      this.next = (this.next + 1) % rejectionsMax;
     });
   }
 
   /** Returns the rejections, newest first. */
-  newest(): RefusedCommand[] {
+  newest(): RecentRejection[] {
     return [...this.slots.slice(this.next), ...this.slots.slice(0, this.next)].reverse();
   }
 }

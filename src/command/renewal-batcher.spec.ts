@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { partitionId } from '@metad/foundation';
-import { workMax, type ApplyResult } from '@metad/state-machine';
+import { maxCommandWorkBytes, type ApplyResult } from '@metad/state-machine';
 import { RenewalBatcher, type RenewalRequest } from './renewal-batcher.js';
 
 const one = partitionId(1);
@@ -56,7 +56,9 @@ describe('renewals', () => {
       return requests.map(({ body }) => resultOf(body));
     });
     const shares = [0.5, 0.5, 0.25, 0.8, 1, 0.1];
-    await Promise.all(shares.map((share) => batcher.renew(one, said('a', share * workMax))));
+    await Promise.all(
+      shares.map((share) => batcher.renew(one, said('a', share * maxCommandWorkBytes))),
+    );
     expect(sizes).toEqual([2, 1, 1, 1, 1]);
   });
 

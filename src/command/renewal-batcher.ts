@@ -1,6 +1,6 @@
 import type { PartitionId } from '@metad/foundation';
-import { droppedError, unknownError } from '../consensus/proposal-outcome.js';
-import { workMax, type ApplyResult } from '@metad/state-machine';
+import { proposalDroppedError, outcomeUnknownError } from '../consensus/proposal-outcome.js';
+import { maxCommandWorkBytes, type ApplyResult } from '@metad/state-machine';
 
 /** Maximum number of lease renewals in one log entry. The rest wait for the next entry. */
 const requestsMax = 256;
@@ -17,7 +17,7 @@ const entryBytesMax = 256 * 1024;
 const waitingMax = 8_192;
 const waitingBytesMax = 16 * 1024 * 1024;
 
-interface Waiting {
+interface QueuedRenewal {
   readonly namespace: string;
   readonly body: string;
   /**
@@ -31,7 +31,7 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
-export type RenewalRequest = Pick<Waiting, 'namespace' | 'body' | 'work'>;
+export type RenewalRequest = Pick<QueuedRenewal, 'namespace' | 'body' | 'work'>;
 
 /**
  * Proposes one log entry that holds all the given renewals. Resolves with their results in order.
@@ -56,9 +56,9 @@ export class RenewalBatcher {
     return new Promise((resolve, reject) => {
       const queue = this.queues.get(partition) ?? new RenewalQueue();
       this.queues.set(partition, queue);
-      const bytes = boundOf(request.body);
+      const bytes = escapedBytesMax(request.body);
       if (!queue.admits(request.namespace, bytes))
-        throw droppedError(partition, 'overloaded', null);
+        throw proposalDroppedError(partition, 'overloaded', null);
       queue.push({ ...request, bytes, resolve, reject });
       if (!this.busy.has(partition)) {
         this.busy.add(partition);
@@ -75,13 +75,16 @@ export class RenewalBatcher {
     this.busy.delete(partition);
   }
 
-  private async send(partition: PartitionId, batch: readonly Waiting[]): Promise<void> {
+  private async send(partition: PartitionId, batch: readonly QueuedRenewal[]): Promise<void> {
     try {
       const results = await this.propose(partition, batch);
       for (const [at, { resolve, reject }] of batch.entries()) {
         const result = results[at];
         if (result !== undefined) resolve(result);
-        else reject(unknownError(partition, 'the batch of renewals returned no result for this one'));
+        else
+          reject(
+            outcomeUnknownError(partition, 'the batch of renewals returned no result for this one'),
+          );
       }
     } catch (error) {
       for (const { reject } of batch) reject(error);
@@ -91,7 +94,7 @@ export class RenewalBatcher {
 
 /** The renewals that are waiting to be proposed in one partition, in order of arrival. */
 class RenewalQueue {
-  private readonly waiting: Waiting[] = [];
+  private readonly waiting: QueuedRenewal[] = [];
   private bytes = 0;
   private readonly bytesOf = new Map<string, number>();
 
@@ -105,19 +108,19 @@ class RenewalQueue {
     return this.bytes + bytes <= waitingBytesMax;
   }
 
-  push(renewal: Waiting): void {
+  push(renewal: QueuedRenewal): void {
     this.waiting.push(renewal);
     this.count(renewal, renewal.bytes);
   }
 
   /** Removes and returns as many renewals as fit into one log entry, and at least one. */
-  takeEntry(): readonly Waiting[] {
+  takeEntry(): readonly QueuedRenewal[] {
     let count = 0;
     let taken = 0;
     let worked = 0;
     for (const { bytes, work } of this.waiting) {
       worked += work;
-      const isFull = taken + bytes > entryBytesMax || worked > workMax;
+      const isFull = taken + bytes > entryBytesMax || worked > maxCommandWorkBytes;
       if (count === requestsMax || (count > 0 && isFull)) break;
       count += 1;
       taken += bytes;
@@ -127,7 +130,7 @@ class RenewalQueue {
     return entry;
   }
 
-  private count({ namespace }: Waiting, bytes: number): void {
+  private count({ namespace }: QueuedRenewal, bytes: number): void {
     this.bytes += bytes;
     this.bytesOf.set(namespace, (this.bytesOf.get(namespace) ?? 0) + bytes);
   }
@@ -137,4 +140,4 @@ class RenewalQueue {
  * Returns an upper bound on the size of a JSON body when it is escaped as a JSON string, which at
  * most doubles it.
  */
-const boundOf = (body: string): number => Buffer.byteLength(body) * 2;
+const escapedBytesMax = (body: string): number => Buffer.byteLength(body) * 2;

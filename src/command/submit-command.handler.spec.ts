@@ -3,15 +3,15 @@ import { ManualClock } from '@metad/client/testing';
 import { MetadError } from '@metad/contract';
 import { logIndex, partitionId, type PartitionId } from '@metad/foundation';
 import { DEFAULT_QUOTA } from '@metad/state-machine';
-import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
-import { apply, GPU_POOL } from '../consensus/kinds/testing/applied.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-barrier.js';
+import { applyTestKind, GPU_POOL } from '../consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
-import { Pace } from '../limits/pace.js';
-import { Shares } from '../limits/shares.js';
+import { RateLimiter } from '../limits/pace.js';
+import { ConcurrencyLimiter } from '../limits/shares.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import { CommandRejections, type CommandRejection } from './command-rejections.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
-import { LeaderSearches } from './leader-search.js';
+import { LeaderSearchQueue } from './leader-search.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
 import { SubmitCommand } from './submit-command.js';
 
@@ -55,19 +55,22 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
     error: (fields: unknown) => void logged.push(fields),
   });
   rejections.onRejected((rejection) => rejected.push(rejection));
-  const slots = new Shares({ name: 'commands', quota: 'commands', of: () => max, max }, clock);
+  const slots = new ConcurrencyLimiter(
+    { name: 'commands', quota: 'commands', of: () => max, max },
+    clock,
+  );
   const rate = { name: 'commands', quota: 'rate', of: () => DEFAULT_QUOTA.commandsPerSecond };
-  const searches = new LeaderSearches(clock);
+  const searches = new LeaderSearchQueue(clock);
   const handler = new SubmitCommandHandler(
     new CommandRouter(known, { partitionOf: () => 1 } as never),
-    new KindsBarrier({ linearize }, known),
+    new KindsRefresher({ linearize }, known),
     { serves: () => forward === undefined } as never,
     proposer as never,
     { forward: async () => forward?.() } as never,
     searches,
     rejections,
     { commandAnswered: (_command: string, outcome: string) => counted.push(outcome) } as never,
-    { open: () => slots, createRateLimiter: () => new Pace(rate, clock) } as never,
+    { open: () => slots, createRateLimiter: () => new RateLimiter(rate, clock) } as never,
     null,
   );
   /** Resolves with the reply, or with the error. */
@@ -166,7 +169,7 @@ describe('a command of a kind that was applied a moment ago', () => {
   const names = ['prod', 'PutGpuPool'];
 
   it('is accepted once the node has learned of the kind', async () => {
-    const { send } = node({ learn: (known) => apply(known, GPU_POOL) });
+    const { send } = node({ learn: (known) => applyTestKind(known, GPU_POOL) });
     expect(await send(names, { commandId, data: pool })).toMatchObject({ outcome: 'applied' });
   });
 
@@ -174,7 +177,7 @@ describe('a command of a kind that was applied a moment ago', () => {
     const fields = { ...GPU_POOL.fields, rack: { type: 'text' } };
     const generations = [GPU_POOL, { ...GPU_POOL, fields }];
     const { send, proposed } = node({
-      learn: (known) => apply(known, generations.shift() ?? GPU_POOL),
+      learn: (known) => applyTestKind(known, generations.shift() ?? GPU_POOL),
     });
     await send(names, { commandId, data: pool });
     await send(names, { commandId, data: { ...pool, rack: 'r1' } });
@@ -182,7 +185,7 @@ describe('a command of a kind that was applied a moment ago', () => {
   });
 
   it('is validated against the new kind after one read', async () => {
-    const { send, reads } = node({ learn: (known) => apply(known, GPU_POOL) });
+    const { send, reads } = node({ learn: (known) => applyTestKind(known, GPU_POOL) });
     const error = await send(names, { commandId, data: { ...pool, size: -1 } });
     expect(error).toMatchObject({ message: 'data.size must be 0 to 4096' });
     expect(reads).toEqual([0]);

@@ -10,15 +10,15 @@
 import { Inject } from '@nestjs/common';
 import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
 import { MetadError } from '@metad/contract';
-import { mustBeForOne } from '@metad/contract/requests';
+import { requireCommandNamespace } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
-import { replyName, replyText, toError } from '@metad/state-machine';
+import { replyOutcomeName, replyToJson, rejectionToError } from '@metad/state-machine';
 import { TRACING } from '../common/tokens.js';
 import { Consensus } from '../consensus/consensus.js';
-import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
-import { NodeShares } from '../limits/node-shares.js';
-import type { Pace } from '../limits/pace.js';
-import type { Shares } from '../limits/shares.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-barrier.js';
+import { NamespaceLimiters } from '../limits/node-shares.js';
+import type { RateLimiter } from '../limits/pace.js';
+import type { ConcurrencyLimiter } from '../limits/shares.js';
 import { Metrics } from '../telemetry/metrics.js';
 import type { Tracing } from '../telemetry/tracing/tracing.js';
 import { asMetadError } from '../transport/incoming-request.js';
@@ -28,7 +28,7 @@ import { CommandProposer } from './command-proposer.js';
 import { CommandRejections } from './command-rejections.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
 import { CommandSubmission } from './command-submission.js';
-import { LeaderSearches } from './leader-search.js';
+import { LeaderSearchQueue } from './leader-search.js';
 import { SubmitCommand } from './submit-command.js';
 
 /** A command takes one in-flight slot per 16 KiB of its body, which stays in memory. */
@@ -36,24 +36,24 @@ const bytesPerSlot = 16 * 1024;
 
 @CommandHandler(SubmitCommand)
 export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
-  private readonly slots: Shares;
-  private readonly rateLimit: Pace;
+  private readonly slots: ConcurrencyLimiter;
+  private readonly rateLimit: RateLimiter;
 
   constructor(
     private readonly router: CommandRouter,
-    private readonly kinds: KindsBarrier,
+    private readonly kinds: KindsRefresher,
     private readonly consensus: Consensus,
     private readonly proposer: CommandProposer,
     private readonly forwarder: CommandForwarder,
-    private readonly searches: LeaderSearches,
+    private readonly searches: LeaderSearchQueue,
     private readonly rejections: CommandRejections,
     private readonly metrics: Metrics,
-    limits: NodeShares,
+    limits: NamespaceLimiters,
     @Inject(TRACING) private readonly tracing: Tracing | null,
   ) {
     // The Raft node limits the total number of commands in flight.
     this.slots = limits.open('commands', 'commands', Infinity);
-    this.rateLimit = limits.pace('commands', 'commandsPerSecond');
+    this.rateLimit = limits.createRateLimiter('commands', 'commandsPerSecond');
   }
 
   async execute({ request, partition }: SubmitCommand): Promise<JsonText> {
@@ -63,12 +63,12 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     try {
       submission.read();
       const { namespace, envelope, bytes } = submission;
-      mustBeForOne(namespace);
+      requireCommandNamespace(namespace);
       const needed = Math.ceil(bytes.length / bytesPerSlot);
       this.slots.take(namespace, needed);
       slots = needed;
       const reply = await (partition === null
-        ? this.searches.through(() => this.attempt(submission, null), envelope.deadline)
+        ? this.searches.withRetries(() => this.attempt(submission, null), envelope.deadline)
         : this.attempt(submission, partition));
       trace?.end(null);
       return reply;
@@ -86,7 +86,9 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     hasWaited = false,
   ): Promise<JsonText> {
     const { namespace, command, envelope } = submission;
-    const routed = await this.kinds.through(() => this.router.route(namespace, command, envelope));
+    const routed = await this.kinds.withRefresh(() =>
+      this.router.route(namespace, command, envelope),
+    );
     if (partition !== null) this.router.mustBelongTo(partition, routed);
     else if (!this.consensus.serves(routed.partition)) return this.forward(routed, submission);
 
@@ -101,9 +103,9 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     }
     const scope = this.proposer.scopeOf(routed);
     const { outcome, duplicate } = await this.proposer.propose(routed, submission);
-    if (!outcome.accepted) throw toError(outcome, scope);
-    this.count(submission, replyName(outcome, duplicate));
-    return new JsonText(replyText(outcome, duplicate, scope));
+    if (!outcome.accepted) throw rejectionToError(outcome, scope);
+    this.count(submission, replyOutcomeName(outcome, duplicate));
+    return new JsonText(replyToJson(outcome, duplicate, scope));
   }
 
   private async forward(

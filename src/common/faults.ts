@@ -5,7 +5,7 @@ import { Injectable } from '@nestjs/common';
  * shuts the node down.
  */
 @Injectable()
-export class Faults {
+export class FatalErrors {
   private listener: ((error: Error) => void) | null = null;
   private first: Error | null = null;
 
@@ -18,7 +18,7 @@ export class Faults {
    * Sets the listener. If a fatal error was already reported, the listener is called with it at
    * once.
    */
-  onFault(listener: (error: Error) => void): void {
+  onError(listener: (error: Error) => void): void {
     this.listener = listener;
     if (this.first) listener(this.first);
   }

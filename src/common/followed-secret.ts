@@ -1,4 +1,4 @@
-import { followFile } from '../config/followed-file.js';
+import { pollFileForChanges } from '../config/followed-file.js';
 import { environmentSchema, type Configuration } from '../config/configuration.js';
 import type { Logger } from './logger.js';
 import { readSecret } from '../config/secrets.js';
@@ -7,19 +7,22 @@ import { readSecret } from '../config/secrets.js';
  * Reloads the node secrets whenever their file changes. An invalid file is logged and ignored.
  * Returns a function that stops watching.
  */
-export function followNodeSecret(
+export function watchNodeSecretFile(
   { nodeSecretFile: file }: Configuration,
   logger: Logger,
   take: (secrets: readonly string[]) => void,
 ): () => void {
   if (file === null) return () => undefined;
-  return followFile(file, () => {
+  return pollFileForChanges(file, () => {
     try {
       const secrets = environmentSchema.shape.METAD_NODE_SECRET.parse(readSecret(file)) ?? [];
       take(secrets);
       logger.info({ file, count: secrets.length }, 'reloaded the node secrets');
     } catch (error) {
-      logger.error({ file, reason: (error as Error).message }, 'failed to reload the node secrets; the previous ones are still in use');
+      logger.error(
+        { file, reason: (error as Error).message },
+        'failed to reload the node secrets; the previous ones are still in use',
+      );
     }
   });
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { createLogger } from './logger.js';
-import { parseLogLine, readableLine, sentenceOf } from '@metad/foundation';
+import { parseLogLine, formatLogLine, formatLogMessage } from '@metad/foundation';
 
 const configuration = { logLevel: 'info', node: 'n1', cluster: 'metad' } as Parameters<
   typeof createLogger
@@ -22,22 +22,22 @@ describe('a log line', () => {
 
   it('is treated as plain text if it is not a JSON object', () => {
     expect(parseLogLine('42')).toEqual({ level: 50, message: '42', fields: {} });
-    expect(sentenceOf(parseLogLine('Trace: oh'))).toBe('Trace: oh');
+    expect(formatLogMessage(parseLogLine('Trace: oh'))).toBe('Trace: oh');
   });
 
   it('is formatted for reading, without the fields that every line has', () => {
     const json =
       '{"level":"warn","time":"2026-11-22T12:00:05.123Z","node":"n1","cluster":"metad",' +
       '"partition":3,"peer":"n2","msg":"a peer is slow"}';
-    expect(readableLine(json, false)).toBe(
+    expect(formatLogLine(json, false)).toBe(
       '12:00:05.123  WARN a peer is slow  partition=3 peer=n2\n',
     );
-    expect(readableLine(json, true)).toMatch(/^12:00:05\.123 \u001b\[33m WARN\u001b\[0m a peer/);
+    expect(formatLogLine(json, true)).toMatch(/^12:00:05\.123 \u001b\[33m WARN\u001b\[0m a peer/);
   });
 
   it('cannot send control sequences to the terminal', () => {
     const line = { level: 30, message: 'a\u001b[2Jb', fields: { id: 'c\r\nd\u009b' } };
-    expect(sentenceOf(line)).toBe('a [2Jb  id=c  d ');
+    expect(formatLogMessage(line)).toBe('a [2Jb  id=c  d ');
   });
 });
 

@@ -1,8 +1,8 @@
 import type { LoggerService } from '@nestjs/common';
 import { pino, type Logger as PinoLogger, type LoggerOptions } from 'pino';
 import type { Configuration } from '../config/configuration.js';
-import { HIDDEN, maskedUrl } from '../config/masked-url.js';
-import { readableLine } from '@metad/foundation';
+import { SECRET_MASK, maskedUrl } from '../config/masked-url.js';
+import { formatLogLine } from '@metad/foundation';
 
 /**
  * The node's logger. Pass structured fields first, then the message. Never log secrets or record
@@ -38,21 +38,21 @@ export function createLogger(
     formatters: { level: (label) => ({ level: label }) },
     hooks: { streamWrite: (line) => withoutSecrets(line, escaped) },
   };
-  return terminal === null ? pino(options) : pino(options, forPeople(terminal));
+  return terminal === null ? pino(options) : pino(options, humanReadable(terminal));
 }
 
-function forPeople(terminal: LogTerminal): LogTerminal {
+function humanReadable(terminal: LogTerminal): LogTerminal {
   const isColourful = process.env['NO_COLOR'] === undefined;
-  return { write: (line) => terminal.write(readableLine(line, isColourful)) };
+  return { write: (line) => terminal.write(formatLogLine(line, isColourful)) };
 }
 
 function withoutSecrets(line: string, secrets: readonly string[]): string {
   const text = line.includes('://') ? maskedUrl(line) : line;
-  return secrets.reduce((rest, secret) => rest.replaceAll(secret, HIDDEN), text);
+  return secrets.reduce((rest, secret) => rest.replaceAll(secret, SECRET_MASK), text);
 }
 
 /** Adapts the node's logger for Nest. Nest's startup messages are logged at `debug` level. */
-export function nestLogger(logger: Logger): LoggerService {
+export function createNestLogger(logger: Logger): LoggerService {
   const at =
     (level: 'trace' | 'debug' | 'warn' | 'error') =>
     (message: unknown, ...context: unknown[]): void =>

@@ -10,7 +10,7 @@ export type NodeState = 'starting' | 'serving' | 'draining' | 'drained' | 'stopp
 
 /** The identity and state of this node, as shown by `node.describe` and the dashboard. */
 @Injectable()
-export class NodeFacts {
+export class LocalNodeInfo {
   readonly node: string;
   readonly cluster: string;
   readonly startedAt = new Date().toISOString();

@@ -20,7 +20,7 @@ const START_ORDER = [
  * Starts and stops one component of the node. The component starts after consensus and stops before
  * it.
  */
-export interface Stage {
+export interface LifecycleHook {
   readonly name: (typeof START_ORDER)[number];
   start?(): Promise<void>;
   /** Writes out buffered work within `timeoutMs`. The component keeps running meanwhile. */
@@ -31,16 +31,16 @@ export interface Stage {
 
 /** Collects the lifecycle hooks of this node. The order in which they are added does not matter. */
 @Injectable()
-export class Stages {
-  private readonly byName = new Map<Stage['name'], Stage>();
+export class LifecycleHooks {
+  private readonly byName = new Map<LifecycleHook['name'], LifecycleHook>();
 
   /** The registered hooks, in start order. */
-  get all(): readonly Stage[] {
+  get all(): readonly LifecycleHook[] {
     return START_ORDER.flatMap((name) => this.byName.get(name) ?? []);
   }
 
-  add(stage: Stage): void {
-    invariant(!this.byName.has(stage.name), 'a lifecycle hook is added only once');
-    this.byName.set(stage.name, stage);
+  add(hook: LifecycleHook): void {
+    invariant(!this.byName.has(hook.name), 'a lifecycle hook is added only once');
+    this.byName.set(hook.name, hook);
   }
 }

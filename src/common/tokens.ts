@@ -8,7 +8,7 @@ export const NODE_NAME = Symbol('NodeName');
 export const VERSION = Symbol('Version');
 export const LOGGER = Symbol('Logger');
 export const CLOCK = Symbol('Clock');
-export const CONNECTION = Symbol('NatsConnection');
+export const NATS_CONNECTION = Symbol('NatsConnection');
 export const SUBJECTS = Symbol('Subjects');
 /** The `ProgramKinds`: the kinds and projections that are compiled into the application. */
 export const PROGRAM_KINDS = Symbol('ProgramKinds');

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { brokerLogin, brokerUrls } from './broker-url.js';
+import { parseBrokerLogin, splitBrokerUrls } from './broker-url.js';
 
 describe('the URLs of brokers', () => {
   it('may have spaces around their commas', () => {
-    expect(brokerUrls(' nats://a:1, b ,c')).toEqual(['nats://a:1', 'b', 'c']);
+    expect(splitBrokerUrls(' nats://a:1, b ,c')).toEqual(['nats://a:1', 'b', 'c']);
   });
 
   it.each([
@@ -15,6 +15,6 @@ describe('the URLs of brokers', () => {
     ],
     [['nats://sesame@a:1'], { servers: ['a:1'], token: 'sesame' }],
   ])('are split into credentials and server addresses: %p', (urls, login) => {
-    expect(brokerLogin(urls)).toEqual(login);
+    expect(parseBrokerLogin(urls)).toEqual(login);
   });
 });

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { decoded } from './masked-url.js';
+import { decodeUrlComponent } from './masked-url.js';
 
 const SCHEMES = ['nats', 'tls', 'tcp'];
 const PARTS = /^(?:([a-z]+):\/\/)?(?:([^\s/]*)@)?([^\s/@]+)\/?$/;
@@ -14,7 +14,7 @@ export function isBrokerUrl(text: string): boolean {
 }
 
 /** Splits the comma-separated list of URLs in NATS_URL. */
-export const brokerUrls = (list: string): string[] => list.split(',').map((url) => url.trim());
+export const splitBrokerUrls = (list: string): string[] => list.split(',').map((url) => url.trim());
 
 /**
  * Server addresses and credentials for the NATS client, which reads only the host and port from a
@@ -32,12 +32,12 @@ export interface BrokerLogin {
  * Separates NATS URLs into addresses and credentials. The first URL with `user:password@` or a
  * token supplies the credentials for all servers.
  */
-export function brokerLogin(urls: readonly string[]): BrokerLogin {
+export function parseBrokerLogin(urls: readonly string[]): BrokerLogin {
   const parts = urls.map((url) => PARTS.exec(url));
   const servers = parts.map((found, at) => found?.[3] ?? urls[at] ?? '');
   const who = parts.map((found) => found?.[2] ?? '').find((text) => text !== '');
   if (who === undefined) return { servers };
   const [user = '', ...rest] = who.split(':');
-  if (rest.length === 0) return { servers, token: decoded(user) };
-  return { servers, user: decoded(user), pass: decoded(rest.join(':')) };
+  if (rest.length === 0) return { servers, token: decodeUrlComponent(user) };
+  return { servers, user: decodeUrlComponent(user), pass: decodeUrlComponent(rest.join(':')) };
 }

@@ -1,10 +1,10 @@
-import { inboxPrefixOf, LIMITS, NAME_RULE, NAME_TOKEN } from '@metad/contract';
-import { nodeName, readByteSize } from '@metad/foundation';
-import { isLoopback, isSafeUrl } from './loopback.js';
+import { inboxPrefixOf, LIMITS, INVALID_NAME_MESSAGE, NAME_PATTERN } from '@metad/contract';
+import { nodeName, parseByteSize } from '@metad/foundation';
+import { isLoopback, isHttpsOrLoopbackUrl } from './loopback.js';
 import { z } from 'zod';
-import { brokerUrls, isBrokerUrl } from './broker-url.js';
+import { splitBrokerUrls, isBrokerUrl } from './broker-url.js';
 import type { TracingSettings } from '../telemetry/tracing/open-tracing.js';
-import { latestSecret, SECRET_FILES, type SecretFile } from './secrets.js';
+import { createSecretReader, SECRET_FILE_VARIABLES, type SecretFileVariable } from './secrets.js';
 import { misspeltVariables } from './unknown-variables.js';
 
 /** The validated settings of a node. docs/reference/configuration.md describes them. */
@@ -14,14 +14,14 @@ export type NatsSettings = Configuration['nats'];
 
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 
-const token = z.string().regex(NAME_TOKEN, NAME_RULE);
+const token = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 const list = z.string().transform((text) => text.split(',').map((part) => part.trim()));
 const onOrOff = z.enum(['on', 'off'], { error: 'must be on or off' });
 
 const integer = (low: number, high: number) =>
   z.coerce.number(`must be a whole number`).int('must be a whole number').min(low).max(high);
 const durationUnits = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-export const duration = z
+export const durationSchema = z
   .string()
   .regex(/^\d{1,9}(ms|s|m|h|d)$/)
   .transform((text) => {
@@ -33,9 +33,9 @@ const memoryRule = 'must be a size of at least 320MiB, such as 2GiB';
 const optional = z.string().optional();
 const brokers = 'must be a comma-separated list of NATS URLs, such as nats://127.0.0.1:4222';
 const secretFiles = Object.fromEntries(
-  SECRET_FILES.map((variable) => [variable, optional]),
-) as Record<SecretFile, typeof optional>;
-const archive = z.union([z.enum(['keep', 'off']), duration], {
+  SECRET_FILE_VARIABLES.map((variable) => [variable, optional]),
+) as Record<SecretFileVariable, typeof optional>;
+const archive = z.union([z.enum(['keep', 'off']), durationSchema], {
   error: 'must be keep, off or a duration such as 30d',
 });
 
@@ -52,7 +52,7 @@ export const environmentSchema = z.object({
   METAD_PARTITIONS: integer(1, 4_096).default(8),
   NATS_URL: z
     .string()
-    .transform(brokerUrls)
+    .transform(splitBrokerUrls)
     .refine((urls) => urls.every(isBrokerUrl), brokers),
   NATS_CREDS: optional,
   NATS_NKEY: optional,
@@ -77,7 +77,7 @@ export const environmentSchema = z.object({
   METAD_HTTP_TLS_CERT: optional,
   METAD_HTTP_TLS_KEY: optional,
   METAD_HTTP_TLS_CA: optional,
-  METAD_OIDC_ISSUER: z.string().refine(isSafeUrl, 'must be an https URL').optional(),
+  METAD_OIDC_ISSUER: z.string().refine(isHttpsOrLoopbackUrl, 'must be an https URL').optional(),
   METAD_OIDC_CLIENT_ID: z.string().max(256).optional(),
   METAD_OIDC_GROUPS_CLAIM: z.string().max(256).default('groups'),
   METAD_SUBJECT_PREFIX: z
@@ -114,7 +114,7 @@ export const environmentSchema = z.object({
   METAD_AUDIT_FEED: onOrOff.default('off'),
   METAD_MEMORY_MAX: z
     .string()
-    .transform(readByteSize)
+    .transform(parseByteSize)
     .pipe(z.number(memoryRule).min(memoryMin, memoryRule))
     .optional(),
   METAD_REQUEST_BYTES_MAX: integer(1_024, 1_000_000).default(LIMITS.requestBytesMax),
@@ -123,9 +123,9 @@ export const environmentSchema = z.object({
   ...secretFiles,
 });
 
-export type Variable = keyof typeof environmentSchema.shape;
+export type EnvironmentVariable = keyof typeof environmentSchema.shape;
 
-export interface ConfigurationFault {
+export interface ConfigurationProblem {
   readonly variable: string;
   readonly reason: string;
 }
@@ -133,7 +133,7 @@ export interface ConfigurationFault {
 /** An error that lists all problems of a configuration, each with its variable. */
 export class ConfigurationError extends Error {
   override readonly name = 'ConfigurationError';
-  constructor(readonly faults: readonly ConfigurationFault[]) {
+  constructor(readonly faults: readonly ConfigurationProblem[]) {
     super(faults.map((fault) => `${fault.variable}: ${fault.reason}`).join('; '));
   }
 }
@@ -146,7 +146,7 @@ export function readConfiguration(environment: NodeJS.ProcessEnv): Configuration
   const { values, faults } = readVariables(environment);
   const all = [
     ...faults,
-    ...crossFaults(values),
+    ...findConflicts(values),
     ...misspeltVariables(environment, Object.keys(environmentSchema.shape)),
   ];
   if (all.length > 0) throw new ConfigurationError(all);
@@ -157,13 +157,13 @@ export function readConfiguration(environment: NodeJS.ProcessEnv): Configuration
  * Reads only the cluster name, node name, members and data directory, for commands that work on a
  * stopped node.
  */
-export function readPlace(environment: NodeJS.ProcessEnv): Place {
+export function readNodeLocation(environment: NodeJS.ProcessEnv): NodeLocation {
   const { values, faults } = readVariables(environment);
-  const concerned = [...faults, ...crossFaults(values)].filter(({ variable }) =>
-    PLACE_VARIABLES.includes(variable),
+  const concerned = [...faults, ...findConflicts(values)].filter(({ variable }) =>
+    LOCATION_VARIABLES.includes(variable),
   );
   if (concerned.length > 0) throw new ConfigurationError(concerned);
-  return placeOf(values as Environment);
+  return locationOf(values as Environment);
 }
 
 type Environment = z.infer<typeof environmentSchema>;
@@ -172,7 +172,10 @@ type Environment = z.infer<typeof environmentSchema>;
  * Returns a variable's value, or undefined if it is unset or blank. Compose files and Helm charts
  * often leave variables empty.
  */
-export function givenIn(environment: NodeJS.ProcessEnv, variable: string): string | undefined {
+export function nonEmptyVariable(
+  environment: NodeJS.ProcessEnv,
+  variable: string,
+): string | undefined {
   const text = environment[variable];
   return text === undefined || text.trim() === '' ? undefined : text;
 }
@@ -180,12 +183,12 @@ export function givenIn(environment: NodeJS.ProcessEnv, variable: string): strin
 /** Validates each variable separately, so that one error does not hide another. */
 export function readVariables(environment: NodeJS.ProcessEnv): {
   readonly values: Partial<Environment>;
-  readonly faults: readonly ConfigurationFault[];
+  readonly faults: readonly ConfigurationProblem[];
 } {
   const values: Record<string, unknown> = {};
-  const faults: ConfigurationFault[] = [];
+  const faults: ConfigurationProblem[] = [];
   for (const [variable, schema] of Object.entries(environmentSchema.shape)) {
-    const given = givenIn(environment, variable);
+    const given = nonEmptyVariable(environment, variable);
     const parsed = schema.safeParse(given);
     if (parsed.success) values[variable] = parsed.data;
     else {
@@ -197,53 +200,59 @@ export function readVariables(environment: NodeJS.ProcessEnv): {
   return { values: values, faults };
 }
 
-const faultOf = (variable: Variable, reason: string): ConfigurationFault => ({ variable, reason });
+const problemOf = (variable: EnvironmentVariable, reason: string): ConfigurationProblem => ({
+  variable,
+  reason,
+});
 
 /**
  * Finds conflicts between variables. A variable that is invalid by itself is not reported again.
  */
-function* crossFaults(env: Partial<Environment>): Generator<ConfigurationFault> {
+function* findConflicts(env: Partial<Environment>): Generator<ConfigurationProblem> {
   const { METAD_ELECTION_MS: election, METAD_HEARTBEAT_MS: heartbeat } = env;
   const members = env.METAD_MEMBERS ?? [];
   if (new Set(members).size !== members.length) {
-    yield faultOf('METAD_MEMBERS', 'must not name a node twice');
+    yield problemOf('METAD_MEMBERS', 'must not name a node twice');
   }
   if (election !== undefined && heartbeat !== undefined && election < heartbeat * 3) {
     const reason = `must be at least three heartbeats (METAD_HEARTBEAT_MS is ${heartbeat})`;
-    yield faultOf('METAD_ELECTION_MS', reason);
+    yield problemOf('METAD_ELECTION_MS', reason);
   }
-  for (const door of ['NATS_TLS', 'METAD_HTTP_TLS'] as const) {
-    if ((env[`${door}_CERT`] === undefined) === (env[`${door}_KEY`] === undefined)) continue;
-    yield faultOf(`${door}_CERT`, `must be given together with ${door}_KEY`);
+  for (const prefix of ['NATS_TLS', 'METAD_HTTP_TLS'] as const) {
+    if ((env[`${prefix}_CERT`] === undefined) === (env[`${prefix}_KEY`] === undefined)) continue;
+    yield problemOf(`${prefix}_CERT`, `must be given together with ${prefix}_KEY`);
   }
   const { METAD_INBOX_PREFIX, METAD_SUBJECT_PREFIX: own = '' } = env;
   const inboxes = METAD_INBOX_PREFIX && inboxPrefixOf(METAD_INBOX_PREFIX, null);
   if (inboxes !== undefined && (isUnder(inboxes, own) || isUnder(own, inboxes))) {
-    yield faultOf('METAD_INBOX_PREFIX', `must not overlap with METAD_SUBJECT_PREFIX (${own})`);
+    yield problemOf('METAD_INBOX_PREFIX', `must not overlap with METAD_SUBJECT_PREFIX (${own})`);
   }
   if (env.NATS_CREDS !== undefined && env.NATS_NKEY !== undefined) {
-    yield faultOf('NATS_CREDS', 'and NATS_NKEY must not both be given');
+    yield problemOf('NATS_CREDS', 'and NATS_NKEY must not both be given');
   }
   if (env.METAD_PROBE_PORT !== 0 && env.METAD_PROBE_PORT === env.METAD_HTTP_PORT) {
-    yield faultOf('METAD_PROBE_PORT', 'must differ from METAD_HTTP_PORT');
+    yield problemOf('METAD_PROBE_PORT', 'must differ from METAD_HTTP_PORT');
   }
   // HTTP may listen only on a loopback address, unless callers must authenticate.
   const { METAD_HTTP_HOST: host = '127.0.0.1', METAD_HTTP_TLS_CA: ca } = env;
   if (ca !== undefined && env.METAD_HTTP_TLS_CERT === undefined) {
-    yield faultOf('METAD_HTTP_TLS_CA', 'needs METAD_HTTP_TLS_CERT and METAD_HTTP_TLS_KEY');
+    yield problemOf('METAD_HTTP_TLS_CA', 'needs METAD_HTTP_TLS_CERT and METAD_HTTP_TLS_KEY');
   }
   const { METAD_OIDC_ISSUER: issuer, METAD_OIDC_CLIENT_ID: clientId } = env;
   if ('METAD_OIDC_ISSUER' in env && (issuer === undefined) !== (clientId === undefined)) {
-    yield faultOf('METAD_OIDC_ISSUER', 'must be given together with METAD_OIDC_CLIENT_ID');
+    yield problemOf('METAD_OIDC_ISSUER', 'must be given together with METAD_OIDC_CLIENT_ID');
   }
   if (issuer !== undefined && env.METAD_HTTP_TOKENS_FILE === undefined) {
-    yield faultOf('METAD_OIDC_ISSUER', 'needs METAD_HTTP_TOKENS_FILE, which assigns the roles of users');
+    yield problemOf(
+      'METAD_OIDC_ISSUER',
+      'needs METAD_HTTP_TOKENS_FILE, which assigns the roles of users',
+    );
   }
   if (!isLoopback(host) && env.METAD_HTTP_TOKENS_FILE === undefined && ca === undefined) {
     const reason =
       `${host} can be reached from other machines: set METAD_HTTP_TOKENS_FILE, or ` +
       'METAD_HTTP_TLS_CERT, _KEY and _CA to require client certificates';
-    yield faultOf('METAD_HTTP_HOST', reason);
+    yield problemOf('METAD_HTTP_HOST', reason);
   }
 }
 
@@ -254,13 +263,13 @@ const isUnder = (subject: string, prefix: string): boolean =>
  * Returns the default PostgreSQL schema: one for the whole cluster if tables are shared, or else
  * one per node.
  */
-export const defaultSchema = (tables: Environment['METAD_TABLES'], node: string): string =>
+export const defaultDatabaseSchema = (tables: Environment['METAD_TABLES'], node: string): string =>
   tables === 'shared' ? 'metad' : `metad_${node.toLowerCase().replaceAll('-', '_')}`;
 
-const PLACE_VARIABLES = ['METAD_CLUSTER', 'METAD_NODE', 'METAD_MEMBERS', 'METAD_DATA_DIR'];
-export type Place = Readonly<ReturnType<typeof placeOf>>;
+const LOCATION_VARIABLES = ['METAD_CLUSTER', 'METAD_NODE', 'METAD_MEMBERS', 'METAD_DATA_DIR'];
+export type NodeLocation = Readonly<ReturnType<typeof locationOf>>;
 
-const placeOf = (env: Environment) => ({
+const locationOf = (env: Environment) => ({
   cluster: env.METAD_CLUSTER,
   node: nodeName(env.METAD_NODE),
   members: (env.METAD_MEMBERS ?? [env.METAD_NODE]).map(nodeName).sort(),
@@ -268,8 +277,8 @@ const placeOf = (env: Environment) => ({
 });
 
 function toConfiguration(env: Environment) {
-  const place = placeOf(env);
-  const schema = env.DATABASE_SCHEMA ?? defaultSchema(env.METAD_TABLES, place.node);
+  const place = locationOf(env);
+  const schema = env.DATABASE_SCHEMA ?? defaultDatabaseSchema(env.METAD_TABLES, place.node);
   return {
     ...place,
     zone: env.METAD_ZONE ?? null,
@@ -280,7 +289,7 @@ function toConfiguration(env: Environment) {
        * Returns the current contents of NATS_URL_FILE, whose credentials may be renewed. Null
        * without that file.
        */
-      latest: env.NATS_URL_FILE === undefined ? null : latestSecret(env.NATS_URL_FILE),
+      latest: env.NATS_URL_FILE === undefined ? null : createSecretReader(env.NATS_URL_FILE),
       /**
        * An inbox prefix, possibly per namespace, on which clients may receive replies besides
        * `_INBOX.…`; null if there is none.
@@ -338,7 +347,7 @@ function toConfiguration(env: Environment) {
 
 function databaseOf({ DATABASE_URL: url, DATABASE_URL_FILE: file }: Environment, schema: string) {
   if (url === undefined) return null;
-  return { url: file === undefined ? url : latestSecret(file), schema };
+  return { url: file === undefined ? url : createSecretReader(file), schema };
 }
 
 /**

@@ -1,8 +1,8 @@
-export const HIDDEN = '***';
+export const SECRET_MASK = '***';
 /** Matches the `user:password@` part of a URL. */
-export const credentials = /\/\/([^\s/?#@"',]*)@/g;
+export const URL_CREDENTIALS_PATTERN = /\/\/([^\s/?#@"',]*)@/g;
 /** Matches a password or token in a URL's query parameters. */
-export const passwordParameter = /([?&](?:password|pass|token|sslpassword)=)[^&\s"']*/gi;
+export const PASSWORD_PARAMETER_PATTERN = /([?&](?:password|pass|token|sslpassword)=)[^&\s"']*/gi;
 
 /**
  * Masks the secrets in a URL: `nats://user:password@host` becomes `nats://user:***@host`. A token
@@ -10,15 +10,15 @@ export const passwordParameter = /([?&](?:password|pass|token|sslpassword)=)[^&\
  */
 export function maskedUrl(text: string): string {
   return text
-    .replace(credentials, (_all, who: string) => {
+    .replace(URL_CREDENTIALS_PATTERN, (_all, who: string) => {
       const [user = '', ...rest] = who.split(':');
-      return rest.length === 0 ? `//${HIDDEN}@` : `//${user}:${HIDDEN}@`;
+      return rest.length === 0 ? `//${SECRET_MASK}@` : `//${user}:${SECRET_MASK}@`;
     })
-    .replace(passwordParameter, `$1${HIDDEN}`);
+    .replace(PASSWORD_PARAMETER_PATTERN, `$1${SECRET_MASK}`);
 }
 
 /** Percent-decodes a part of a URL. Returns `otherwise` if it is malformed. */
-export function decoded(text: string, otherwise = text): string {
+export function decodeUrlComponent(text: string, otherwise = text): string {
   try {
     return decodeURIComponent(text);
   } catch {

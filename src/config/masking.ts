@@ -1,8 +1,14 @@
-import { credentials, decoded, HIDDEN, maskedUrl, passwordParameter } from './masked-url.js';
-import { SECRETS } from './secrets.js';
-import type { Variable } from './configuration.js';
+import {
+  URL_CREDENTIALS_PATTERN,
+  decodeUrlComponent,
+  SECRET_MASK,
+  maskedUrl,
+  PASSWORD_PARAMETER_PATTERN,
+} from './masked-url.js';
+import { SECRET_SETTINGS } from './secrets.js';
+import type { EnvironmentVariable } from './configuration.js';
 
-const MASKED: Partial<Readonly<Record<Variable, 'secret' | 'url'>>> = SECRETS;
+const MASKED: Partial<Readonly<Record<EnvironmentVariable, 'secret' | 'url'>>> = SECRET_SETTINGS;
 
 /**
  * Minimum length of a secret that is removed from log lines, because a shorter one could match
@@ -11,14 +17,16 @@ const MASKED: Partial<Readonly<Record<Variable, 'secret' | 'url'>>> = SECRETS;
 const secretCharsMin = 8;
 
 /** Returns a setting's value with its secrets masked, for display. */
-export function masked(variable: Variable, value: string): string {
+export function maskSetting(variable: EnvironmentVariable, value: string): string {
   const how = MASKED[variable];
-  if (how === 'secret') return value === '' ? '' : HIDDEN;
+  if (how === 'secret') return value === '' ? '' : SECRET_MASK;
   return how === 'url' ? maskedUrl(value) : value;
 }
 
 /** Returns all secrets in the environment, so that the logger can remove them from its output. */
-export function secretsIn(environment: Readonly<Record<string, string | undefined>>): string[] {
+export function collectSecrets(
+  environment: Readonly<Record<string, string | undefined>>,
+): string[] {
   const found = new Set<string>();
   for (const [variable, how] of Object.entries(MASKED)) {
     const value = environment[variable] ?? '';
@@ -33,12 +41,12 @@ export function secretsIn(environment: Readonly<Record<string, string | undefine
 
 function secretsOfUrl(url: string): string[] {
   const secrets: string[] = [];
-  for (const [, who = ''] of url.matchAll(credentials)) {
+  for (const [, who = ''] of url.matchAll(URL_CREDENTIALS_PATTERN)) {
     const [user = '', ...rest] = who.split(':');
     secrets.push(rest.length === 0 ? user : rest.join(':'));
   }
-  for (const [parameter] of url.matchAll(passwordParameter)) {
+  for (const [parameter] of url.matchAll(PASSWORD_PARAMETER_PATTERN)) {
     secrets.push(parameter.slice(parameter.indexOf('=') + 1));
   }
-  return secrets.flatMap((secret) => [secret, decoded(secret)]);
+  return secrets.flatMap((secret) => [secret, decodeUrlComponent(secret)]);
 }

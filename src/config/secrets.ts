@@ -1,21 +1,24 @@
 import { readFileSync } from 'node:fs';
 
 /** The sensitive settings. A `secret` is never shown, and a `url` is shown without its password. */
-export const SECRETS = {
+export const SECRET_SETTINGS = {
   NATS_URL: 'url',
   DATABASE_URL: 'url',
   METAD_NODE_SECRET: 'secret',
 } as const;
 
-type Secret = keyof typeof SECRETS;
+type Secret = keyof typeof SECRET_SETTINGS;
 /**
  * The name of a variable that gives the path of a file holding a secret setting, instead of its
  * value.
  */
-export type SecretFile = `${Secret}_FILE`;
+export type SecretFileVariable = `${Secret}_FILE`;
 
-export const SECRET_FILES = Object.keys(SECRETS).map((name) => `${name}_FILE` as SecretFile);
-export const secretIn = (file: SecretFile): Secret => file.slice(0, -'_FILE'.length) as Secret;
+export const SECRET_FILE_VARIABLES = Object.keys(SECRET_SETTINGS).map(
+  (name) => `${name}_FILE` as SecretFileVariable,
+);
+export const secretVariableOf = (file: SecretFileVariable): Secret =>
+  file.slice(0, -'_FILE'.length) as Secret;
 
 const bytesMax = 64 * 1024;
 
@@ -23,7 +26,7 @@ const bytesMax = 64 * 1024;
  * Returns a function that reads the secret file anew on each call. While the file is unreadable,
  * the function returns the last value.
  */
-export function latestSecret(path: string): () => string {
+export function createSecretReader(path: string): () => string {
   let latest = readSecret(path);
   return () => {
     try {

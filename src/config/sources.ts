@@ -5,25 +5,30 @@ import { flagsToEnvironment } from './command-line.js';
 import {
   ConfigurationError,
   environmentSchema,
-  givenIn,
-  type ConfigurationFault,
-  type Variable,
+  nonEmptyVariable,
+  type ConfigurationProblem,
+  type EnvironmentVariable,
 } from './configuration.js';
-import { readSecret, SECRET_FILES, secretIn, type SecretFile } from './secrets.js';
+import {
+  readSecret,
+  SECRET_FILE_VARIABLES,
+  secretVariableOf,
+  type SecretFileVariable,
+} from './secrets.js';
 import { nearestVariable } from './unknown-variables.js';
 
-export type Source = 'default' | 'file' | 'environment' | 'flag';
+export type SettingSource = 'default' | 'file' | 'environment' | 'flag';
 
 /**
  * A node's raw settings, merged from flags, environment and configuration file, with the source of
  * each.
  */
-export interface Gathered {
+export interface GatheredSettings {
   readonly environment: NodeJS.ProcessEnv;
-  readonly sources: ReadonlyMap<Variable, Source>;
+  readonly sources: ReadonlyMap<EnvironmentVariable, SettingSource>;
 }
 
-const VARIABLES = Object.keys(environmentSchema.shape) as Variable[];
+const VARIABLES = Object.keys(environmentSchema.shape) as EnvironmentVariable[];
 const fileBytesMax = 256 * 1024;
 
 /**
@@ -31,11 +36,14 @@ const fileBytesMax = 256 * 1024;
  * JSON file that `METAD_CONFIG_FILE` names. Secrets are read from their files. Throws
  * ConfigurationError or UnknownFlagError.
  */
-export function gather(flags: readonly string[], process: NodeJS.ProcessEnv): Gathered {
+export function gatherSettings(
+  flags: readonly string[],
+  process: NodeJS.ProcessEnv,
+): GatheredSettings {
   const fromFlags = flagsToEnvironment(flags);
   const file = process['METAD_CONFIG_FILE'] ?? '';
   const fromFile = file === '' ? {} : readSettingsFile(file);
-  const sources = new Map<Variable, Source>();
+  const sources = new Map<EnvironmentVariable, SettingSource>();
   for (const variable of VARIABLES) {
     if (fromFlags[variable] !== undefined) sources.set(variable, 'flag');
     else if (process[variable] !== undefined) sources.set(variable, 'environment');
@@ -43,18 +51,21 @@ export function gather(flags: readonly string[], process: NodeJS.ProcessEnv): Ga
     else sources.set(variable, 'default');
   }
   const environment = { ...fromFile, ...process, ...fromFlags };
-  const faults = SECRET_FILES.flatMap((file) => {
-    if (givenIn(environment, file) === undefined) return [];
-    sources.set(secretIn(file), sources.get(file) ?? 'default');
+  const faults = SECRET_FILE_VARIABLES.flatMap((file) => {
+    if (nonEmptyVariable(environment, file) === undefined) return [];
+    sources.set(secretVariableOf(file), sources.get(file) ?? 'default');
     return takeSecret(environment, file);
   });
   if (faults.length > 0) throw new ConfigurationError(faults);
   return { environment, sources };
 }
 
-function takeSecret(environment: NodeJS.ProcessEnv, variable: SecretFile): ConfigurationFault[] {
-  const secret = secretIn(variable);
-  if (givenIn(environment, secret) !== undefined) {
+function takeSecret(
+  environment: NodeJS.ProcessEnv,
+  variable: SecretFileVariable,
+): ConfigurationProblem[] {
+  const secret = secretVariableOf(variable);
+  if (nonEmptyVariable(environment, secret) !== undefined) {
     return [{ variable, reason: `and ${secret} must not both be given` }];
   }
   try {
@@ -77,13 +88,15 @@ function readSettingsFile(file: string): Record<string, string> {
     throw wrong((error as Error).message.split('\n')[0] ?? 'cannot be read');
   }
   if (!isObject(value)) throw wrong('must be a mapping of variables');
-  const faults = Object.entries(value).flatMap(([name, given]) => faultOf(file, name, given));
+  const faults = Object.entries(value).flatMap(([name, given]) =>
+    checkFileSetting(file, name, given),
+  );
   if (faults.length > 0) throw new ConfigurationError(faults);
   return Object.fromEntries(Object.entries(value).map(([name, given]) => [name, String(given)]));
 }
 
-function faultOf(file: string, name: string, given: unknown) {
-  if (!VARIABLES.includes(name as Variable)) {
+function checkFileSetting(file: string, name: string, given: unknown) {
+  if (!VARIABLES.includes(name as EnvironmentVariable)) {
     const near = nearestVariable(name, VARIABLES);
     const hint = near === null ? '' : `; did you mean ${near}?`;
     return [{ variable: name, reason: `in ${file} is not a setting of metad${hint}` }];

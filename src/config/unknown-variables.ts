@@ -1,10 +1,10 @@
-import { nearest } from '@metad/foundation';
+import { findClosestName } from '@metad/foundation';
 
 /**
  * `METAD_` variables that are not node settings but belong to other programs in the same
  * environment.
  */
-const OF_OTHERS = [
+const OTHER_PROGRAMS_VARIABLES = [
   // Variables of the launcher, the cluster test, the benchmarks and the test suites.
   /^METAD_(NODE_PROGRAM|PLANT|CONFIG_FILE|WRITE_GOLDEN)$/,
   /^METAD_(TEST|PROPERTY|BENCH|SIM|UPDATE)_/,
@@ -41,7 +41,10 @@ export function misspeltVariables(environment: Environment, known: readonly stri
  * Returns a warning for each unknown `METAD_` variable that resembles no setting. It probably
  * belongs to the operator's own tools.
  */
-export function foreignVariables(environment: Environment, known: readonly string[]): Unknown[] {
+export function unknownVariableWarnings(
+  environment: Environment,
+  known: readonly string[],
+): Unknown[] {
   return unknownNames(environment, known)
     .filter((variable) => nearestVariable(variable, known) === null)
     .map((variable) => ({ variable, reason: 'is not a setting of metad: it has no effect' }));
@@ -50,7 +53,7 @@ export function foreignVariables(environment: Environment, known: readonly strin
 function unknownNames(environment: Environment, known: readonly string[]): string[] {
   return Object.keys(environment)
     .filter((name) => name.startsWith('METAD_') && !known.includes(name))
-    .filter((name) => !OF_OTHERS.some((pattern) => pattern.test(name)))
+    .filter((name) => !OTHER_PROGRAMS_VARIABLES.some((pattern) => pattern.test(name)))
     .filter((name) => !(name.endsWith('_PORT') && serviceLink.test(environment[name] ?? '')))
     .sort();
 }
@@ -60,7 +63,7 @@ function unknownNames(environment: Environment, known: readonly string[]): strin
  * because it would make all names look alike.
  */
 export function nearestVariable(name: string, known: readonly string[]): string | null {
-  const near = nearest(bare(name), known.map(bare));
+  const near = findClosestName(bare(name), known.map(bare));
   return known.find((variable) => bare(variable) === near) ?? null;
 }
 

@@ -1,20 +1,20 @@
 import {
   environmentSchema,
   readVariables,
-  type ConfigurationFault,
-  type Variable,
+  type ConfigurationProblem,
+  type EnvironmentVariable,
 } from './configuration.js';
-import { foreignVariables } from './unknown-variables.js';
+import { unknownVariableWarnings } from './unknown-variables.js';
 
 const secretCharsMin = 16;
 
 /** Returns the configuration problems that deserve a warning but do not prevent startup. */
-export function warningsOf(environment: NodeJS.ProcessEnv): ConfigurationFault[] {
+export function configurationWarnings(environment: NodeJS.ProcessEnv): ConfigurationProblem[] {
   const { METAD_NODE_SECRET: secrets = [] } = readVariables(environment).values;
-  const warnings = foreignVariables(environment, Object.keys(environmentSchema.shape));
+  const warnings = unknownVariableWarnings(environment, Object.keys(environmentSchema.shape));
   const weakness = weaknessOf(secrets);
   if (weakness !== null) {
-    const variable: Variable = 'METAD_NODE_SECRET';
+    const variable: EnvironmentVariable = 'METAD_NODE_SECRET';
     warnings.push({ variable, reason: `${weakness}; generate one with openssl rand -base64 32` });
   }
   return warnings;

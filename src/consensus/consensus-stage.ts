@@ -1,23 +1,23 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { delay, type Clock, type PartitionId } from '@metad/foundation';
-import { disksOf, firstReplicas } from '@metad/state-machine';
-import { joinCluster, type Beginning, type ConfState } from '@metad/raft';
+import { memberDisks, bootstrapReplicas } from '@metad/state-machine';
+import { joinCluster, type InitialClusterConfig, type ConfState } from '@metad/raft';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, CONFIGURATION, LOGGER } from '../common/tokens.js';
-import { ClusterBirth } from './membership/cluster-birth.js';
-import { ClockWatch } from './comparison/clock-watch.js';
-import { StateComparison } from './comparison/state-comparison.js';
+import { ClusterBootstrapper } from './membership/cluster-birth.js';
+import { ClockSkewMonitor } from './comparison/clock-watch.js';
+import { ReplicaDivergenceDetector } from './comparison/state-comparison.js';
 import { Consensus } from './consensus.js';
-import { KindChanges } from './kinds/kind-changes.js';
+import { KindChangeCoordinator } from './kinds/kind-changes.js';
 import { LeaseExpiry } from './log/lease-expiry.js';
 import { OpenedRaft } from './opened-raft.js';
 import { PartitionDirectory } from './partition-directory.js';
-import { PartitionMachines } from './partition-machines.js';
+import { PartitionStateMachines } from './partition-machines.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 import { Membership } from './membership/membership.js';
-import { LevelRaises } from './membership/level-raises.js';
+import { FeatureLevelRaiser } from './membership/level-raises.js';
 import { PeerHandshake } from './membership/peer-handshake.js';
 import { RulesAgreement } from './membership/rules-agreement.js';
 
@@ -34,7 +34,7 @@ const catchUpsMax = 64;
  * that partition 0 lists, and runs the background tasks.
  */
 @Injectable()
-export class ConsensusStage {
+export class ConsensusLifecycle {
   private opening: Promise<void> = Promise.resolve();
   private isStopped = false;
 
@@ -43,16 +43,16 @@ export class ConsensusStage {
     private readonly raft: OpenedRaft,
     private readonly consensus: Consensus,
     private readonly directory: PartitionDirectory,
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly handshake: PeerHandshake,
-    private readonly birth: ClusterBirth,
+    private readonly bootstrapper: ClusterBootstrapper,
     private readonly rules: RulesAgreement,
     private readonly leases: LeaseExpiry,
-    private readonly levels: LevelRaises,
-    private readonly changes: KindChanges,
+    private readonly levels: FeatureLevelRaiser,
+    private readonly changes: KindChangeCoordinator,
     private readonly members: Membership,
-    private readonly clocks: ClockWatch,
-    private readonly states: StateComparison,
+    private readonly clocks: ClockSkewMonitor,
+    private readonly states: ReplicaDivergenceDetector,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {}
@@ -64,7 +64,7 @@ export class ConsensusStage {
   }
 
   async start(): Promise<void> {
-    const { raft, directory, birth, leases, clocks, states, changes, rules } = this;
+    const { raft, directory, bootstrapper, leases, clocks, states, changes, rules } = this;
     const { members, levels, handshake } = this;
     raft.node.onLeaderChange(({ partition, term, leader, serving }) =>
       this.logger.debug({ partition, term, leader, serving }, 'leadership changed'),
@@ -76,11 +76,11 @@ export class ConsensusStage {
       clock: this.clock,
       onWaiting: (reason) => this.logger.warn({ reason }, 'waiting to join the cluster'),
     });
-    this.machines.hear(list);
+    this.machines.recordMembers(list);
     await raft.node.start();
     directory.onChange(({ incarnation, former = [], forgotten = {}, ...state }) => {
       const asOf = this.machines.system.appliedIndex();
-      const list = { disks: disksOf(state), asOf, incarnation, former };
+      const list = { disks: memberDisks(state), asOf, incarnation, former };
       this.opening = this.opening.then(async () => {
         await raft.disk.remember(list, Object.values(forgotten));
         await this.openPartitions();
@@ -90,7 +90,7 @@ export class ConsensusStage {
     // Store the member list only now: a new node that restarts before it has a log must repeat the
     // join handshake.
     if (raft.disk.members === null) await raft.disk.remember(list);
-    birth.rounds.start(0);
+    bootstrapper.rounds.start(0);
     rules.start(() => {
       this.opening = this.opening.then(() => this.openPartitions());
     });
@@ -162,8 +162,10 @@ export class ConsensusStage {
 
   async stop(): Promise<void> {
     this.isStopped = true;
-    const { birth, leases, clocks, states, changes, rules, members, levels, raft } = this;
-    const rounds = [birth, leases, changes, rules, members, levels].map((part) => part.rounds);
+    const { bootstrapper, leases, clocks, states, changes, rules, members, levels, raft } = this;
+    const rounds = [bootstrapper, leases, changes, rules, members, levels].map(
+      (part) => part.rounds,
+    );
     const working = [...rounds, clocks, states];
     for (const part of working) void part.stop();
     await raft.close();
@@ -182,10 +184,10 @@ export class ConsensusStage {
    * Opens the replica of a partition. If this node's disk was not part of the cluster at bootstrap,
    * the replica must catch up before it votes.
    */
-  private open(partition: PartitionId, began: Pick<Beginning, 'disks'>): Promise<void> {
+  private open(partition: PartitionId, began: Pick<InitialClusterConfig, 'disks'>): Promise<void> {
     const { node, disk } = this.raft;
     const conf: ConfState = {
-      ...firstReplicas(began, partition),
+      ...bootstrapReplicas(began, partition),
       votersOutgoing: [],
       learnersNext: [],
       autoLeave: false,

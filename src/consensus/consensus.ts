@@ -10,7 +10,7 @@ import type { LogIndex, NodeName, PartitionId, Term } from '@metad/foundation';
 import type { LeaderChange, RaftNode } from '@metad/raft';
 import { RAFT_NODE } from './opened-raft.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
-import { AwaitedProposal, droppedError } from './proposal-outcome.js';
+import { AwaitedProposal, proposalDroppedError } from './proposal-outcome.js';
 
 /**
  * The interface through which the server uses the Raft node: it proposes entries, waits for
@@ -73,7 +73,7 @@ export class Consensus {
     try {
       return await this.node.readIndex(partition, timeoutMs);
     } catch {
-      throw droppedError(partition, 'noLeader', this.leaderOf(partition));
+      throw proposalDroppedError(partition, 'noLeader', this.leaderOf(partition));
     }
   }
 

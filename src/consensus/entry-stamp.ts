@@ -5,7 +5,7 @@ import type { EntryStamp } from '@metad/state-machine';
  * Returns the wall time, monotonic time and feature level that a leader stores in each entry that
  * it proposes. See `LogClock`.
  */
-export const entryStamp = (clock: Clock, level: number): EntryStamp => ({
+export const createEntryStamp = (clock: Clock, level: number): EntryStamp => ({
   time: Math.floor(clock.now()) as LogTime,
   monotonic: Math.floor(clock.monotonic()),
   level,

@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { KindDeclaration } from '@metad/kinds';
-import { AppliedKinds, KINDS, type KindRegistry } from '@metad/kinds/rules';
+import { ActiveKinds, BUILT_IN_KINDS, type KindRegistry } from '@metad/kinds/rules';
 import type { SystemState } from '@metad/state-machine';
 
 /** Injection token for the `KindRegistry` of the kinds that are compiled into the application. */
@@ -13,11 +13,11 @@ export const STATIC_KINDS = Symbol('StaticKinds');
 @Injectable()
 export class KnownKinds {
   /** The newest generation of kinds that this node knows. */
-  now: AppliedKinds;
-  private readonly listeners: ((kinds: AppliedKinds) => void)[] = [];
+  now: ActiveKinds;
+  private readonly listeners: ((kinds: ActiveKinds) => void)[] = [];
 
-  constructor(@Inject(STATIC_KINDS) builtIn: KindRegistry = KINDS) {
-    this.now = AppliedKinds.only(builtIn);
+  constructor(@Inject(STATIC_KINDS) builtIn: KindRegistry = BUILT_IN_KINDS) {
+    this.now = ActiveKinds.only(builtIn);
   }
 
   get registry(): KindRegistry {
@@ -39,7 +39,7 @@ export class KnownKinds {
   }
 
   /** Registers a listener that is called after every later change of the kinds. */
-  onChange(listener: (kinds: AppliedKinds) => void): void {
+  onChange(listener: (kinds: ActiveKinds) => void): void {
     this.listeners.push(listener);
   }
 }

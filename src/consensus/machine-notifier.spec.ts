@@ -1,18 +1,18 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, logTime, partitionId, term } from '@metad/foundation';
 import { encodeEntry } from '@metad/state-machine';
-import { MachineNotifier } from './machine-notifier.js';
-import { PartitionMachines } from './partition-machines.js';
+import { StateMachineNotifier } from './machine-notifier.js';
+import { PartitionStateMachines } from './partition-machines.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
 describe('MachineNotifier', () => {
   it('passes a change of the cluster to the kinds, the rules and the directory, in order', () => {
     const calls: string[] = [];
-    const machines = new PartitionMachines();
+    const machines = new PartitionStateMachines();
     const kinds = { learn: () => calls.push('kinds') } as never;
     const rules = { learn: () => calls.push('rules') } as never;
     const directory = { update: () => calls.push('directory') } as never;
-    new MachineNotifier(machines, {} as never, kinds, rules, directory, null).onModuleInit();
+    new StateMachineNotifier(machines, {} as never, kinds, rules, directory, null).onModuleInit();
     const data = encodeEntry(
       'system',
       { time: logTime(1), monotonic: 1, level: 1 },
@@ -35,7 +35,7 @@ describe('MachineNotifier', () => {
   });
 
   it.each([0, 1])('must have subscribed before partition %i is opened', (partition) => {
-    const open = () => new PartitionMachines().create(partitionId(partition));
+    const open = () => new PartitionStateMachines().create(partitionId(partition));
     expect(open).toThrow('a listener subscribes before a partition is opened');
   });
 });

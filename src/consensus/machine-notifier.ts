@@ -9,7 +9,7 @@ import type { Tracing } from '../telemetry/tracing/tracing.js';
 import { KnownKinds } from './known-kinds.js';
 import { RulesAgreement } from './membership/rules-agreement.js';
 import { PartitionDirectory } from './partition-directory.js';
-import { PartitionMachines, type MachineListener } from './partition-machines.js';
+import { PartitionStateMachines, type StateMachineListener } from './partition-machines.js';
 
 /**
  * Passes each notification of the state machines, synchronously, to the providers that depend on
@@ -17,9 +17,9 @@ import { PartitionMachines, type MachineListener } from './partition-machines.js
  * which Nest initializes them.
  */
 @Injectable()
-export class MachineNotifier implements MachineListener, OnModuleInit {
+export class StateMachineNotifier implements StateMachineListener, OnModuleInit {
   constructor(
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly events: LiveEventSource,
     private readonly kinds: KnownKinds,
     private readonly rules: RulesAgreement,

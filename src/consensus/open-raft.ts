@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { freemem } from 'node:os';
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import {
   nodeName,
   seededRandom,
@@ -8,21 +8,21 @@ import {
   type LogIndex,
   type PartitionId,
 } from '@metad/foundation';
-import { CoreUse } from '../limits/core-use.js';
-import { memoryMax } from '../limits/memory/process-memory.js';
+import { CpuUsageMeter } from '../limits/core-use.js';
+import { processMemoryLimit } from '../limits/memory/process-memory.js';
 import { newNodeInbox } from '../transport/nats/inboxes.js';
 import { UnknownLevel } from '@metad/state-machine';
 import {
   createRaftNode,
-  FileIdentity,
-  immediateTurns,
+  FileDiskIdentity,
+  setImmediateScheduler,
   openArchive,
   openNodeLog,
   openSnapshotStore,
   NatsTransport,
   ReplayThread,
   type Archive,
-  type Disks,
+  type DiskIdsByNode,
   type NodeLog,
   type Replayer,
   type SnapshotStore,
@@ -30,12 +30,12 @@ import {
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
-import { followNodeSecret } from '../common/followed-secret.js';
+import { watchNodeSecretFile } from '../common/followed-secret.js';
 import { ArchiveReader } from './log/archive-reader.js';
 import type { OpenedRaft } from './opened-raft.js';
-import type { PeerAdmin } from './membership/peer-admin.js';
-import { PeerLog } from './log/peer-log.js';
-import type { PartitionMachines } from './partition-machines.js';
+import type { PeerAdminClient } from './membership/peer-admin.js';
+import { PeerLogReader } from './log/peer-log.js';
+import type { PartitionStateMachines } from './partition-machines.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
 /**
@@ -43,13 +43,13 @@ import { SYSTEM_PARTITION } from './system-partition.js';
  */
 const SNAPSHOT_PAUSE_MS = 8;
 
-interface RaftSurroundings {
+interface OpenRaftOptions {
   readonly configuration: Configuration;
   readonly connection: NatsConnection;
-  readonly machines: PartitionMachines;
+  readonly machines: PartitionStateMachines;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly peers: PeerAdmin;
+  readonly peers: PeerAdminClient;
   /**
    * Called when the process must exit because the log has failed or was written by a newer binary.
    */
@@ -60,10 +60,10 @@ interface RaftSurroundings {
  * Locks and recovers the data directory and creates the Raft node. The node is not started, so it
  * does not vote yet.
  */
-export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRaft> {
-  const { configuration, connection, machines, clock, logger, peers, onFatal } = surroundings;
+export async function openRaft(options: OpenRaftOptions): Promise<OpenedRaft> {
+  const { configuration, connection, machines, clock, logger, peers, onFatal } = options;
   const { dataDir: directory, cluster, node: self } = configuration;
-  const found = FileIdentity.read(directory);
+  const found = FileDiskIdentity.read(directory);
   const archive = openNodeArchive(configuration, clock);
   const log = await openNodeLog({
     directory,
@@ -74,12 +74,13 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
   });
   const report = log.report();
   logger.info({ ...report }, report.fresh ? 'empty log' : 'log recovered');
-  const disk = found ?? (await FileIdentity.make(directory, log.recovered().length > 0));
-  if (disk.members !== null) machines.hear(disk.members);
-  const disks = (): Disks => machines.members?.disks ?? {};
+  const disk = found ?? (await FileDiskIdentity.create(directory, log.recovered().length > 0));
+  if (disk.members !== null) machines.recordMembers(disk.members);
+  const disks = (): DiskIdsByNode => machines.members?.disks ?? {};
   const members = () => Object.keys(disks()).map(nodeName).sort();
   const snapshots = openSnapshotStore({ directory });
-  for (const finding of snapshots.findings) logger.warn({ finding }, 'skipping a snapshot that cannot be used');
+  for (const finding of snapshots.findings)
+    logger.warn({ finding }, 'skipping a snapshot that cannot be used');
   const random = seededRandom(randomInt(0x7fff_ffff));
   const transport = new NatsTransport({
     connection,
@@ -87,7 +88,7 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
     random,
     self,
     cluster,
-    subjects: subjectsUnder(configuration.subjectPrefix),
+    subjects: createSubjects(configuration.subjectPrefix),
     incarnation: () => machines.system.state()?.incarnation ?? '',
     disk: disk.own,
     isMember: (name, of) =>
@@ -102,15 +103,15 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
     snapshots,
     transport,
     stateMachine: (partition) => machines.create(partition),
-    replayer: replayerOf(surroundings, log, snapshots),
+    replayer: replayerOf(options, log, snapshots),
     onReplayed: (partition, fault) => logReplay(logger, partition, fault),
     clock,
     random,
-    turns: immediateTurns,
+    turns: setImmediateScheduler,
     members,
-    coreUse: coreUseOf(surroundings),
+    coreUse: coreUseOf(options),
     onFatal,
-    onPartitionStopped: (partition, error) => hearStop(surroundings, partition, error),
+    onPartitionStopped: (partition, error) => handlePartitionStop(options, partition, error),
     onForgotten: (partitions, reason) =>
       logger.error(
         { partitions, reason },
@@ -118,7 +119,7 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
       ),
     limits: limitsOf(configuration),
   });
-  const unfollow = followNodeSecret(configuration, logger, (secrets) =>
+  const unfollow = watchNodeSecretFile(configuration, logger, (secrets) =>
     transport.useSecrets(secrets),
   );
   const close = async (): Promise<void> => {
@@ -128,7 +129,7 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
     await log.close();
   };
   const others = () => members().filter((member) => member !== self);
-  const peerLog = new PeerLog(peers, others, clock);
+  const peerLog = new PeerLogReader(peers, others, clock);
   const reader = archive === null ? null : new ArchiveReader(archive);
   const readArchived = async (partition: PartitionId, from: LogIndex) =>
     reader === null ? null : reader.read(partition, from);
@@ -139,9 +140,9 @@ export async function openRaft(surroundings: RaftSurroundings): Promise<OpenedRa
  * Returns a function that measures CPU use, or undefined if leaders are configured to always stay
  * spread across nodes.
  */
-function coreUseOf({ configuration, clock }: RaftSurroundings): (() => number) | undefined {
+function coreUseOf({ configuration, clock }: OpenRaftOptions): (() => number) | undefined {
   if (configuration.leaders === 'apart') return undefined;
-  const use = new CoreUse(clock);
+  const use = new CpuUsageMeter(clock);
   return () => use.read();
 }
 
@@ -150,12 +151,12 @@ function coreUseOf({ configuration, clock }: RaftSurroundings): (() => number) |
  * is not used if the application has custom kinds.
  */
 function replayerOf(
-  { configuration, machines }: RaftSurroundings,
+  { configuration, machines }: OpenRaftOptions,
   log: NodeLog,
   snapshots: SnapshotStore,
 ): Replayer {
   const isOwn = Object.keys(machines.program.fingerprint).length === 0;
-  const bytesMax = configuration.memoryMax ?? memoryMax();
+  const bytesMax = configuration.memoryMax ?? processMemoryLimit();
   return new ReplayThread({
     directory: configuration.dataDir,
     log,
@@ -169,7 +170,11 @@ function replayerOf(
 
 function logReplay(logger: Logger, partition: PartitionId, err: unknown): void {
   if (err === null) logger.debug({ partition }, "replayed a partition's log in the worker thread");
-  else logger.warn({ partition, err }, "failed to replay a partition's log in the worker thread; replaying it in the main thread");
+  else
+    logger.warn(
+      { partition, err },
+      "failed to replay a partition's log in the worker thread; replaying it in the main thread",
+    );
 }
 
 const limitsOf = (configuration: Configuration) => ({
@@ -186,8 +191,8 @@ const limitsOf = (configuration: Configuration) => ({
  * Logs that a partition has stopped. The other partitions keep running, unless this binary is too
  * old for the cluster's feature level.
  */
-function hearStop(
-  { logger, onFatal }: RaftSurroundings,
+function handlePartitionStop(
+  { logger, onFatal }: OpenRaftOptions,
   partition: PartitionId,
   error: Error,
 ): void {

@@ -1,7 +1,7 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { Entry, NodeLog, RaftNode, SnapshotStore, Transport } from '@metad/raft';
 import type { DiskIdentity } from '@metad/raft';
-import type { PeerLog } from './log/peer-log.js';
+import type { PeerLogReader } from './log/peer-log.js';
 
 /**
  * The Raft node together with its log, snapshot store and transport, which status reports, replays
@@ -22,7 +22,7 @@ export abstract class OpenedRaft {
     from: LogIndex,
   ) => Promise<readonly Entry[] | null>;
   /** Fetches from other nodes the entries that this node skipped by installing a snapshot. */
-  abstract readonly peerLog: PeerLog;
+  abstract readonly peerLog: PeerLogReader;
   abstract close(): Promise<void>;
 }
 

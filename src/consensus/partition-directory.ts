@@ -21,7 +21,7 @@ export class PartitionDirectory {
    */
   update(state: ClusterState): void {
     this.state = state;
-    this.current ??= PartitionMap.ofEqualShares(state.began.partitions);
+    this.current ??= PartitionMap.withEqualRanges(state.began.partitions);
     for (const listener of this.listeners) listener(state);
   }
 

@@ -3,20 +3,20 @@ import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
-  newest,
+  newestMembership,
   type Entry,
   type SnapshotMeta,
   type StateMachine,
-  type ToldMembers,
+  type ReportedMembership,
 } from '@metad/raft';
-import { BUILT_IN, type ProgramKinds } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS, type CompiledKinds } from '@metad/kinds/custom';
 import type { KindRegistry, KindsState } from '@metad/kinds/rules';
 import {
-  disksOf,
+  memberDisks,
   FEATURE_LEVELS,
   PartitionMachine,
   SystemMachine,
-  type ComparedMachine,
+  type DigestCheckedStateMachine,
   type FeatureLevels,
   type SystemState,
 } from '@metad/state-machine';
@@ -25,7 +25,7 @@ import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
 /** Receives notifications from the state machines of this node. */
-export interface MachineListener {
+export interface StateMachineListener {
   /** Called for each applied entry. `bytes` estimates the memory needed to keep the entry. */
   applied(entry: AppliedEntry, bytes: number): void;
   /** Called after a partition's state has been replaced by a snapshot. */
@@ -43,29 +43,34 @@ export interface MachineListener {
  * every other partition a `PartitionMachine`.
  */
 @Injectable()
-export class PartitionMachines {
+export class PartitionStateMachines {
   private readonly users = new Map<PartitionId, PartitionMachine>();
   readonly system: SystemMachine;
   /** The member list according to this node's replica of partition 0. */
-  private own: ToldMembers | null = null;
-  private heard: ToldMembers | null = null;
-  private listener: MachineListener | null = null;
+  private own: ReportedMembership | null = null;
+  private heard: ReportedMembership | null = null;
+  private listener: StateMachineListener | null = null;
 
   constructor(
     /** The kinds that are compiled into the application. */
-    @Inject(PROGRAM_KINDS) readonly program: ProgramKinds = BUILT_IN,
+    @Inject(PROGRAM_KINDS) readonly program: CompiledKinds = BUILT_IN_COMPILED_KINDS,
     /** The feature levels that this binary supports. */
     @Optional() readonly levels: FeatureLevels = FEATURE_LEVELS,
   ) {
     this.system = new SystemMachine((state) => {
       const { incarnation, former = [] } = state;
-      this.own = { disks: disksOf(state), asOf: this.system.appliedIndex(), incarnation, former };
+      this.own = {
+        disks: memberDisks(state),
+        asOf: this.system.appliedIndex(),
+        incarnation,
+        former,
+      };
       this.subscriber().clusterChanged(state);
     }, levels);
   }
 
   /** Sets the only listener. `create` fails until it is set, so it cannot miss a notification. */
-  subscribe(listener: MachineListener): void {
+  subscribe(listener: StateMachineListener): void {
     invariant(this.listener === null, 'the state machines have only one listener');
     this.listener = listener;
   }
@@ -75,25 +80,25 @@ export class PartitionMachines {
    * is known. A peer's list can be newer than the local one, because partition 0 may be led by a
    * node that joined while this one was down.
    */
-  get members(): ToldMembers | null {
+  get members(): ReportedMembership | null {
     const { own, heard } = this;
     if (heard === null || own === null) return own ?? heard;
     const isOfNow = (heard.incarnation ?? own.incarnation) === own.incarnation;
     const isOutrun = isOfNow && heard.asOf <= this.system.appliedIndex();
-    return isOutrun ? own : newest([own, heard]);
+    return isOutrun ? own : newestMembership([own, heard]);
   }
 
   /** Records a member list that came from a peer or from this node's data directory. */
-  hear({ disks, asOf, incarnation = null, former = [] }: ToldMembers): void {
+  recordMembers({ disks, asOf, incarnation = null, former = [] }: ReportedMembership): void {
     const told = { disks, asOf, incarnation, former };
-    this.heard = this.heard === null ? told : newest([this.heard, told]);
+    this.heard = this.heard === null ? told : newestMembership([this.heard, told]);
   }
 
   /** Creates the state machine for a partition that the Raft node is opening. */
   create(partition: PartitionId): StateMachine {
     const listener = this.subscriber();
     if (partition === SYSTEM_PARTITION) return this.system;
-    const machine = new ListenedMachine(partition, listener, this.program.registry, this.levels);
+    const machine = new NotifyingMachine(partition, listener, this.program.registry, this.levels);
     this.users.set(partition, machine);
     return machine;
   }
@@ -109,7 +114,7 @@ export class PartitionMachines {
   }
 
   /** Returns the state machine of any partition, including partition 0, for comparing digests. */
-  compared(partition: PartitionId): ComparedMachine {
+  compared(partition: PartitionId): DigestCheckedStateMachine {
     return partition === SYSTEM_PARTITION ? this.system : this.user(partition);
   }
 
@@ -118,7 +123,7 @@ export class PartitionMachines {
     return [...this.users.keys()].sort((a, b) => a - b);
   }
 
-  private subscriber(): MachineListener {
+  private subscriber(): StateMachineListener {
     invariant(this.listener !== null, 'a listener subscribes before a partition is opened');
     return this.listener;
   }
@@ -136,14 +141,14 @@ const ENTRY_BYTES = 1_024;
  * A partition state machine that notifies a listener of applied entries and restored snapshots, and
  * updates the traces of commands.
  */
-class ListenedMachine extends PartitionMachine {
+class NotifyingMachine extends PartitionMachine {
   /** Estimated memory size of the entry that is being applied. */
   private entryBytes = 0;
   private droppedBefore = 0;
 
   constructor(
     private readonly id: PartitionId,
-    private readonly listener: MachineListener,
+    private readonly listener: StateMachineListener,
     registry: KindRegistry,
     levels: FeatureLevels,
   ) {

@@ -9,10 +9,19 @@ const retryAfterMs = 100;
  * effect.
  */
 const DROPPED: Readonly<Record<DropReason, { code: MetadError['code']; message: string }>> = {
-  notLeader: { code: 'NOT_LEADER', message: 'another node leads this partition; send the request to that node' },
+  notLeader: {
+    code: 'NOT_LEADER',
+    message: 'another node leads this partition; send the request to that node',
+  },
   noLeader: { code: 'NO_LEADER', message: 'this partition has no leader now; retry' },
-  replaced: { code: 'NO_LEADER', message: 'the leader changed before the command was committed; retry' },
-  transferring: { code: 'NO_LEADER', message: 'leadership of this partition is being transferred; retry' },
+  replaced: {
+    code: 'NO_LEADER',
+    message: 'the leader changed before the command was committed; retry',
+  },
+  transferring: {
+    code: 'NO_LEADER',
+    message: 'leadership of this partition is being transferred; retry',
+  },
   stopping: { code: 'NOT_LEADER', message: 'this node is stopping; ask another' },
   overloaded: {
     code: 'OVERLOADED',
@@ -31,7 +40,7 @@ const DROPPED: Readonly<Record<DropReason, { code: MetadError['code']; message: 
   noPartition: { code: 'PARTITION_MOVED', message: 'this node does not hold that partition' },
 };
 
-export function droppedError(
+export function proposalDroppedError(
   partition: PartitionId,
   reason: DropReason,
   leader: NodeName | null,
@@ -44,13 +53,13 @@ export function droppedError(
  * Builds the PARTITION_MOVED error for a client that used an outdated partition map and reached the
  * wrong leader.
  */
-export function movedError(owner: PartitionId, generation: number): MetadError {
+export function partitionMovedError(owner: PartitionId, generation: number): MetadError {
   const message = `the key belongs to partition ${owner}; refresh the partition map`;
   const details = { partition: owner, generation, retryAfterMs: 0 };
   return new MetadError('PARTITION_MOVED', message, details);
 }
 
-export function unknownError(partition: PartitionId, reason: string): MetadError {
+export function outcomeUnknownError(partition: PartitionId, reason: string): MetadError {
   const message = `${reason}; the command may or may not take effect: retry with the same commandId`;
   return new MetadError('OUTCOME_UNKNOWN', message, { partition, retryAfterMs });
 }
@@ -76,10 +85,10 @@ export class AwaitedProposal<R> implements ProposalObserver {
   }
 
   dropped(reason: DropReason, leader: NodeName | null): void {
-    this.reject(droppedError(this.partition, reason, leader));
+    this.reject(proposalDroppedError(this.partition, reason, leader));
   }
 
   unknown(reason: string): void {
-    this.reject(unknownError(this.partition, reason));
+    this.reject(outcomeUnknownError(this.partition, reason));
   }
 }

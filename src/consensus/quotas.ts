@@ -1,14 +1,14 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { quotasIn, type NamespaceQuota } from '@metad/state-machine';
+import { effectiveQuotas, type NamespaceQuota } from '@metad/state-machine';
 import { PartitionDirectory } from './partition-directory.js';
 
 /** Holds the namespace quotas, as far as this node has applied partition 0. */
 @Injectable()
 export class Quotas {
-  private known = quotasIn({});
+  private known = effectiveQuotas({});
 
   constructor(@Inject(PartitionDirectory) directory: Pick<PartitionDirectory, 'onChange'>) {
-    directory.onChange((state) => void (this.known = quotasIn(state)));
+    directory.onChange((state) => void (this.known = effectiveQuotas(state)));
   }
 
   /**

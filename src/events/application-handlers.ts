@@ -9,7 +9,7 @@ import { CLOCK, LOGGER } from '../common/tokens.js';
 import { isCommittedEventClass } from './event-ids.js';
 
 /** How long a handler may take for one event. After that, delivery continues with the next one. */
-export const handlerMsMax = 30_000;
+export const eventHandlerTimeoutMs = 30_000;
 
 /** The metadata key under which `@Saga` stores its properties. `@nestjs/cqrs` does not export it. */
 const SAGA_METADATA = '__saga__';
@@ -22,7 +22,7 @@ interface Subscription {
 
 /** Finds and calls the application's `@EventsHandler` classes for committed events. */
 @Injectable()
-export class ApplicationHandlers implements OnApplicationBootstrap {
+export class ApplicationEventHandlers implements OnApplicationBootstrap {
   private readonly subscriptions: Subscription[] = [];
   private hasSagas = false;
 
@@ -65,8 +65,9 @@ export class ApplicationHandlers implements OnApplicationBootstrap {
   private async call({ name, resolve }: Subscription, event: CommittedEvent): Promise<void> {
     let cancelTimeout = (): void => undefined;
     const timeout = new Promise<never>((_resolve, reject) => {
-      const fail = (): void => reject(new Error(`the handler took more than ${handlerMsMax} ms`));
-      cancelTimeout = this.clock.after(handlerMsMax, fail);
+      const fail = (): void =>
+        reject(new Error(`the handler took more than ${eventHandlerTimeoutMs} ms`));
+      cancelTimeout = this.clock.after(eventHandlerTimeoutMs, fail);
     });
     try {
       await Promise.race([(await resolve()).handle(event), timeout]);

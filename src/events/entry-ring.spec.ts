@@ -5,16 +5,16 @@ import {
   appendWorkload,
   partitionsUpTo,
 } from '../../test/fixtures/projection/applied-log.js';
-import { EntryRing } from './entry-ring.js';
-import { ReaderMarks } from './reader-marks.js';
+import { EntryRingBuffer } from './entry-ring.js';
+import { ReaderPositions } from './reader-marks.js';
 
 const one = partitionId(1);
 const limits = { entriesMax: 500, bytesMax: 1e9, entriesMin: 50 };
 
-function ringWith(marks: ReaderMarks) {
+function ringWith(marks: ReaderPositions) {
   const log = new AppliedLog(partitionsUpTo(1));
   appendWorkload(log, 5, 400);
-  const ring = new EntryRing(limits, (partition) => marks.lowest(partition));
+  const ring = new EntryRingBuffer(limits, (partition) => marks.lowest(partition));
   const push = (from: number, to: number): void => {
     for (let at = from; at <= to; at += 1) ring.push(log.entryAt(one, logIndex(at)), 1);
   };
@@ -24,7 +24,7 @@ function ringWith(marks: ReaderMarks) {
 describe('entries in memory', () => {
   it('are kept while a reader still needs them, and evicted otherwise', () => {
     let now = 0;
-    const marks = new ReaderMarks(() => now);
+    const marks = new ReaderPositions(() => now);
     const { ring, push } = ringWith(marks);
     push(1, 10);
     marks.moved(one, logIndex(0), logIndex(10));
@@ -41,18 +41,18 @@ describe('entries in memory', () => {
   });
 
   it('are evicted once they have been read, even if no entry follows', () => {
-    const marks = new ReaderMarks(() => 0);
+    const marks = new ReaderPositions(() => 0);
     const { ring, push } = ringWith(marks);
     push(1, 10);
     marks.moved(one, logIndex(0), logIndex(10));
     push(11, 400);
     marks.moved(one, logIndex(10), logIndex(400));
-    ring.letGo();
+    ring.evictConsumed();
     expect(ring.lowestCursor(one)).toBe(400 - limits.entriesMin);
   });
 
   it('are kept for the slowest of several readers', () => {
-    const marks = new ReaderMarks(() => 0);
+    const marks = new ReaderPositions(() => 0);
     const { ring, push } = ringWith(marks);
     push(1, 10);
     marks.moved(one, logIndex(0), logIndex(10));
@@ -64,7 +64,7 @@ describe('entries in memory', () => {
   });
 
   it('are evicted early if there are more readers than can be tracked', () => {
-    const marks = new ReaderMarks(() => 0);
+    const marks = new ReaderPositions(() => 0);
     for (let at = 1; at <= 40; at += 1) marks.moved(one, logIndex(0), logIndex(at));
     expect(marks.lowest(one)).toBe(1);
   });

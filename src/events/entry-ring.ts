@@ -30,14 +30,14 @@ interface Tail {
 type LowestReader = (partition: PartitionId) => LogIndex | null;
 
 /** Maximum number of already-read entries that one push evicts. Later pushes evict the rest. */
-const letGoMax = 4;
+const evictionsPerPushMax = 4;
 
 /**
  * An in-memory ring buffer of the newest applied entries of all partitions on a node. An entry is
  * kept while a reader still needs it. When a limit is reached, the oldest entry of any partition is
  * evicted, and readers that fall behind are served by a replay.
  */
-export class EntryRing {
+export class EntryRingBuffer {
   private readonly tails = new Map<PartitionId, Tail>();
   /**
    * For each of the `entriesMax` ring slots, in order of arrival, the partition that owns the
@@ -85,11 +85,11 @@ export class EntryRing {
     this.sizes[slot] = bytes;
     this.count += 1;
     this.bytes += bytes;
-    this.letGo(letGoMax);
+    this.evictConsumed(evictionsPerPushMax);
   }
 
   /** Evicts up to `count` of the oldest entries that no reader needs any more. */
-  letGo(count = this.count): void {
+  evictConsumed(count = this.count): void {
     for (let gone = 0; gone < count && this.isOldestUnwanted(); gone += 1) this.evict();
   }
 

@@ -12,7 +12,7 @@ export const isCommittedEventClass = (type: Type): boolean =>
  * `OrderedEventPublisher` has called them. The bus subscribes every `@EventsHandler` to its stream
  * and matches events by class id, so a committed event gets an id that never matches.
  */
-export class EventIds implements EventIdProvider {
+export class CommittedEventIdProvider implements EventIdProvider {
   private readonly ids = new WeakMap<Type, string>();
   private unmatched = 0;
 

@@ -6,7 +6,7 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
  * state. If more readers than this take turns, each finds its replay evicted and must restart it on
  * every read.
  */
-export const replaysKeptMax = 4;
+export const cachedReplaysMax = 4;
 
 /**
  * An ordered stream of applied log entries for each partition, read by projections, watches and the

@@ -6,7 +6,7 @@ import {
   partitionsUpTo,
 } from '../../test/fixtures/projection/applied-log.js';
 import { ReplayedLog } from '../../test/fixtures/projection/replayed-log.js';
-import { PositionCompacted, replaysKeptMax } from './event-source.js';
+import { PositionCompacted, cachedReplaysMax } from './event-source.js';
 import { LiveEventSource } from './live-event-source.js';
 
 const one = partitionId(1);
@@ -67,7 +67,7 @@ describe('LiveEventSource', () => {
 
   it('serves as many alternating readers as it caches replays, with one replay each', async () => {
     const { replayed, source } = sourceOver(1_000, 50);
-    const cursors = Array.from({ length: replaysKeptMax }, (_, at) => at * 150);
+    const cursors = Array.from({ length: cachedReplaysMax }, (_, at) => at * 150);
     for (let round = 0; round < 4; round += 1) {
       for (const [at, cursor] of cursors.entries()) {
         const entries = await source.read(one, logIndex(cursor), 32);
@@ -75,7 +75,7 @@ describe('LiveEventSource', () => {
         cursors[at] = entries[Math.min(20, entries.length) - 1]?.index ?? cursor;
       }
     }
-    expect(replayed.machines).toBe(replaysKeptMax);
+    expect(replayed.machines).toBe(cachedReplaysMax);
   });
 
   it('replays from the newest snapshot at or below the cursor', async () => {

@@ -1,10 +1,10 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
-import { EntryRing, type EntryRingLimits } from './entry-ring.js';
-import { ReaderMarks } from './reader-marks.js';
+import { EntryRingBuffer, type EntryRingLimits } from './entry-ring.js';
+import { ReaderPositions } from './reader-marks.js';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { EventSource } from './event-source.js';
-import { lowestReplayed, Replay, type ReplayedState } from './replay.js';
+import { lowestReplayableIndex, Replay, type ReplayedState } from './replay.js';
 import { Replayer } from './replayer.js';
 import { REPLAY_PORTS, type ReplayPorts } from './replay-ports.js';
 
@@ -18,19 +18,19 @@ const ENTRY_BYTES = 1_024;
  */
 @Injectable()
 export class LiveEventSource implements EventSource {
-  private readonly marks: ReaderMarks;
-  private readonly ring: EntryRing;
+  private readonly marks: ReaderPositions;
+  private readonly ring: EntryRingBuffer;
   private readonly replayer: Replayer;
   private readonly listeners = new Set<(partition: PartitionId) => void>();
-  private readonly witnesses = new Set<(entry: AppliedEntry) => void>();
+  private readonly appliedListeners = new Set<(entry: AppliedEntry) => void>();
   private readonly advanced = new Set<PartitionId>();
 
   constructor(
     @Inject(REPLAY_PORTS) private readonly ports: ReplayPorts,
     @Optional() limits?: EntryRingLimits,
   ) {
-    this.marks = new ReaderMarks(() => ports.monotonic());
-    this.ring = new EntryRing(limits, (partition) => this.marks.lowest(partition));
+    this.marks = new ReaderPositions(() => ports.monotonic());
+    this.ring = new EntryRingBuffer(limits, (partition) => this.marks.lowest(partition));
     this.replayer = new Replayer(ports, (partition, index) => this.ring.holds(partition, index));
   }
 
@@ -38,7 +38,7 @@ export class LiveEventSource implements EventSource {
   applied(entry: AppliedEntry, bytes = ENTRY_BYTES): void {
     this.ring.push(entry, bytes);
     this.announce(entry.partition);
-    for (const witness of this.witnesses) witness(entry);
+    for (const listener of this.appliedListeners) listener(entry);
   }
 
   /**
@@ -83,7 +83,7 @@ export class LiveEventSource implements EventSource {
   }
 
   lowestCursor(partition: PartitionId): Promise<LogIndex> {
-    return lowestReplayed(this.ports, partition, this.ring.lowestCursor(partition));
+    return lowestReplayableIndex(this.ports, partition, this.ring.lowestCursor(partition));
   }
 
   /**
@@ -115,15 +115,15 @@ export class LiveEventSource implements EventSource {
   }
 
   onApplied(listener: (entry: AppliedEntry) => void): () => void {
-    this.witnesses.add(listener);
-    return () => this.witnesses.delete(listener);
+    this.appliedListeners.add(listener);
+    return () => this.appliedListeners.delete(listener);
   }
 
   private noted(partition: PartitionId, after: LogIndex, entries: readonly AppliedEntry[]) {
     this.marks.moved(partition, after, entries.at(-1)?.index ?? after);
     // Evict the entries that have been read now, because an idle partition has no later push to do
     // it.
-    this.ring.letGo();
+    this.ring.evictConsumed();
     return entries;
   }
 

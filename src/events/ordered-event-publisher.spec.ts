@@ -5,12 +5,12 @@ import { EventBus, EventsHandler, ofType, Saga, UnhandledExceptionBus } from '@n
 import { Test, type TestingModule } from '@nestjs/testing';
 import { ManualClock } from '@metad/client/testing';
 import { CommittedEvent, createEvent, KindEvent } from '@metad/eventsourcing';
-import { DECLARATIONS } from '@metad/kinds';
+import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { Projection, ProjectionDispatch } from '@metad/projection';
 import { ignoreElements, tap, type Observable } from 'rxjs';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import * as server from '../index.js';
-import { ApplicationHandlers, handlerMsMax } from './application-handlers.js';
+import { ApplicationEventHandlers, eventHandlerTimeoutMs } from './application-handlers.js';
 import { EventBusModule } from './event-bus.module.js';
 
 @KindEvent('door')
@@ -90,7 +90,7 @@ describe('an event that is published to a projection', () => {
     };
     const dispatch = new ProjectionDispatch({ handle }, rows);
     expect(() => void bus.publish(eventOf('Opened'), dispatch)).toThrow('no row');
-    expect(module.get(ApplicationHandlers).exist).toBe(false);
+    expect(module.get(ApplicationEventHandlers).exist).toBe(false);
   });
 });
 
@@ -124,7 +124,7 @@ describe('an event that is published to the application', () => {
     }
     const { bus } = await start(Sagas);
     await bus.publish(eventOf('Opened'));
-    expect([module.get(ApplicationHandlers).exist, seen]).toEqual([true, ['front']]);
+    expect([module.get(ApplicationEventHandlers).exist, seen]).toEqual([true, ['front']]);
   });
 
   it('is reported, not thrown, if a handler fails or hangs', async () => {
@@ -137,7 +137,7 @@ describe('an event that is published to the application', () => {
       .get(UnhandledExceptionBus)
       .subscribe(({ exception }) => reported.push(String(exception)));
     const published = bus.publish(eventOf('Opened')) as Promise<void>;
-    await clock.advance(handlerMsMax);
+    await clock.advance(eventHandlerTimeoutMs);
     await published;
     expect(reported.sort()).toEqual(['Error: no', 'Error: the handler took more than 30000 ms']);
     expect(logged).toMatchObject([{ event: 'Opened', index: 7 }, { event: 'Opened' }]);
@@ -154,7 +154,7 @@ describe('an event that is published to the application', () => {
 
   it('has a class in @metad/server if its kind is built in', async () => {
     await start();
-    const events = DECLARATIONS.flatMap(({ kind, events }) =>
+    const events = BUILT_IN_DECLARATIONS.flatMap(({ kind, events }) =>
       Object.keys(events).map((type) => eventOf(type, kind)),
     );
     expect(events.length).toBeGreaterThan(0);

@@ -10,13 +10,14 @@ import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { EventBus, type IEvent, type IEventPublisher } from '@nestjs/cqrs';
 import { CommittedEvent } from '@metad/eventsourcing';
 import { ProjectionDispatch } from '@metad/projection';
-import { ApplicationHandlers } from './application-handlers.js';
+import { ApplicationEventHandlers } from './application-handlers.js';
 
 @Injectable()
 export class OrderedEventPublisher implements IEventPublisher, OnModuleInit {
   constructor(
     private readonly eventBus: EventBus,
-    @Inject(ApplicationHandlers) private readonly application: Pick<ApplicationHandlers, 'handle'>,
+    @Inject(ApplicationEventHandlers)
+    private readonly application: Pick<ApplicationEventHandlers, 'handle'>,
   ) {}
 
   onModuleInit(): void {

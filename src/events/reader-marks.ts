@@ -1,14 +1,14 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 
 /** The position of one reader: it has read up to `index` and is expected to continue from there. */
-interface Mark {
+interface ReaderPosition {
   index: LogIndex;
   /** Time of the reader's last read, in monotonic milliseconds. */
   at: number;
 }
 
 const marksMax = 16;
-const patienceMs = 60_000;
+const readerIdleMsMax = 60_000;
 
 /**
  * Estimates the positions of each partition's readers from their reads. A reader that has read up
@@ -16,8 +16,8 @@ const patienceMs = 60_000;
  * memory or a replay, but never loses an entry. At most 16 readers are tracked per partition;
  * beyond that, the one furthest ahead is dropped.
  */
-export class ReaderMarks {
-  private readonly marks = new Map<PartitionId, Mark[]>();
+export class ReaderPositions {
+  private readonly marks = new Map<PartitionId, ReaderPosition[]>();
 
   constructor(private readonly monotonic: () => number) {}
 
@@ -50,10 +50,10 @@ export class ReaderMarks {
   lowest(partition: PartitionId): LogIndex | null {
     const marks = this.marks.get(partition);
     if (marks === undefined) return null;
-    const since = this.monotonic() - patienceMs;
+    const since = this.monotonic() - readerIdleMsMax;
     let lowest: LogIndex | null = null;
     for (let at = marks.length - 1; at >= 0; at -= 1) {
-      const mark = marks[at] as Mark;
+      const mark = marks[at] as ReaderPosition;
       if (mark.at < since) marks.splice(at, 1);
       else if (lowest === null || mark.index < lowest) lowest = mark.index;
     }
@@ -61,10 +61,10 @@ export class ReaderMarks {
   }
 }
 
-function furthestOf(marks: readonly Mark[]): number {
+function furthestOf(marks: readonly ReaderPosition[]): number {
   let furthest = 0;
   for (const [at, { index }] of marks.entries()) {
-    if (index > (marks[furthest] as Mark).index) furthest = at;
+    if (index > (marks[furthest] as ReaderPosition).index) furthest = at;
   }
   return furthest;
 }

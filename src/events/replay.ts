@@ -123,7 +123,7 @@ export class Replay {
  * oldest snapshot that the log or archive follows without a gap, or 0 if the whole log exists.
  * Returns `held` if no replay is possible.
  */
-export async function lowestReplayed(
+export async function lowestReplayableIndex(
   { log, snapshots }: ReplayPorts,
   partition: PartitionId,
   held: LogIndex,

@@ -1,6 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
-import { replaysKeptMax } from './event-source.js';
+import { cachedReplaysMax } from './event-source.js';
 import { Replay } from './replay.js';
 import type { ReplayPorts } from './replay-ports.js';
 
@@ -8,7 +8,7 @@ import type { ReplayPorts } from './replay-ports.js';
  * A cached replay with the entries from its last two reads, which run from after `from` to its
  * current index.
  */
-interface Kept {
+interface CachedReplay {
   readonly partition: PartitionId;
   readonly from: LogIndex;
   readonly entries: readonly AppliedEntry[];
@@ -32,7 +32,7 @@ interface Kept {
  * evicted. A reader of many partitions should therefore use one replay at a time.
  */
 export class Replayer {
-  private kept: Kept[] = [];
+  private kept: CachedReplay[] = [];
 
   constructor(
     private readonly ports: ReplayPorts,
@@ -41,7 +41,7 @@ export class Replayer {
      * is released.
      */
     private readonly isHeld: (partition: PartitionId, index: LogIndex) => boolean,
-    private readonly replaysMax = replaysKeptMax,
+    private readonly replaysMax = cachedReplaysMax,
   ) {}
 
   async read(
@@ -71,7 +71,7 @@ export class Replayer {
    * Removes and returns a cached replay that can continue after `index`, preferring one that ends
    * exactly there.
    */
-  private take(partition: PartitionId, index: LogIndex): Kept | null {
+  private take(partition: PartitionId, index: LogIndex): CachedReplay | null {
     let found = -1;
     for (const [at, { from, entries, ...kept }] of this.kept.entries()) {
       if (kept.partition !== partition || index < from || index > from + entries.length) continue;
@@ -82,7 +82,7 @@ export class Replayer {
     return found < 0 ? null : (this.kept.splice(found, 1)[0] ?? null);
   }
 
-  private keep(kept: Kept): void {
+  private keep(kept: CachedReplay): void {
     const { reader } = kept;
     if (reader !== undefined) this.kept = this.kept.filter((one) => one.reader !== reader);
     this.kept.push(kept);

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { Inject, Injectable, type NestMiddleware } from '@nestjs/common';
 import { invalidField } from '@metad/contract';
-import { tooLarge } from '@metad/contract/requests';
+import { requestTooLargeError } from '@metad/contract/requests';
 import type { NextFunction, Request, Response } from 'express';
 import type { Logger } from '../common/logger.js';
 import { CONFIGURATION, LOGGER } from '../common/tokens.js';
@@ -43,14 +43,15 @@ export class ApiBodyMiddleware implements NestMiddleware {
  */
 function readBody(request: IncomingMessage, bytesMax: number): Promise<Uint8Array | null> {
   return new Promise((resolve, reject) => {
-    if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw tooLarge(bytesMax);
+    if (Number(request.headers['content-length'] ?? 0) > bytesMax)
+      throw requestTooLargeError(bytesMax);
     const chunks: Buffer[] = [];
     let bytes = 0;
     request.on('data', (chunk: Buffer) => {
       bytes += chunk.length;
       if (bytes <= bytesMax) return void chunks.push(chunk);
       request.removeAllListeners('data').pause();
-      reject(tooLarge(bytesMax));
+      reject(requestTooLargeError(bytesMax));
     });
     request.on('end', () => resolve(Buffer.concat(chunks)));
     request.on('error', () => resolve(null));

@@ -1,12 +1,12 @@
 import { Controller, Get, HttpCode, Post, Req } from '@nestjs/common';
 import { CommandBus, QueryBus } from '@nestjs/cqrs';
 import type { Request } from 'express';
-import { AdminEntry } from '../admin/admin-entry.js';
+import { AdminRequestHandler } from '../admin/admin-entry.js';
 import { AdminRouter } from '../admin/admin-router.js';
 import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
 import { SubmitCommand } from '../command/submit-command.js';
 import { RunQuery } from '../query/queries.js';
-import { permittedTo, type Permitted } from './access/caller.js';
+import { callerPermissions, type CallerPermissions } from './access/caller.js';
 import { ApiRequest, type HttpRequest } from './http-request.js';
 
 /** Commands, queries and administration over HTTP, with the same bodies and errors as over NATS. */
@@ -15,7 +15,7 @@ export class ApiController {
   constructor(
     private readonly commandBus: CommandBus,
     private readonly queryBus: QueryBus,
-    private readonly admin: AdminEntry,
+    private readonly admin: AdminRequestHandler,
     private readonly adminRouter: AdminRouter,
   ) {}
 
@@ -47,7 +47,7 @@ export class ApiController {
 
   /** Returns what the sender of this request is allowed to do. */
   @Get('access')
-  access(@Req() request: Request): Permitted {
-    return permittedTo(request);
+  access(@Req() request: Request): CallerPermissions {
+    return callerPermissions(request);
   }
 }

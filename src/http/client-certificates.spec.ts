@@ -14,9 +14,9 @@ import {
   type Certificates,
 } from '../../test/fixtures/secured/broker-accounts.js';
 import { callerName } from './access/caller.js';
-import { FrontDoor } from './access/front-door.js';
-import { LimitedAdapter } from './http-server.js';
-import { CutOffs } from './open-connections.js';
+import { HttpAuthenticator } from './access/front-door.js';
+import { LimitedExpressAdapter } from './http-server.js';
+import { DroppedConnectionCounter } from './open-connections.js';
 
 @Controller()
 class Who {
@@ -39,10 +39,13 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'metad-mtls-'));
   certificates = makeCertificates(folder);
   const { cert, key, ca } = certificates;
-  const adapter = new LimitedAdapter({ cert, key, ca }, new CutOffs(console));
+  const adapter = new LimitedExpressAdapter(
+    { cert, key, ca },
+    new DroppedConnectionCounter(console),
+  );
   const options = { logger: false, bodyParser: false } as const;
   app = await NestFactory.create<NestExpressApplication>(WhoModule, adapter, options);
-  const door = new FrontDoor({
+  const door = new HttpAuthenticator({
     tokens: null,
     loopbackNames: null,
     isTls: true,
@@ -101,7 +104,7 @@ describe('when client certificates are required', () => {
   });
 
   it('renewed certificates are loaded without a restart', async () => {
-    const adapter = app.getHttpAdapter() as unknown as LimitedAdapter;
+    const adapter = app.getHttpAdapter() as unknown as LimitedExpressAdapter;
     expect(() => adapter.reloadTls()).not.toThrow();
     const [cert, key] = [certificates.clientCert, certificates.clientKey];
     const answer = await ask({ cert: readFileSync(cert), key: readFileSync(key) });

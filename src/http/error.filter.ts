@@ -12,7 +12,7 @@ import type { Observable } from 'rxjs';
 import type { Logger } from '../common/logger.js';
 import { LOGGER } from '../common/tokens.js';
 import { RpcErrorFilter } from '../transport/rpc-error.filter.js';
-import { answer, pathNotFound } from './http-answer.js';
+import { sendJson, pathNotFound } from './http-answer.js';
 import { HttpRequest } from './http-request.js';
 
 /**
@@ -38,7 +38,7 @@ export class ErrorFilter extends BaseExceptionFilter {
     const settings = { requestBytesMax: 0, logger: this.logger };
     const incoming = HttpRequest.of(request) ?? new HttpRequest(settings, request, Buffer.alloc(0));
     const reply = incoming.formatError(error);
-    answer(response, reply.body, reply.error.status);
+    sendJson(response, reply.body, reply.error.status);
   }
 }
 

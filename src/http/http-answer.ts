@@ -4,7 +4,7 @@ import type { Request, Response } from 'express';
 const pathCharsMax = 200;
 
 /** Sends a JSON body. */
-export function answer(response: Response, body: string, status = 200): void {
+export function sendJson(response: Response, body: string, status = 200): void {
   response.status(status).type('application/json');
   if (status === 503) response.setHeader('Retry-After', '1');
   // The rest of an oversized body has not been read, so the connection cannot be reused.
@@ -13,8 +13,8 @@ export function answer(response: Response, body: string, status = 200): void {
 }
 
 /** Rejects a request before it reaches Nest. */
-export const answerError = (response: Response, error: MetadError): void =>
-  answer(response, JSON.stringify(error.toBody()), error.status);
+export const sendJsonError = (response: Response, error: MetadError): void =>
+  sendJson(response, JSON.stringify(error.toBody()), error.status);
 
 /** Returns the error for a path that nothing serves. */
 export const pathNotFound = ({ method, path }: Request): MetadError =>

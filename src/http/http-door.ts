@@ -1,12 +1,12 @@
 import type { Server } from 'node:http';
 import { MetadError } from '@metad/contract';
-import type { CutOffs } from './open-connections.js';
+import type { DroppedConnectionCounter } from './open-connections.js';
 import type { NextFunction, Request, Response } from 'express';
-import { within } from '../common/within.js';
-import { answerError } from './http-answer.js';
+import { waitAtMost } from '../common/within.js';
+import { sendJsonError } from './http-answer.js';
 
 /** Time allowed at shutdown for the last responses to reach their clients, in milliseconds. */
-const farewellMsMax = 300;
+const flushMsMax = 300;
 /** A client that does not read its response is disconnected after one to two of these intervals. */
 const unreadMsMax = 30_000;
 
@@ -15,7 +15,7 @@ const unreadMsMax = 30_000;
  * delay it, and a failed node serves no more requests. Also disconnects clients that do not read
  * their responses.
  */
-export class HttpDoor {
+export class HttpDrain {
   private readonly open = new Set<Response>();
   /** Responses that were already waiting for the client to read them at the last `review`. */
   private unread = new Set<Response>();
@@ -26,7 +26,7 @@ export class HttpDoor {
 
   constructor(
     private readonly server: Server,
-    private readonly cutOffs: CutOffs,
+    private readonly cutOffs: DroppedConnectionCounter,
     reviewMs = unreadMsMax,
   ) {
     this.reviewing = setInterval(() => this.review(), reviewMs).unref();
@@ -37,7 +37,7 @@ export class HttpDoor {
     if (this.isLeaving) response.setHeader('Connection', 'close');
     if (this.isShut) {
       const message = 'this node has stopped; send the request to another node';
-      answerError(response, new MetadError('NO_LEADER', message, { retryAfterMs: 0 }));
+      sendJsonError(response, new MetadError('NO_LEADER', message, { retryAfterMs: 0 }));
       return;
     }
     this.open.add(response);
@@ -56,7 +56,7 @@ export class HttpDoor {
    * Resolves when those responses are sent, or after `timeoutMs`. Streams stay open until their own
    * lifecycle hooks end them.
    */
-  async leave(timeoutMs: number): Promise<void> {
+  async drain(timeoutMs: number): Promise<void> {
     this.refuseConnections();
     const answered = new Promise<void>((resolve) => {
       this.onAnswered = () => {
@@ -64,25 +64,25 @@ export class HttpDoor {
       };
       this.onAnswered();
     });
-    await within(timeoutMs, answered);
+    await waitAtMost(timeoutMs, answered);
   }
 
   /** Rejects all further requests, effective immediately. */
-  shut(): void {
+  rejectRequests(): void {
     this.isShut = true;
     this.refuseConnections();
   }
 
   /** Closes all connections, after a short wait for the last responses to be delivered. */
   async end(): Promise<void> {
-    this.shut();
+    this.rejectRequests();
     const ended = new Promise<void>((resolve) => {
       this.onAnswered = () => {
         if (this.open.size === 0) resolve();
       };
       this.onAnswered();
     });
-    await within(farewellMsMax, ended);
+    await waitAtMost(flushMsMax, ended);
     this.server.closeAllConnections();
     clearInterval(this.reviewing);
   }

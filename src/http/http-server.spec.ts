@@ -6,8 +6,8 @@ import { NestFactory } from '@nestjs/core';
 import type { Request, Response } from 'express';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { ApiBodyMiddleware } from './api-body.middleware.js';
-import { HTTP_LIMITS, LimitedAdapter } from './http-server.js';
-import { CutOffs } from './open-connections.js';
+import { HTTP_LIMITS, LimitedExpressAdapter } from './http-server.js';
+import { DroppedConnectionCounter } from './open-connections.js';
 
 const bodies = new ApiBodyMiddleware({ limits: { requestBytesMax: 1_000 } } as never, {} as never);
 
@@ -39,7 +39,11 @@ let port: number;
 const opened: Socket[] = [];
 
 beforeAll(async () => {
-  const adapter = new LimitedAdapter(null, new CutOffs({ warn: () => undefined }), limits);
+  const adapter = new LimitedExpressAdapter(
+    null,
+    new DroppedConnectionCounter({ warn: () => undefined }),
+    limits,
+  );
   app = await NestFactory.create(EchoModule, adapter, { logger: false, bodyParser: false });
   await app.listen(0, '127.0.0.1');
   port = ((app.getHttpServer() as { address(): unknown }).address() as AddressInfo).port;

@@ -4,10 +4,14 @@ import { createServer as createPlain, type Server, type ServerOptions } from 'no
 import { createServer as createTls, type ServerOptions as TlsOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { alwaysTakeNext, limitByAddress, type CutOffs } from './open-connections.js';
+import {
+  evictOldestConnectionAtLimit,
+  limitConnectionsPerAddress,
+  type DroppedConnectionCounter,
+} from './open-connections.js';
 import { ExpressAdapter } from '@nestjs/platform-express';
 import type { HttpSettings } from '../config/configuration.js';
-import { PROBES } from './access/route-access.js';
+import { HEALTH_PROBE_PATHS } from './access/route-access.js';
 
 export const HTTP_LIMITS = {
   /** Time allowed for the TLS handshake and for the request headers to arrive, in milliseconds. */
@@ -30,12 +34,12 @@ type Listener = NonNullable<Parameters<typeof createPlain>[1]>;
 /**
  * An Express adapter that disconnects clients that send too slowly or open too many connections.
  */
-export class LimitedAdapter extends ExpressAdapter {
+export class LimitedExpressAdapter extends ExpressAdapter {
   private probes: Server | null = null;
 
   constructor(
     private readonly tls: HttpSettings['tls'],
-    private readonly cutOffs: CutOffs,
+    private readonly cutOffs: DroppedConnectionCounter,
     private readonly limits = HTTP_LIMITS,
   ) {
     super();
@@ -45,7 +49,7 @@ export class LimitedAdapter extends ExpressAdapter {
     const { connectionsMax } = this.limits;
     const server = this.serverFor(this.getInstance<Listener>());
     server.maxConnections = connectionsMax;
-    limitByAddress(server, Math.ceil(connectionsMax / 4), this.cutOffs);
+    limitConnectionsPerAddress(server, Math.ceil(connectionsMax / 4), this.cutOffs);
     this.setHttpServer(server);
   }
 
@@ -60,11 +64,12 @@ export class LimitedAdapter extends ExpressAdapter {
     const listener: Listener = (request, response) => {
       const [path = ''] = (request.url ?? '').split('?');
       const isProved = !certified || (request.socket as TLSSocket).authorized;
-      if (PROBES.has(path) || (path === '/metrics' && isProved)) serve(request, response);
+      if (HEALTH_PROBE_PATHS.has(path) || (path === '/metrics' && isProved))
+        serve(request, response);
       else response.writeHead(path === '/metrics' ? 401 : 404).end();
     };
     this.probes = this.serverFor(listener, { rejectUnauthorized: false });
-    alwaysTakeNext(this.probes, this.limits.probeConnectionsMax);
+    evictOldestConnectionAtLimit(this.probes, this.limits.probeConnectionsMax);
     await once(this.probes.listen(port, host), 'listening');
     return (this.probes.address() as AddressInfo).port;
   }

@@ -17,9 +17,10 @@ function createOpenIdProvider({ http }: Configuration, logger: Logger): OpenIdPr
   if (http.openId === null) return null;
   const provider = new OpenIdProvider(http.openId, (reason) => {
     if (reason === null) logger.info('the OpenID provider is reachable again');
-    else logger.warn({ reason }, 'failed to query the OpenID provider; its cached keys remain valid');
+    else
+      logger.warn({ reason }, 'failed to query the OpenID provider; its cached keys remain valid');
   });
-  void provider.ask();
+  void provider.refresh();
   return provider;
 }
 

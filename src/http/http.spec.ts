@@ -5,18 +5,22 @@ import { APP_FILTER } from '@nestjs/core';
 import { CommandBus, QueryBus } from '@nestjs/cqrs';
 import { Test } from '@nestjs/testing';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { MetadError, subjectsUnder } from '@metad/contract';
-import { AdminEntry } from '../admin/admin-entry.js';
+import { MetadError, createSubjects } from '@metad/contract';
+import { AdminRequestHandler } from '../admin/admin-entry.js';
 import { AdminRouter } from '../admin/admin-router.js';
 import type { SubmitCommand } from '../command/submit-command.js';
 import { CONFIGURATION, LOGGER } from '../common/tokens.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import type { NatsRequester } from '@metad/client';
-import { NodeFacts } from '../common/node-facts.js';
-import { WatchedLog } from '../watch/testing/watched-log.js';
-import { WatchedNode } from '../watch/testing/watched-node.js';
+import { LocalNodeInfo } from '../common/node-facts.js';
+import { FakeWatchLog } from '../watch/testing/watched-log.js';
+import { WatchTestNode } from '../watch/testing/watched-node.js';
 import { WatchService, type WatchSink } from '../watch/index.js';
-import { apply, GPU_POOL, informed } from '../consensus/kinds/testing/applied.js';
+import {
+  applyTestKind,
+  GPU_POOL,
+  createUpToDateRefresher,
+} from '../consensus/kinds/testing/applied.js';
 import { ApiController } from './api.controller.js';
 import { OpenApiController } from './openapi/openapi.controller.js';
 import { ApiBodyMiddleware } from './api-body.middleware.js';
@@ -24,8 +28,8 @@ import { ErrorFilter } from './error.filter.js';
 import { WatchStreamController } from './watch-stream.controller.js';
 
 const bytesMax = 1_000;
-const log = new WatchedLog(1);
-const node = new WatchedNode(log);
+const log = new FakeWatchLog(1);
+const node = new WatchTestNode(log);
 
 const commandBus = {
   execute: ({ request }: SubmitCommand) => {
@@ -45,12 +49,12 @@ const watches = {
 const unasked = { request: async () => ({ kind: 'noResponders', reason: 'nobody' }) };
 const administration = new AdminRouter();
 const known = new KnownKinds();
-const acts = new AdminEntry(
+const acts = new AdminRequestHandler(
   administration,
   unasked as unknown as NatsRequester,
-  subjectsUnder('metad.v1'),
+  createSubjects('metad.v1'),
   'n1',
-  informed(),
+  createUpToDateRefresher(),
 );
 
 @Module({
@@ -61,11 +65,11 @@ const acts = new AdminEntry(
     { provide: QueryBus, useValue: {} },
     { provide: CONFIGURATION, useValue: { limits: { requestBytesMax: bytesMax } } },
     { provide: LOGGER, useValue: console },
-    { provide: AdminEntry, useValue: acts },
+    { provide: AdminRequestHandler, useValue: acts },
     { provide: AdminRouter, useValue: administration },
     { provide: WatchService, useValue: watches },
     { provide: KnownKinds, useValue: known },
-    { provide: NodeFacts, useValue: { version: '0.1.0' } },
+    { provide: LocalNodeInfo, useValue: { version: '0.1.0' } },
   ],
 })
 class TestModule {
@@ -225,7 +229,7 @@ describe('the OpenAPI document', () => {
     const before = await described();
     expect(await described()).toBe(before);
     expect(before).not.toContain('PutGpuPool');
-    apply(known, GPU_POOL);
+    applyTestKind(known, GPU_POOL);
     expect(await described()).toContain('PutGpuPool');
   });
 });

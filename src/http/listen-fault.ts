@@ -9,16 +9,19 @@ const MEANINGS: Readonly<Record<string, readonly [variable: string, what: string
   EAI_AGAIN: ['METAD_HTTP_HOST', 'the host name could not be resolved'],
 };
 
-interface ListenFault {
+interface ListenErrorReport {
   readonly message: string;
   readonly about: { readonly variable: string; readonly code: string };
 }
 
 /** Explains a failure to listen and names the setting at fault. Rethrows unrelated errors. */
-export function listenFault(fault: unknown, { host, port: main }: HttpSettings): ListenFault {
-  const { code = '', port = main } = fault as NodeJS.ErrnoException & { port?: number };
+export function explainListenError(
+  error: unknown,
+  { host, port: main }: HttpSettings,
+): ListenErrorReport {
+  const { code = '', port = main } = error as NodeJS.ErrnoException & { port?: number };
   const meaning = MEANINGS[code];
-  if (meaning === undefined) throw fault;
+  if (meaning === undefined) throw error;
   const [named, what] = meaning;
   const isProbes = named === 'METAD_HTTP_PORT' && port !== main;
   const variable = isProbes ? 'METAD_PROBE_PORT' : named;

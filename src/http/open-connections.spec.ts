@@ -7,10 +7,10 @@ import { NestFactory } from '@nestjs/core';
 import type { NestExpressApplication } from '@nestjs/platform-express';
 import type { Response } from 'express';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { CutOffs } from './open-connections.js';
+import { DroppedConnectionCounter } from './open-connections.js';
 import { eventually } from '../../test/fixtures/eventually.js';
-import { HttpDoor } from './http-door.js';
-import { HTTP_LIMITS, LimitedAdapter } from './http-server.js';
+import { HttpDrain } from './http-door.js';
+import { HTTP_LIMITS, LimitedExpressAdapter } from './http-server.js';
 
 const large = 'x'.repeat(32 * 1024 * 1024);
 
@@ -39,18 +39,18 @@ class PagesModule {}
 const limits = { ...HTTP_LIMITS, connectionsMax: 32, probeConnectionsMax: 4 };
 const addressMax = limits.connectionsMax / 4;
 const lines: object[] = [];
-const cutOffs = new CutOffs({ warn: (fields: object) => void lines.push(fields) });
+const cutOffs = new DroppedConnectionCounter({ warn: (fields: object) => void lines.push(fields) });
 const opened: Socket[] = [];
 let app: NestExpressApplication;
-let door: HttpDoor;
+let door: HttpDrain;
 let port: number;
 let probePort: number;
 
 beforeAll(async () => {
-  const adapter = new LimitedAdapter(null, cutOffs, limits);
+  const adapter = new LimitedExpressAdapter(null, cutOffs, limits);
   const options = { logger: false, bodyParser: false } as const;
   app = await NestFactory.create<NestExpressApplication>(PagesModule, adapter, options);
-  door = new HttpDoor(app.getHttpServer(), cutOffs, 50);
+  door = new HttpDrain(app.getHttpServer(), cutOffs, 50);
   app.use(door.handle);
   await app.listen(0, '127.0.0.1');
   port = (app.getHttpServer().address() as AddressInfo).port;

@@ -1,6 +1,6 @@
 import type { Server } from 'node:http';
 import type { DropArgument, Socket } from 'node:net';
-import { FailedAttempts } from '../limits/failed-attempts.js';
+import { FailedAttemptCounter } from '../limits/failed-attempts.js';
 
 /** Why a connection was closed: the per-address limit, the total limit, or an unread response. */
 type Reason = 'address' | 'all' | 'unread';
@@ -10,22 +10,29 @@ interface Log {
 }
 
 /** Counts rejected and dropped connections, and logs at most one per minute for each reason. */
-export class CutOffs {
+export class DroppedConnectionCounter {
   readonly counts = new Map<Reason, number>();
-  private readonly told = new FailedAttempts(Date.now, 1);
+  private readonly logLimiter = new FailedAttemptCounter(Date.now, 1);
 
   constructor(private readonly logger: Log) {}
 
   add(reason: Reason, address = ''): void {
     const count = (this.counts.get(reason) ?? 0) + 1;
     this.counts.set(reason, count);
-    if (this.told.fail(reason) !== null) return;
-    this.logger.warn({ reason, address, count }, 'closed an HTTP connection that exceeded a connection limit or did not read its response');
+    if (this.logLimiter.fail(reason) !== null) return;
+    this.logger.warn(
+      { reason, address, count },
+      'closed an HTTP connection that exceeded a connection limit or did not read its response',
+    );
   }
 }
 
 /** Limits the number of connections per client address, so that one client cannot use them all. */
-export function limitByAddress(server: Server, addressMax: number, cutOffs: CutOffs): void {
+export function limitConnectionsPerAddress(
+  server: Server,
+  addressMax: number,
+  cutOffs: DroppedConnectionCounter,
+): void {
   const open = new Map<string, number>();
   server.on('connection', (socket: Socket) => {
     const { remoteAddress: address = '' } = socket;
@@ -46,7 +53,7 @@ export function limitByAddress(server: Server, addressMax: number, cutOffs: CutO
 }
 
 /** Closes the oldest connection when the limit is reached, so that a new one is always accepted. */
-export function alwaysTakeNext(server: Server, connectionsMax: number): void {
+export function evictOldestConnectionAtLimit(server: Server, connectionsMax: number): void {
   const open = new Set<Socket>();
   server.on('connection', (socket: Socket) => {
     const [oldest] = open;

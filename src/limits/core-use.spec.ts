@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import type { Clock } from '@metad/foundation';
-import { coresAllowed, CoreUse } from './core-use.js';
+import { containerCpuLimit, CpuUsageMeter } from './core-use.js';
 
 describe('CPU use', () => {
   /** Takes one sample per second for the given duration, at the given CPU use. */
@@ -11,7 +11,7 @@ describe('CPU use', () => {
     let now = 0;
     let used = 0;
     const clock = { monotonic: () => now } as Clock;
-    const use = new CoreUse(clock, () => used, coresMax);
+    const use = new CpuUsageMeter(clock, () => used, coresMax);
     let last = use.read();
     for (let second = 0; second < seconds; second += 1) {
       now += 1_000;
@@ -43,10 +43,10 @@ describe('CPU use', () => {
   ])('reads the limit %j', (text, cores) => {
     const file = join(folder, 'cpu.max');
     writeFileSync(file, text);
-    expect(coresAllowed(file)).toBe(cores);
+    expect(containerCpuLimit(file)).toBe(cores);
   });
 
   it('has no limit if the cgroup file does not exist', () => {
-    expect(coresAllowed(join(folder, 'none'))).toBe(Infinity);
+    expect(containerCpuLimit(join(folder, 'none'))).toBe(Infinity);
   });
 });

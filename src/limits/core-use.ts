@@ -11,15 +11,15 @@ const SMOOTHING = 0.1;
  * Measures the recent CPU use of this process as a fraction of one core, or of the container's
  * limit if that is less than one core. Garbage collector threads can push the value above 1.
  */
-export class CoreUse {
+export class CpuUsageMeter {
   private average = 0;
   private at: number;
   private used: number;
 
   constructor(
     private readonly clock: Clock,
-    private readonly usedMs: () => number = processorMs,
-    private readonly coresMax = coresAllowed(),
+    private readonly usedMs: () => number = cpuTimeMs,
+    private readonly coresMax = containerCpuLimit(),
   ) {
     this.at = clock.monotonic();
     this.used = usedMs();
@@ -37,13 +37,13 @@ export class CoreUse {
   }
 }
 
-function processorMs(): number {
+function cpuTimeMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1_000;
 }
 
 /** Returns the container's CPU limit in cores (cgroup v2), or Infinity if there is no limit. */
-export function coresAllowed(file = '/sys/fs/cgroup/cpu.max'): number {
+export function containerCpuLimit(file = '/sys/fs/cgroup/cpu.max'): number {
   try {
     const [quota, period] = readFileSync(file, 'utf8').split(' ').map(Number);
     return quota !== undefined && quota > 0 && period ? quota / period : Infinity;

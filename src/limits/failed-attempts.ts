@@ -13,7 +13,7 @@ interface Failures {
  * still accepted, because a 256-bit token cannot be guessed and several callers may share an
  * address.
  */
-export class FailedAttempts {
+export class FailedAttemptCounter {
   private readonly byAddress = new Map<string, Failures>();
 
   constructor(

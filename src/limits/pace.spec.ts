@@ -1,10 +1,10 @@
 import { beforeEach, expect, it } from '@jest/globals';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
-import { Pace } from './pace.js';
+import { RateLimiter } from './pace.js';
 
 let clock: ManualClock;
 let perSecond: number;
-let pace: Pace;
+let pace: RateLimiter;
 /** Creates a rate limiter and records the started and rejected operations by namespace. */
 let begun: string[];
 let refused: string[];
@@ -12,7 +12,10 @@ let refused: string[];
 beforeEach(() => {
   clock = new ManualClock();
   perSecond = 100;
-  pace = new Pace({ name: 'commands', quota: 'commandsPerSecond', of: () => perSecond }, clock);
+  pace = new RateLimiter(
+    { name: 'commands', quota: 'commandsPerSecond', of: () => perSecond },
+    clock,
+  );
   [begun, refused] = [[], []];
 });
 
@@ -49,7 +52,9 @@ it('rejects an operation that would wait too long, after the maximum wait', asyn
   expect(refused).toEqual([]);
   await clock.advance(200);
   expect(refused).toHaveLength(300 - begun.length);
-  expect(refused[0]).toBe('namespace a exceeds its limit of 100 commands per second on a node (quota commandsPerSecond)');
+  expect(refused[0]).toBe(
+    'namespace a exceeds its limit of 100 commands per second on a node (quota commandsPerSecond)',
+  );
   expect(begun).toHaveLength(211);
 });
 

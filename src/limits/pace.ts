@@ -10,7 +10,7 @@ const waitMsMax = 2_000;
 /** Number of tracked namespaces above which idle ones are forgotten. */
 const rememberedMin = 1_000;
 
-interface PaceLimits {
+interface RateLimiterOptions {
   /** Plural name of the rate-limited operations, such as `commands`. */
   readonly name: string;
   /** The field of a namespace's quota that sets the rate limit. */
@@ -25,13 +25,13 @@ interface PaceLimits {
  * a client that retries immediately would cost more than the rejected work. The caller must limit
  * the number of waiting operations.
  */
-export class Pace {
+export class RateLimiter {
   /** By namespace, the time at which the next operation would start if all were evenly spaced. */
   private readonly nextAt = new Map<string, number>();
   private remembered = rememberedMin;
 
   constructor(
-    private readonly limits: PaceLimits,
+    private readonly limits: RateLimiterOptions,
     private readonly clock: Pick<Clock, 'monotonic' | 'after'>,
   ) {}
 
@@ -45,7 +45,9 @@ export class Pace {
     const nextAt = Math.max(this.nextAt.get(namespace) ?? 0, now);
     const waitMs = nextAt - aheadMs - now;
     if (perSecond === 0 || waitMs > waitMsMax) {
-      return this.sleep(waitMsMax).then(() => Promise.reject(this.refusal(namespace, perSecond)));
+      return this.sleep(waitMsMax).then(() =>
+        Promise.reject(this.rateLimitedError(namespace, perSecond)),
+      );
     }
     if (this.nextAt.size >= this.remembered) this.forget(now);
     this.nextAt.set(namespace, nextAt + 1_000 / perSecond);
@@ -61,7 +63,7 @@ export class Pace {
     this.remembered = Math.max(rememberedMin, this.nextAt.size * 2);
   }
 
-  private refusal(namespace: string, max: number): MetadError {
+  private rateLimitedError(namespace: string, max: number): MetadError {
     const { name, quota } = this.limits;
     const message = `namespace ${namespace} exceeds its limit of ${max} ${name} per second on a node (quota ${quota})`;
     const details = { namespace, limit: quota, max, retryAfterMs: waitMsMax };

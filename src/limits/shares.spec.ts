@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
-import { Shares } from './shares.js';
+import { ConcurrencyLimiter } from './shares.js';
 
 let clock: ManualClock;
 beforeEach(() => {
   clock = new ManualClock();
 });
-const sharesOf = (share: number, max = 100): Shares =>
-  new Shares({ name: 'lists', quota: 'lists', of: () => share, max }, clock);
+const sharesOf = (share: number, max = 100): ConcurrencyLimiter =>
+  new ConcurrencyLimiter({ name: 'lists', quota: 'lists', of: () => share, max }, clock);
 
 /**
  * Starts requests that each hold a slot until the test ends them, and records the order in which
@@ -18,7 +18,7 @@ class Crowd {
   readonly refused: string[] = [];
   private readonly ends = new Map<string, () => void>();
 
-  constructor(private readonly shares: Shares) {}
+  constructor(private readonly shares: ConcurrencyLimiter) {}
 
   come(name: string): void {
     const work = (): Promise<void> => {

@@ -14,7 +14,7 @@ const retryAfterMs = 250;
 const shownMax = 50;
 const OTHERS = '_other';
 
-interface ShareLimits {
+interface ConcurrencyLimiterOptions {
   /** Plural name of the limited resource, such as `watches`. */
   readonly name: string;
   /** The field of a namespace's quota that sets the concurrency limit. */
@@ -30,7 +30,7 @@ interface ShareLimits {
  * them all. A caller either takes slots immediately or waits for one. Each namespace has its own
  * wait queue, and the queues are served round-robin.
  */
-export class Shares {
+export class ConcurrencyLimiter {
   private readonly taken = new Map<string, number>();
   private total = 0;
   /** Wait queues by namespace, in the order in which they are served. Empty queues are removed. */
@@ -38,7 +38,7 @@ export class Shares {
   private readonly refusals = new Map<string, number>();
 
   constructor(
-    private readonly limits: ShareLimits,
+    private readonly limits: ConcurrencyLimiterOptions,
     private readonly clock: Pick<Clock, 'after'>,
   ) {}
 
@@ -94,7 +94,7 @@ export class Shares {
   /** Returns the slots in use by each of the busiest namespaces, and one sum for all others. */
   inUse(): readonly (readonly [namespace: string, places: number])[] {
     const most = [...this.taken].sort(([, one], [, other]) => other - one);
-    const others = most.splice(shownMax).reduce((sum, [, places]) => sum + places, 0);
+    const others = most.splice(shownMax).reduce((sum, [, slots]) => sum + slots, 0);
     return others === 0 ? most : [...most, [OTHERS, others]];
   }
 
@@ -141,9 +141,9 @@ export class Shares {
   }
 
   private add(namespace: string, count: number): void {
-    const places = (this.taken.get(namespace) ?? 0) + count;
+    const slots = (this.taken.get(namespace) ?? 0) + count;
     this.total += count;
-    if (places > 0) this.taken.set(namespace, places);
+    if (slots > 0) this.taken.set(namespace, slots);
     else this.taken.delete(namespace);
   }
 

@@ -6,8 +6,8 @@ import {
   readConfiguration,
   readVariables,
   type Configuration,
-  type ConfigurationFault,
-  type Variable,
+  type ConfigurationProblem,
+  type EnvironmentVariable,
 } from '../config/configuration.js';
 
 const FILES = [
@@ -20,19 +20,19 @@ const FILES = [
   'METAD_HTTP_TLS_CERT',
   'METAD_HTTP_TLS_KEY',
   'METAD_HTTP_TLS_CA',
-] as const satisfies readonly Variable[];
+] as const satisfies readonly EnvironmentVariable[];
 
 /**
  * Reads the configuration and also checks that the files it names exist, are readable and are
  * valid. Throws one ConfigurationError that lists all problems.
  */
-export function checkedConfiguration(environment: NodeJS.ProcessEnv): Configuration {
+export function readAndCheckConfiguration(environment: NodeJS.ProcessEnv): Configuration {
   const { values } = readVariables(environment);
-  const files = FILES.flatMap((variable) => fileFault(variable, values[variable]));
-  const inside = files.length > 0 ? [] : contentFaults(values);
+  const files = FILES.flatMap((variable) => checkFile(variable, values[variable]));
+  const inside = files.length > 0 ? [] : checkFileContents(values);
   const fileFaults = [...files, ...inside];
   let configuration: Configuration | null = null;
-  let faults: readonly ConfigurationFault[] = [];
+  let faults: readonly ConfigurationProblem[] = [];
   try {
     configuration = readConfiguration(environment);
   } catch (error) {
@@ -45,7 +45,10 @@ export function checkedConfiguration(environment: NodeJS.ProcessEnv): Configurat
   return configuration;
 }
 
-function fileFault(variable: Variable, path: string | undefined): ConfigurationFault[] {
+function checkFile(
+  variable: EnvironmentVariable,
+  path: string | undefined,
+): ConfigurationProblem[] {
   if (path === undefined) return [];
   try {
     accessSync(path, constants.R_OK);
@@ -64,19 +67,19 @@ type Files = Readonly<Partial<Record<(typeof FILES)[number], string | undefined>
  * Validates the contents of the TLS and token files, so that a bad certificate fails at startup and
  * not at the first connection.
  */
-function contentFaults(files: Files): ConfigurationFault[] {
+function checkFileContents(files: Files): ConfigurationProblem[] {
   const read = (path: string | undefined): Buffer | undefined =>
     path === undefined ? undefined : readFileSync(path);
-  const faults: ConfigurationFault[] = [];
-  for (const door of ['NATS_TLS', 'METAD_HTTP_TLS'] as const) {
+  const faults: ConfigurationProblem[] = [];
+  for (const prefix of ['NATS_TLS', 'METAD_HTTP_TLS'] as const) {
     try {
       createSecureContext({
-        cert: read(files[`${door}_CERT`]),
-        key: read(files[`${door}_KEY`]),
-        ca: read(files[`${door}_CA`]),
+        cert: read(files[`${prefix}_CERT`]),
+        key: read(files[`${prefix}_KEY`]),
+        ca: read(files[`${prefix}_CA`]),
       });
     } catch (error) {
-      const variable = files[`${door}_CERT`] === undefined ? `${door}_CA` : `${door}_CERT`;
+      const variable = files[`${prefix}_CERT`] === undefined ? `${prefix}_CA` : `${prefix}_CERT`;
       faults.push({ variable, reason: `is not usable: ${(error as Error).message}` });
     }
   }

@@ -1,62 +1,65 @@
 import { UnknownFlagError } from '../config/command-line.js';
 import {
   ConfigurationError,
-  defaultSchema,
+  defaultDatabaseSchema,
   environmentSchema,
-  givenIn,
-  type ConfigurationFault,
-  type Variable,
+  nonEmptyVariable,
+  type ConfigurationProblem,
+  type EnvironmentVariable,
 } from '../config/configuration.js';
-import { checkedConfiguration } from './checked-configuration.js';
-import { masked } from '../config/masking.js';
-import { gather, type Gathered, type Source } from '../config/sources.js';
+import { readAndCheckConfiguration } from './checked-configuration.js';
+import { maskSetting } from '../config/masking.js';
+import { gatherSettings, type GatheredSettings, type SettingSource } from '../config/sources.js';
 
 interface PrintedSetting {
-  readonly variable: Variable;
+  readonly variable: EnvironmentVariable;
   /** The setting's value with secrets masked, or null if it is not set and has no default. */
   readonly value: string | null;
-  readonly source: Source;
+  readonly source: SettingSource;
 }
 
 /** Returns the value and source of every setting that a node would use. */
-function effectiveSettings({ environment, sources }: Gathered): PrintedSetting[] {
-  return (Object.keys(environmentSchema.shape) as Variable[]).map((variable) => {
+function effectiveSettings({ environment, sources }: GatheredSettings): PrintedSetting[] {
+  return (Object.keys(environmentSchema.shape) as EnvironmentVariable[]).map((variable) => {
     const source = sources.get(variable) ?? 'default';
-    const value = source === 'default' ? null : (givenIn(environment, variable) ?? null);
-    if (value !== null) return { variable, value: masked(variable, value), source };
+    const value = source === 'default' ? null : (nonEmptyVariable(environment, variable) ?? null);
+    if (value !== null) return { variable, value: maskSetting(variable, value), source };
     return { variable, value: derivedDefault(variable, environment), source: 'default' };
   });
 }
 
 /** Returns a variable's default, including defaults that depend on another variable. */
-function derivedDefault(variable: Variable, environment: NodeJS.ProcessEnv): string | null {
-  const node = givenIn(environment, 'METAD_NODE');
+function derivedDefault(
+  variable: EnvironmentVariable,
+  environment: NodeJS.ProcessEnv,
+): string | null {
+  const node = nonEmptyVariable(environment, 'METAD_NODE');
   if (node !== undefined) {
     if (variable === 'METAD_MEMBERS') return node;
     if (variable === 'METAD_DATA_DIR') return `./data/${node}`;
     if (variable === 'DATABASE_SCHEMA') {
-      const tables = givenIn(environment, 'METAD_TABLES') === 'own' ? 'own' : 'shared';
-      return defaultSchema(tables, node);
+      const tables = nonEmptyVariable(environment, 'METAD_TABLES') === 'own' ? 'own' : 'shared';
+      return defaultDatabaseSchema(tables, node);
     }
   }
-  return defaultOf(variable);
+  return defaultValueOf(variable);
 }
 
 /** Returns a variable's default from the schema as a string, or null if it has none. */
-export function defaultOf(variable: Variable): string | null {
+export function defaultValueOf(variable: EnvironmentVariable): string | null {
   const parsed = environmentSchema.shape[variable].safeParse(undefined);
   if (!parsed.success || parsed.data === undefined) return null;
   return String(parsed.data);
 }
 
 /** Returns true if a node cannot start without this variable. */
-export const isRequired = (variable: Variable): boolean =>
+export const isRequiredVariable = (variable: EnvironmentVariable): boolean =>
   !environmentSchema.shape[variable].safeParse(undefined).success;
 
 /** Formats the settings as a table with one line for each. */
 function settingsTable(settings: readonly PrintedSetting[]): string {
   const rows = settings.map(({ variable, value, source }) => {
-    const absent = isRequired(variable) ? '(missing)' : '(not set)';
+    const absent = isRequiredVariable(variable) ? '(missing)' : '(not set)';
     return [variable, value ?? absent, source];
   });
   const lines = [['SETTING', 'VALUE', 'SOURCE'], ...rows];
@@ -75,10 +78,10 @@ const OUTPUT_FLAG = /^--output(=|$)/;
  * and the configuration errors, which the caller prints before exiting with code 1. Throws the same
  * errors as `gatherSettings`.
  */
-export function configPrint(
+export function formatConfiguration(
   args: readonly string[],
   environment: NodeJS.ProcessEnv,
-): { readonly out: string; readonly faults: readonly ConfigurationFault[] } {
+): { readonly out: string; readonly faults: readonly ConfigurationProblem[] } {
   const at = args.findIndex((arg) => OUTPUT_FLAG.test(arg));
   const given = args[at] ?? '';
   const inline = given.includes('=');
@@ -87,15 +90,15 @@ export function configPrint(
     throw new UnknownFlagError('--output must be table or json');
   }
   const rest = at < 0 ? args : args.filter((_, i) => i !== at && (inline || i !== at + 1));
-  const gathered = gather(rest, environment);
+  const gathered = gatherSettings(rest, environment);
   const settings = effectiveSettings(gathered);
   const out = output === 'json' ? JSON.stringify(settings, null, 2) : settingsTable(settings);
-  return { out, faults: configurationFaults(gathered.environment) };
+  return { out, faults: configurationProblems(gathered.environment) };
 }
 
-function configurationFaults(environment: NodeJS.ProcessEnv): readonly ConfigurationFault[] {
+function configurationProblems(environment: NodeJS.ProcessEnv): readonly ConfigurationProblem[] {
   try {
-    checkedConfiguration(environment);
+    readAndCheckConfiguration(environment);
     return [];
   } catch (error) {
     if (error instanceof ConfigurationError) return error.faults;

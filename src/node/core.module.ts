@@ -1,20 +1,20 @@
 import { randomBytes } from 'node:crypto';
 import { Global, Module, type DynamicModule } from '@nestjs/common';
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import { MemoryGauge } from '../limits/memory/memory-gauge.js';
-import { memoryMax, ProcessMemory } from '../limits/memory/process-memory.js';
-import { NODE_INBOXES } from '../transport/nats/inboxes.js';
-import type { ProgramKinds } from '@metad/kinds/custom';
+import { processMemoryLimit, ProcessMemory } from '../limits/memory/process-memory.js';
+import { NODE_INBOX_PREFIX } from '../transport/nats/inboxes.js';
+import type { CompiledKinds } from '@metad/kinds/custom';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { AdminRouter } from '../admin/admin-router.js';
 import { EXTENSIONS, type Extensions } from '../common/extensions.js';
 import type { Configuration } from '../config/configuration.js';
-import { Faults } from '../common/faults.js';
+import { FatalErrors } from '../common/faults.js';
 import type { Logger } from '../common/logger.js';
-import { NodeFacts } from '../common/node-facts.js';
+import { LocalNodeInfo } from '../common/node-facts.js';
 import { NatsHealth } from '../transport/nats/nats-connection.js';
 import { NatsRequester, systemClock } from '@metad/client';
-import { Stages } from '../common/stages.js';
+import { LifecycleHooks } from '../common/stages.js';
 import type { Tracing } from '../telemetry/tracing/tracing.js';
 import * as tokens from '../common/tokens.js';
 
@@ -25,7 +25,7 @@ export interface AppOptions {
   readonly connection: NatsConnection;
   readonly version: string;
   readonly tracing: Tracing | null;
-  readonly kinds: ProgramKinds;
+  readonly kinds: CompiledKinds;
   readonly extensions: Extensions;
 }
 
@@ -49,26 +49,26 @@ export class CoreModule {
       { provide: tokens.VERSION, useValue: version },
       { provide: tokens.LOGGER, useValue: logger },
       { provide: tokens.CLOCK, useValue: systemClock },
-      { provide: tokens.CONNECTION, useValue: connection },
+      { provide: tokens.NATS_CONNECTION, useValue: connection },
       { provide: tokens.TRACING, useValue: tracing },
       { provide: tokens.PROGRAM_KINDS, useValue: kinds },
-      { provide: tokens.SUBJECTS, useValue: subjectsUnder(configuration.subjectPrefix) },
+      { provide: tokens.SUBJECTS, useValue: createSubjects(configuration.subjectPrefix) },
       { provide: NatsHealth, useValue: new NatsHealth(connection, logger) },
       {
         provide: NatsRequester,
         useFactory: () =>
-          new NatsRequester(connection, systemClock, inbox, { inboxPrefix: NODE_INBOXES }),
+          new NatsRequester(connection, systemClock, inbox, { inboxPrefix: NODE_INBOX_PREFIX }),
       },
-      NodeFacts,
+      LocalNodeInfo,
       AdminRouter,
-      Stages,
+      LifecycleHooks,
       { provide: EXTENSIONS, useValue: extensions },
-      Faults,
+      FatalErrors,
       // `ProcessMemory` is created here because it must measure its baseline before the log is
       // recovered.
       {
         provide: ProcessMemory,
-        useValue: new ProcessMemory(configuration.memoryMax ?? memoryMax()),
+        useValue: new ProcessMemory(configuration.memoryMax ?? processMemoryLimit()),
       },
       MemoryGauge,
     ];

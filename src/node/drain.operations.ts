@@ -1,19 +1,19 @@
 import { Injectable } from '@nestjs/common';
-import { ChangeOperation, EMPTY_BODY } from '../admin/admin-operation.js';
-import { Lifecycle } from './lifecycle.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA } from '../admin/admin-operation.js';
+import { NodeLifecycle } from './lifecycle.js';
 
 /** Takes this node out of service and puts it back. */
 @Injectable()
 export class DrainOperations {
-  constructor(private readonly lifecycle: Lifecycle) {}
+  constructor(private readonly lifecycle: NodeLifecycle) {}
 
-  @ChangeOperation('node.drain', EMPTY_BODY)
+  @ChangeOperation('node.drain', EMPTY_BODY_SCHEMA)
   async drain(): Promise<object> {
     await this.lifecycle.drain();
     return { state: this.lifecycle.state };
   }
 
-  @ChangeOperation('node.undrain', EMPTY_BODY)
+  @ChangeOperation('node.undrain', EMPTY_BODY_SCHEMA)
   undrain(): object {
     this.lifecycle.undrain();
     return { state: this.lifecycle.state };

@@ -1,24 +1,24 @@
 import { Global, Module, type OnModuleInit } from '@nestjs/common';
-import { Faults } from '../common/faults.js';
+import { FatalErrors } from '../common/faults.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { DrainOperations } from './drain.operations.js';
-import { Lifecycle } from './lifecycle.js';
+import { NodeLifecycle } from './lifecycle.js';
 import { ServiceDiscovery } from './service-discovery.js';
 
 /** Provides the start, drain and shutdown of this node. */
 @Global()
 @Module({
   imports: [ConsensusModule],
-  providers: [Lifecycle, DrainOperations, ServiceDiscovery],
-  exports: [Lifecycle],
+  providers: [NodeLifecycle, DrainOperations, ServiceDiscovery],
+  exports: [NodeLifecycle],
 })
 export class LifecycleModule implements OnModuleInit {
   constructor(
-    private readonly lifecycle: Lifecycle,
-    private readonly faults: Faults,
+    private readonly lifecycle: NodeLifecycle,
+    private readonly fatalErrors: FatalErrors,
   ) {}
 
   onModuleInit(): void {
-    this.faults.onFault((error) => this.lifecycle.fail(error));
+    this.fatalErrors.onError((error) => this.lifecycle.fail(error));
   }
 }

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { describe, expect, it } from '@jest/globals';
-import { Lifecycle } from './lifecycle.js';
-import { Stages } from '../common/stages.js';
+import { NodeLifecycle } from './lifecycle.js';
+import { LifecycleHooks } from '../common/stages.js';
 
-type Parts = ConstructorParameters<typeof Lifecycle>;
+type Parts = ConstructorParameters<typeof NodeLifecycle>;
 
 const done = async (): Promise<void> => undefined;
 
@@ -29,11 +29,11 @@ async function linesOfOneLife(level: string): Promise<string[]> {
     { follow: done },
     logger,
     {},
-    new Stages(),
+    new LifecycleHooks(),
     strategy,
     membership,
   ];
-  const lifecycle: Lifecycle = new Lifecycle(...(given as unknown as Parts));
+  const lifecycle: NodeLifecycle = new NodeLifecycle(...(given as unknown as Parts));
   const listens = { http: 'http://127.0.0.1:8080', probes: 'http://127.0.0.1:9080' };
   await lifecycle.untilStopped(listens);
   return lines;

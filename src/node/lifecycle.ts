@@ -5,11 +5,11 @@ import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { NatsHealth } from '../transport/nats/nats-connection.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
-import { ConsensusStage } from '../consensus/consensus-stage.js';
+import { ConsensusLifecycle } from '../consensus/consensus-stage.js';
 import { Membership } from '../consensus/membership/membership.js';
-import { NodeFacts, type NodeState } from '../common/node-facts.js';
-import { Stages, type Stage } from '../common/stages.js';
-import { within } from '../common/within.js';
+import { LocalNodeInfo, type NodeState } from '../common/node-facts.js';
+import { LifecycleHooks, type LifecycleHook } from '../common/stages.js';
+import { waitAtMost } from '../common/within.js';
 import { systemClock } from '@metad/client';
 import { CONFIGURATION, LOGGER } from '../common/tokens.js';
 
@@ -23,17 +23,17 @@ const stopMsMax = 25_000;
  * Time limit for shutting down after a fatal error. Unfinished work is completed at the next start.
  */
 const failedStopMsMax = 300;
-const stageTimeoutMs = 5_000;
+const hookTimeoutMs = 5_000;
 /**
  * Extra time beyond a lifecycle hook's own timeout, so that a hook that meets its timeout is not
  * interrupted.
  */
-const stageGraceMs = 1_000;
+const hookGraceMs = 1_000;
 const pendingPollMs = 20;
 const neededAfterMs = 3_000;
 
 /** The URLs on which the node serves the HTTP API and the health probes. */
-interface Listens {
+interface ListenUrls {
   readonly http: string;
   readonly probes: string;
 }
@@ -44,20 +44,20 @@ interface Listens {
  * flushes the projections. A second signal exits at once.
  */
 @Injectable()
-export class Lifecycle {
+export class NodeLifecycle {
   private stopRequested!: (reason: string) => void;
   private readonly stopReason: Promise<string>;
   private draining: Promise<void> | null = null;
   private exitCode = 0;
-  private readonly shutters: (() => void)[] = [];
+  private readonly failureCallbacks: (() => void)[] = [];
 
   constructor(
     @Inject(CONFIGURATION) private readonly configuration: Configuration,
-    private readonly consensus: ConsensusStage,
+    private readonly consensus: ConsensusLifecycle,
     private readonly natsHealth: NatsHealth,
     @Inject(LOGGER) private readonly logger: Logger,
-    private readonly facts: NodeFacts,
-    private readonly stages: Stages,
+    private readonly facts: LocalNodeInfo,
+    private readonly hooks: LifecycleHooks,
     private readonly strategy: NatsServerStrategy,
     private readonly membership: Membership,
   ) {
@@ -69,7 +69,7 @@ export class Lifecycle {
    * fails, and must not throw.
    */
   onFailure(shut: () => void): void {
-    this.shutters.push(shut);
+    this.failureCallbacks.push(shut);
   }
 
   get state(): NodeState {
@@ -94,7 +94,8 @@ export class Lifecycle {
       return;
     }
     this.undrain();
-    const message = 'cannot drain: no other node can take over the partitions that this node leads, so it goes on serving';
+    const message =
+      'cannot drain: no other node can take over the partitions that this node leads, so it goes on serving';
     throw ruleViolated('drain-needs-successor', message);
   }
 
@@ -113,14 +114,14 @@ export class Lifecycle {
   fail(error: Error): void {
     this.logger.fatal({ err: error }, 'stopping this node after a fatal error');
     this.exitCode = 1;
-    for (const shut of this.shutters) shut();
+    for (const shut of this.failureCallbacks) shut();
     this.stopRequested('fault');
   }
 
   /**
    * Starts the node and serves requests. Resolves with the exit code when everything has stopped.
    */
-  async untilStopped(listens: Listens): Promise<number> {
+  async untilStopped(listens: ListenUrls): Promise<number> {
     this.listenToSignals();
     void this.natsHealth.follow();
     this.follow();
@@ -133,18 +134,18 @@ export class Lifecycle {
     this.facts.state = 'stopping';
     this.logger.info({ reason }, 'stopping');
     const stopping = this.stop(atOnce);
-    await within(reason === 'fault' ? failedStopMsMax : stopMsMax, stopping);
-    await within(100, starting);
+    await waitAtMost(reason === 'fault' ? failedStopMsMax : stopMsMax, stopping);
+    await waitAtMost(100, starting);
     return this.exitCode;
   }
 
-  private async start(listens: Listens): Promise<void> {
+  private async start(listens: ListenUrls): Promise<void> {
     const { members, partitions } = this.configuration;
     await this.consensus.start();
-    for (const stage of this.stages.all) {
+    for (const hook of this.hooks.all) {
       if (this.isStopping) return;
-      await stage.start?.();
-      this.logger.debug({ stage: stage.name }, 'started a component');
+      await hook.start?.();
+      this.logger.debug({ stage: hook.name }, 'started a component');
     }
     await this.consensus.untilServing();
     if (this.isStopping) return;
@@ -153,7 +154,9 @@ export class Lifecycle {
     // Drain a node that is being removed. It no longer hears from leaders, so requests to it would
     // stall.
     this.membership.onLeaving(() => {
-      this.drain().catch((error: unknown) => this.logger.debug({ err: error }, 'cannot drain this leaving node yet'));
+      this.drain().catch((error: unknown) =>
+        this.logger.debug({ err: error }, 'cannot drain this leaving node yet'),
+      );
     });
     // Log this line at every log level, because launchers wait for it.
     this.logger.child({}, { level: 'info' }).info({ ...listens, members, partitions }, 'ready');
@@ -162,9 +165,9 @@ export class Lifecycle {
   private async stop(atOnce: boolean): Promise<void> {
     if (!atOnce) {
       await (this.draining ??= this.retire());
-      await this.eachStage((stage) => stage.flush?.(stageTimeoutMs));
+      await this.eachHook((hook) => hook.flush?.(hookTimeoutMs));
     }
-    await this.eachStage((stage) => stage.stop(atOnce ? 0 : stageTimeoutMs));
+    await this.eachHook((hook) => hook.stop(atOnce ? 0 : hookTimeoutMs));
     await this.strategy.close();
     await this.consensus.stop();
   }
@@ -187,12 +190,12 @@ export class Lifecycle {
    * example on an unreachable database, must not block the others. Its unfinished work is completed
    * at the next start.
    */
-  private async eachStage(act: (stage: Stage) => Promise<void> | undefined): Promise<void> {
-    for (const stage of [...this.stages.all].reverse()) {
+  private async eachHook(act: (hook: LifecycleHook) => Promise<void> | undefined): Promise<void> {
+    for (const hook of [...this.hooks.all].reverse()) {
       try {
-        await within(stageTimeoutMs + stageGraceMs, act(stage) ?? Promise.resolve());
+        await waitAtMost(hookTimeoutMs + hookGraceMs, act(hook) ?? Promise.resolve());
       } catch (error) {
-        this.logger.warn({ stage: stage.name, err: error }, 'a component did not stop cleanly');
+        this.logger.warn({ stage: hook.name, err: error }, 'a component did not stop cleanly');
       }
     }
   }
@@ -209,7 +212,8 @@ export class Lifecycle {
     this.consensus.onServing((partition: PartitionId, serving: boolean) => {
       if (serving) this.strategy.openLeader(partition);
       else this.strategy.closeLeader(partition);
-      if (serving && this.state === 'drained') systemClock.after(neededAfterMs, () => this.help());
+      if (serving && this.state === 'drained')
+        systemClock.after(neededAfterMs, () => this.undrainIfNeeded());
     });
   }
 
@@ -217,7 +221,7 @@ export class Lifecycle {
    * Undrains the node if it is drained but still leads a partition, because the nodes that could
    * take over may be gone.
    */
-  private help(): void {
+  private undrainIfNeeded(): void {
     if (this.state === 'drained' && this.consensus.leads() > 0) this.undrain();
   }
 

@@ -1,16 +1,16 @@
 import { statfsSync } from 'node:fs';
 import type { EndpointStatistics } from '../transport/nats/endpoint-statistics.js';
-import type { NodeFacts, NodeState } from '../common/node-facts.js';
-import type { Readings } from '../telemetry/metrics.js';
+import type { LocalNodeInfo, NodeState } from '../common/node-facts.js';
+import type { MetricDefinitions } from '../telemetry/metrics.js';
 
 const STATES: readonly NodeState[] = ['starting', 'serving', 'draining', 'drained', 'stopping'];
 
 /** Returns the metrics for the node's version, state, broker connection and disk space. */
-export const nodeReadings = (
-  facts: NodeFacts,
+export const processMetrics = (
+  facts: LocalNodeInfo,
   dataDir: string,
   isConnected: () => boolean,
-): Readings => ({
+): MetricDefinitions => ({
   'metad_build_info{version}': [
     'Always 1; the version is in the label.',
     () => [[facts.version, 1]],
@@ -28,10 +28,10 @@ export const nodeReadings = (
 });
 
 /** Returns the metrics for NATS requests by type, as counted by `NatsServerStrategy`. */
-export function requestReadings(
+export function requestMetrics(
   statistics: ReadonlyMap<string, EndpointStatistics>,
   unanswerable: () => number,
-): Readings {
+): MetricDefinitions {
   const of = (value: (one: EndpointStatistics) => number) => () =>
     [...statistics].map(([kind, one]) => [kind, value(one)] as const);
   return {

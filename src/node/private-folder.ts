@@ -7,7 +7,7 @@ const OTHERS = 0o077;
  * `closed` counts the files and directories that were made private. `open` counts the files whose
  * permissions could not be changed.
  */
-interface Tightened {
+interface PermissionCounts {
   closed: number;
   open: number;
 }
@@ -16,13 +16,13 @@ interface Tightened {
  * Removes all group and other permissions from a directory and its contents. Symbolic links are
  * skipped.
  */
-export function keepPrivate(folder: string): Tightened {
+export function restrictToOwner(folder: string): PermissionCounts {
   const found = { closed: 0, open: 0 };
   visit(folder, found);
   return found;
 }
 
-function visit(path: string, found: Tightened): void {
+function visit(path: string, found: PermissionCounts): void {
   const entry = lstatSync(path, { throwIfNoEntry: false });
   if (entry === undefined || !(entry.isDirectory() || entry.isFile())) return;
   if ((entry.mode & OTHERS) !== 0) {

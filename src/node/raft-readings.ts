@@ -1,5 +1,5 @@
 import type { LogStats, PartitionStatus, RaftNode, TransportStats } from '@metad/raft';
-import { readingsOf, type Readings } from '../telemetry/metrics.js';
+import { defineMetricsFrom, type MetricDefinitions } from '../telemetry/metrics.js';
 
 interface RaftSources {
   readonly node: Pick<RaftNode, 'stats' | 'partitions' | 'status' | 'onLeaderChange'>;
@@ -8,45 +8,66 @@ interface RaftSources {
 }
 
 /** Returns the Prometheus metrics for Raft, the write-ahead log and the transport between nodes. */
-export const raftReadings = ({ node, log, transport }: RaftSources): Readings => ({
-  ...nodeReadings(node),
-  ...replicaReadings(node),
-  ...logReadings(log),
-  ...transportReadings(transport),
+export const raftMetrics = ({ node, log, transport }: RaftSources): MetricDefinitions => ({
+  ...raftNodeMetrics(node),
+  ...replicaMetrics(node),
+  ...logMetrics(log),
+  ...transportMetrics(transport),
 });
 
-const nodeReadings = (node: RaftSources['node']): Readings =>
-  readingsOf(() => node.stats(), {
+const raftNodeMetrics = (node: RaftSources['node']): MetricDefinitions =>
+  defineMetricsFrom(() => node.stats(), {
     metad_raft_proposals_total: ['Raft proposals accepted by this node.', (s) => s.proposals],
-    metad_raft_proposals_in_flight: ['Raft proposals accepted and not yet applied.', (s) => s.proposalsInFlight],
-    metad_raft_applied_entries_total: ['Log entries applied to the state machines.', (s) => s.applied],
+    metad_raft_proposals_in_flight: [
+      'Raft proposals accepted and not yet applied.',
+      (s) => s.proposalsInFlight,
+    ],
+    metad_raft_applied_entries_total: [
+      'Log entries applied to the state machines.',
+      (s) => s.applied,
+    ],
     metad_raft_rounds_total: [
       'Durable log writes. Each one covers all partitions that had pending data.',
       (s) => s.rounds,
     ],
     metad_raft_written_entries_total: ['Log entries written durably.', (s) => s.entriesWritten],
-    metad_raft_write_seconds: ['Moving average of the duration of a durable log write.', (s) => s.writeMs / 1_000],
+    metad_raft_write_seconds: [
+      'Moving average of the duration of a durable log write.',
+      (s) => s.writeMs / 1_000,
+    ],
     metad_raft_write_max_seconds: [
       'Longest durable log write in the last one to two seconds.',
       (s) => s.writeMsMax / 1_000,
     ],
-    metad_event_loop_delay_seconds: ['Moving average of the event loop delay.', (s) => s.loopDelayMs / 1_000],
+    metad_event_loop_delay_seconds: [
+      'Moving average of the event loop delay.',
+      (s) => s.loopDelayMs / 1_000,
+    ],
     metad_event_loop_delay_max_seconds: [
       'Longest event loop delay in the last one to two seconds.',
       (s) => s.loopDelayMsMax / 1_000,
     ],
-    metad_raft_quiet_partitions: ['Idle replicas that exchange no heartbeats.', (s) => s.quietPartitions],
+    metad_raft_quiet_partitions: [
+      'Idle replicas that exchange no heartbeats.',
+      (s) => s.quietPartitions,
+    ],
     metad_raft_led_partitions: ['Partitions that this node leads.', (s) => s.leaders],
     metad_raft_frames_in_flight: [
       'Frames (batches of Raft messages) sent to peers and not yet answered.',
       (s) => s.framesInFlight,
     ],
-    metad_raft_gathered_bytes: ['Bytes of Raft messages waiting to be sent to peers.', (s) => s.gatheredBytes],
+    metad_raft_gathered_bytes: [
+      'Bytes of Raft messages waiting to be sent to peers.',
+      (s) => s.gatheredBytes,
+    ],
     metad_raft_dropped_messages_total: [
       'Raft messages dropped because the send queue was full. Replication resends the data.',
       (s) => s.droppedMessages,
     ],
-    metad_raft_malformed_frames_total: ['Frames from peers that could not be decoded.', (s) => s.malformedFrames],
+    metad_raft_malformed_frames_total: [
+      'Frames from peers that could not be decoded.',
+      (s) => s.malformedFrames,
+    ],
     metad_snapshots_taken_total: ['Snapshots written.', (s) => s.snapshotsTaken],
     metad_snapshot_failures_total: ['Snapshots that failed.', (s) => s.snapshotFailures],
     'metad_raft_refused_messages_total{reason}': [
@@ -59,7 +80,7 @@ const nodeReadings = (node: RaftSources['node']): Readings =>
  * Returns the metrics that need a scan of all replicas. One scan serves all metrics that are read
  * in the same event loop turn.
  */
-function replicaReadings(node: RaftSources['node']): Readings {
+function replicaMetrics(node: RaftSources['node']): MetricDefinitions {
   let leaderChanges = 0;
   node.onLeaderChange(({ leader, serving }) => {
     if (leader !== null && !serving) leaderChanges += 1;
@@ -104,14 +125,17 @@ function followerLag({ role, lastIndex, progress, conf }: PartitionStatus): numb
   return lastIndex - Math.min(lastIndex, ...matches);
 }
 
-const logReadings = (log: RaftSources['log']): Readings =>
-  readingsOf(() => log.stats(), {
+const logMetrics = (log: RaftSources['log']): MetricDefinitions =>
+  defineMetricsFrom(() => log.stats(), {
     metad_log_written_bytes_total: ['Bytes written to the log.', (s) => s.bytesWritten],
     metad_log_syncs_total: ['Calls of fdatasync.', (s) => s.syncs],
     metad_log_last_sync_seconds: ['Duration of the last fdatasync.', (s) => s.syncMsLast / 1_000],
     metad_log_segments: ['Log segment files on disk.', (s) => s.segments],
     metad_log_disk_bytes: ['Bytes of the log on disk.', (s) => s.bytesOnDisk],
-    metad_log_live_bytes: ['Bytes of log entries that have not been compacted.', (s) => s.liveBytes],
+    metad_log_live_bytes: [
+      'Bytes of log entries that have not been compacted.',
+      (s) => s.liveBytes,
+    ],
     metad_log_tail_bytes: ['Bytes of recent log entries cached in memory.', (s) => s.tailBytes],
     metad_log_storage_full: [
       '1 while the disk is nearly full and only commands that remove data are accepted.',
@@ -123,12 +147,21 @@ const logReadings = (log: RaftSources['log']): Readings =>
     ],
   });
 
-const transportReadings = (transport: RaftSources['transport']): Readings =>
-  readingsOf(() => transport.stats(), {
-    metad_transport_sent_frames_total: ['Frames (batches of Raft messages) sent to other nodes.', (s) => s.framesSent],
-    metad_transport_received_frames_total: ['Frames (batches of Raft messages) received from other nodes.', (s) => s.framesReceived],
+const transportMetrics = (transport: RaftSources['transport']): MetricDefinitions =>
+  defineMetricsFrom(() => transport.stats(), {
+    metad_transport_sent_frames_total: [
+      'Frames (batches of Raft messages) sent to other nodes.',
+      (s) => s.framesSent,
+    ],
+    metad_transport_received_frames_total: [
+      'Frames (batches of Raft messages) received from other nodes.',
+      (s) => s.framesReceived,
+    ],
     metad_transport_sent_bytes_total: ['Bytes sent to other nodes.', (s) => s.bytesSent],
-    metad_transport_received_bytes_total: ['Bytes received from other nodes.', (s) => s.bytesReceived],
+    metad_transport_received_bytes_total: [
+      'Bytes received from other nodes.',
+      (s) => s.bytesReceived,
+    ],
     'metad_transport_refused_frames_total{reason}': [
       'Frames rejected, by reason: forged, misdirected, from another cluster or too large.',
       (s) => Object.entries(s.refused),

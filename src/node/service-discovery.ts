@@ -1,15 +1,15 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { randomBytes } from 'node:crypto';
-import { NodeFacts } from '../common/node-facts.js';
+import { LocalNodeInfo } from '../common/node-facts.js';
 import type { Subjects } from '@metad/contract';
-import { Inboxes } from '../transport/nats/inboxes.js';
+import { InboxPolicy } from '../transport/nats/inboxes.js';
 import type { Msg, NatsConnection, Subscription } from '@nats-io/transport-node';
-import { CONFIGURATION, CONNECTION, SUBJECTS } from '../common/tokens.js';
+import { CONFIGURATION, NATS_CONNECTION, SUBJECTS } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
-import type { Pattern } from '../transport/patterns.js';
+import type { MessagePatternName } from '../transport/patterns.js';
 
-type DiscoveryFacts = Pick<NodeFacts, 'node' | 'cluster' | 'version' | 'startedAt'>;
+type DiscoveryFacts = Pick<LocalNodeInfo, 'node' | 'cluster' | 'version' | 'startedAt'>;
 
 const NAME = 'metad';
 const QUEUE = 'metad';
@@ -26,16 +26,16 @@ const typeOf = (kind: string): string => `io.nats.micro.v1.${kind}_response`;
 export class ServiceDiscovery {
   readonly id = randomBytes(11).toString('hex').toUpperCase();
   private subscriptions: Subscription[] = [];
-  private readonly inboxes: Inboxes;
+  private readonly inboxes: InboxPolicy;
 
   constructor(
-    @Inject(CONNECTION) private readonly connection: NatsConnection,
+    @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
-    @Inject(NodeFacts) private readonly facts: DiscoveryFacts,
+    @Inject(LocalNodeInfo) private readonly facts: DiscoveryFacts,
     @Inject(NatsServerStrategy) private readonly transport: Pick<NatsServerStrategy, 'statistics'>,
     @Inject(CONFIGURATION) { nats }: Pick<Configuration, 'nats'>,
   ) {
-    this.inboxes = new Inboxes(nats.inboxPrefix);
+    this.inboxes = new InboxPolicy(nats.inboxPrefix);
   }
 
   start(): void {
@@ -60,10 +60,11 @@ export class ServiceDiscovery {
     if (answer !== null) this.connection.publish(reply, JSON.stringify(answer));
   }
 
-  private answerTo(verb: string): object | null {
-    if (verb === 'PING') return { ...this.identity(), type: typeOf('ping') };
-    if (verb === 'INFO') return { ...this.identity(), ...this.info(), type: typeOf('info') };
-    if (verb === 'STATS') return { ...this.identity(), ...this.stats(), type: typeOf('stats') };
+  private answerTo(requestType: string): object | null {
+    if (requestType === 'PING') return { ...this.identity(), type: typeOf('ping') };
+    if (requestType === 'INFO') return { ...this.identity(), ...this.info(), type: typeOf('info') };
+    if (requestType === 'STATS')
+      return { ...this.identity(), ...this.stats(), type: typeOf('stats') };
     return null;
   }
 
@@ -79,7 +80,9 @@ export class ServiceDiscovery {
 
   private stats(): object {
     const endpoints = this.endpoints().map((endpoint) => {
-      const counted = this.transport.statistics.get(endpoint.name.replace('-', '.') as Pattern);
+      const counted = this.transport.statistics.get(
+        endpoint.name.replace('-', '.') as MessagePatternName,
+      );
       const { requests = 0, errors = 0, lastError = '', totalMs = 0 } = counted ?? {};
       const nanos = Math.round(totalMs * nanosPerMs);
       return {

@@ -2,14 +2,14 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { urlOf } from '@metad/projection';
+import { resolveDatabaseUrl } from '@metad/projection';
 import { ConfigurationError, readConfiguration } from '../config/configuration.js';
-import { checkedConfiguration } from './checked-configuration.js';
-import { configPrint } from './config-print.js';
+import { readAndCheckConfiguration } from './checked-configuration.js';
+import { formatConfiguration } from './config-print.js';
 import { maskedUrl } from '../config/masked-url.js';
-import { secretsIn } from '../config/masking.js';
-import { gather } from '../config/sources.js';
-import { warningsOf } from '../config/warnings.js';
+import { collectSecrets } from '../config/masking.js';
+import { gatherSettings } from '../config/sources.js';
+import { configurationWarnings } from '../config/warnings.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-settings-'));
 const fileOf = (name: string, text: string): string => {
@@ -19,7 +19,7 @@ const fileOf = (name: string, text: string): string => {
 };
 const faultsOf = (environment: NodeJS.ProcessEnv): string[] => {
   try {
-    checkedConfiguration(environment);
+    readAndCheckConfiguration(environment);
   } catch (error) {
     if (error instanceof ConfigurationError) {
       return error.faults.map(({ variable, reason }) => `${variable} ${reason}`);
@@ -108,7 +108,7 @@ describe('settings', () => {
   it('reject an unknown name only if it resembles a setting, and warn otherwise', () => {
     const foreign = { METAD_RUN_ID: '7', METAD_HOST: 'a', METAD_PORT: '1', METAD_BINARY: 'metad' };
     expect(faultsOf({ ...least, ...foreign })).toEqual([]);
-    expect(warningsOf({ ...sealed, ...foreign })).toEqual(
+    expect(configurationWarnings({ ...sealed, ...foreign })).toEqual(
       Object.keys(foreign)
         .sort()
         .map((variable) => ({ variable, reason: 'is not a setting of metad: it has no effect' })),
@@ -120,20 +120,23 @@ describe('settings', () => {
     ] as const) {
       const reason = `${close} is not a setting of metad; did you mean ${meant}?`;
       expect(faultsOf({ ...least, [close]: 'x' })).toEqual([reason]);
-      expect(warningsOf({ ...sealed, [close]: 'x' })).toEqual([]);
+      expect(configurationWarnings({ ...sealed, [close]: 'x' })).toEqual([]);
     }
   });
 
   it('warn of a missing or weak secret without revealing it', () => {
-    expect(warningsOf(least)).toEqual([
+    expect(configurationWarnings(least)).toEqual([
       { variable: 'METAD_NODE_SECRET', reason: expect.stringContaining('is not set') },
     ]);
-    const warnings = warningsOf({ ...least, METAD_NODE_SECRET: 'sixteen characters,s3cret' });
+    const warnings = configurationWarnings({
+      ...least,
+      METAD_NODE_SECRET: 'sixteen characters,s3cret',
+    });
     expect(warnings).toEqual([
       { variable: 'METAD_NODE_SECRET', reason: expect.stringContaining('16 characters') },
     ]);
     expect(JSON.stringify(warnings)).not.toContain('s3cret');
-    expect(warningsOf(sealed)).toEqual([]);
+    expect(configurationWarnings(sealed)).toEqual([]);
   });
 
   it('allow a non-loopback address with tokens or with a CA for client certificates', () => {
@@ -151,7 +154,7 @@ describe('the source of a setting', () => {
 
   it('is a flag, the environment, the file or the default, in that order of precedence', () => {
     const process = { METAD_CONFIG_FILE: file, NATS_URL: 'nats://e', METAD_CLUSTER: 'east' };
-    const { environment, sources } = gather(['--cluster', 'west'], process);
+    const { environment, sources } = gatherSettings(['--cluster', 'west'], process);
     expect(environment).toMatchObject({ METAD_CLUSTER: 'west', NATS_URL: 'nats://e' });
     const of = ['METAD_CLUSTER', 'NATS_URL', 'METAD_PARTITIONS', 'METAD_LOG_LEVEL'] as const;
     expect(of.map((name) => sources.get(name))).toEqual(['flag', 'environment', 'file', 'default']);
@@ -163,7 +166,7 @@ describe('the source of a setting', () => {
       DATABASE_URL: 'postgres://metad:hunter22@db/metad?password=alsosecret',
       METAD_NODE_SECRET: 'sixteen characters,another secret here',
     };
-    const table = configPrint([], environment);
+    const table = formatConfiguration([], environment);
     expect(table.faults).toEqual([]);
     expect(table.out).toMatch(/^METAD_NODE +n7 +file$/m);
     expect(table.out).toMatch(/^METAD_DATA_DIR +\.\/data\/n7 +default$/m);
@@ -171,7 +174,7 @@ describe('the source of a setting', () => {
     expect(table.out).toMatch(
       /postgres:\/\/metad:\*\*\*@db\/metad\?password=\*\*\* +environment$/m,
     );
-    const json = configPrint(['--output=json', '--http-port', '0'], environment);
+    const json = formatConfiguration(['--output=json', '--http-port', '0'], environment);
     const rows = JSON.parse(json.out) as unknown[];
     expect(rows).toContainEqual({ variable: 'METAD_HTTP_PORT', value: '0', source: 'flag' });
     expect(table.out + json.out).not.toMatch(/hunter22|alsosecret|sixteen|another/);
@@ -183,12 +186,12 @@ describe('the source of a setting', () => {
       DATABASE_URL_FILE: fileOf('url', 'postgres://metad:hunter22@db/metad\n'),
     };
     const flags = ['--node-secret-file', fileOf('secret', 'sixteen characters,another\n')];
-    const gathered = gather(flags, environment);
+    const gathered = gatherSettings(flags, environment);
     const { nodeSecrets, database } = readConfiguration(gathered.environment);
     expect(nodeSecrets).toEqual(['sixteen characters', 'another']);
-    expect(database && urlOf(database)).toBe('postgres://metad:hunter22@db/metad');
-    expect(secretsIn(gathered.environment)).toContain('sixteen characters');
-    const { out, faults } = configPrint(flags, environment);
+    expect(database && resolveDatabaseUrl(database)).toBe('postgres://metad:hunter22@db/metad');
+    expect(collectSecrets(gathered.environment)).toContain('sixteen characters');
+    const { out, faults } = formatConfiguration(flags, environment);
     expect(faults).toEqual([]);
     expect(out).toMatch(/^METAD_NODE_SECRET +\*\*\* +flag$/m);
     expect(out).toMatch(/^DATABASE_URL +postgres:\/\/metad:\*\*\*@db\/metad +environment$/m);
@@ -208,12 +211,12 @@ describe('the source of a setting', () => {
       /METAD_NODE_SECRET_FILE: and METAD_NODE_SECRET must not both be given$/,
     ];
     const all = new RegExp(message.map(({ source }) => source).join(''));
-    expect(() => gather([], environment)).toThrow(all);
+    expect(() => gatherSettings([], environment)).toThrow(all);
   });
 
   it('is the default if a variable is empty', () => {
     const environment = { METAD_NODE: 'n1', NATS_URL: 'nats://e', METAD_HTTP_PORT: '' };
-    const { out, faults } = configPrint(['--output', 'json'], environment);
+    const { out, faults } = formatConfiguration(['--output', 'json'], environment);
     expect(JSON.parse(out)).toContainEqual({
       variable: 'METAD_HTTP_PORT',
       value: '8080',
@@ -223,7 +226,7 @@ describe('the source of a setting', () => {
   });
 
   it('is printed for an invalid configuration too, with the errors', () => {
-    const { out, faults } = configPrint([], { METAD_NODE: 'n1' });
+    const { out, faults } = formatConfiguration([], { METAD_NODE: 'n1' });
     expect(out).toMatch(/^NATS_URL +\(missing\) +default$/m);
     expect(faults).toEqual([{ variable: 'NATS_URL', reason: 'is required' }]);
   });
@@ -235,7 +238,7 @@ describe('the source of a setting', () => {
     ['a: &x 1\nb: *x', 'alias'],
   ])('rejects a file with %p', (text, reason) => {
     const environment = { METAD_CONFIG_FILE: fileOf('bad.yaml', text) };
-    expect(() => gather([], environment)).toThrow(reason);
+    expect(() => gatherSettings([], environment)).toThrow(reason);
   });
 });
 
@@ -246,7 +249,7 @@ describe('a secret', () => {
       DATABASE_URL: 'postgres://u:longpassword@h/d',
       METAD_NODE_SECRET: 'first-secret-of-two,second-secret-of-two',
     };
-    expect(secretsIn(environment).sort()).toEqual([
+    expect(collectSecrets(environment).sort()).toEqual([
       'first-secret-of-two',
       'lonetoken',
       'longpassword',

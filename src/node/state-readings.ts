@@ -1,31 +1,31 @@
 import {
-  boundedUses,
-  namespaceUses,
-  newestBackup,
-  type NamespaceShare,
+  topNamespaceUsage,
+  sumNamespaceUsage,
+  newestBackupTime,
+  type NamespaceRecordUsage,
 } from '@metad/state-machine';
-import type { ClockWatch } from '../consensus/comparison/clock-watch.js';
-import type { StateComparison } from '../consensus/comparison/state-comparison.js';
+import type { ClockSkewMonitor } from '../consensus/comparison/clock-watch.js';
+import type { ReplicaDivergenceDetector } from '../consensus/comparison/state-comparison.js';
 import type { LeaseExpiry } from '../consensus/log/lease-expiry.js';
-import type { PartitionMachines } from '../consensus/partition-machines.js';
+import type { PartitionStateMachines } from '../consensus/partition-machines.js';
 import type { ProjectionStatus } from '../projection/projection-status.js';
-import type { Readings } from '../telemetry/metrics.js';
+import type { MetricDefinitions } from '../telemetry/metrics.js';
 
 /**
  * Returns the metrics for the contents of the state machines, replica divergence, backups and clock
  * skew.
  */
-export function stateReadings(
-  machines: PartitionMachines,
-  states: Pick<StateComparison, 'undecided'>,
-  clocks: Pick<ClockWatch, 'offsetMs'>,
+export function stateMachineMetrics(
+  machines: PartitionStateMachines,
+  states: Pick<ReplicaDivergenceDetector, 'undecided'>,
+  clocks: Pick<ClockSkewMonitor, 'offsetMs'>,
   leases: Pick<LeaseExpiry, 'expired'>,
-): Readings {
+): MetricDefinitions {
   const users = () => machines.partitions().map((id) => machines.user(id));
-  const sum = (of: (machine: ReturnType<PartitionMachines['user']>) => number) => () =>
+  const sum = (of: (machine: ReturnType<PartitionStateMachines['user']>) => number) => () =>
     users().reduce((total, machine) => total + of(machine), 0);
-  const byNamespace = (of: keyof NamespaceShare) => () =>
-    boundedUses(namespaceUses(users().map(({ records }) => records))).map(
+  const byNamespace = (of: keyof NamespaceRecordUsage) => () =>
+    topNamespaceUsage(sumNamespaceUsage(users().map(({ records }) => records))).map(
       (use) => [use.namespace, use[of]] as const,
     );
   return {
@@ -65,14 +65,14 @@ export function stateReadings(
   };
 }
 
-function backupAgeMs({ system }: PartitionMachines): number {
-  const until = newestBackup(system.state());
+function backupAgeMs({ system }: PartitionStateMachines): number {
+  const until = newestBackupTime(system.state());
   if (until === null) return Number.NaN;
   return until === 0 ? Infinity : Math.max(0, Date.now() - until);
 }
 
 /** Returns the metrics for the lag, version and state of this node's projections. */
-export function projectionReadings(list: () => readonly ProjectionStatus[]): Readings {
+export function projectionMetrics(list: () => readonly ProjectionStatus[]): MetricDefinitions {
   const of = (value: (status: ProjectionStatus) => number) => () =>
     list().map((status) => [status.name, value(status)] as const);
   return {

@@ -2,7 +2,7 @@ import { Global, Module } from '@nestjs/common';
 import { CONFIGURATION } from '../common/tokens.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { Quotas } from '../consensus/quotas.js';
-import { NodeShares, QUOTA_SOURCE } from '../limits/node-shares.js';
+import { NamespaceLimiters, QUOTA_SOURCE } from '../limits/node-shares.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { DEFAULT_LABELS, Metrics } from '../telemetry/metrics.js';
 import { MetricsController } from './metrics.controller.js';
@@ -16,10 +16,10 @@ import { NodeMetrics } from './node-metrics.js';
   providers: [
     Metrics,
     NodeMetrics,
-    NodeShares,
+    NamespaceLimiters,
     { provide: DEFAULT_LABELS, useExisting: CONFIGURATION },
     { provide: QUOTA_SOURCE, useExisting: Quotas },
   ],
-  exports: [Metrics, NodeShares],
+  exports: [Metrics, NamespaceLimiters],
 })
 export class TelemetryModule {}

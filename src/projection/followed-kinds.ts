@@ -1,28 +1,28 @@
 import {
   backOffDelay,
   describeFailure,
-  forgetKinds,
-  openVersions,
+  dropUnknownProjections,
+  openLiveVersions,
   type OrderedProcessor,
   type ProjectionDefinition,
   type ProjectionVersion,
-  shapeOf,
+  serializeTableShapes,
   type SqlDatabase,
-  Successor,
+  PendingTableDeclaration,
 } from '@metad/projection';
 import type { ProjectionJobs } from './jobs/projection-jobs.js';
-import type { Projected, ProjectionPorts } from './projection-ports.js';
-import type { Supervisor } from './supervisor.js';
+import type { ProjectionSet, ProjectionPorts } from './projection-ports.js';
+import type { ProjectionSupervisor } from './supervisor.js';
 
 /** Interval between checks of whether tables that only other nodes need can be dropped. */
-const keptMs = 1_000;
+const dropCheckIntervalMs = 1_000;
 
-export interface FollowedPorts extends Pick<ProjectionPorts, 'clock' | 'onTrouble'> {
+export interface KindTableSynchronizerPorts extends Pick<ProjectionPorts, 'clock' | 'onTrouble'> {
   readonly database: SqlDatabase;
   readonly processor: OrderedProcessor;
   readonly jobs: ProjectionJobs;
-  readonly supervisor: Supervisor;
-  readonly projected: () => Projected;
+  readonly supervisor: ProjectionSupervisor;
+  readonly projected: () => ProjectionSet;
   /** Returns the names of the projections that are compiled into other nodes. */
   needed(): readonly string[];
   /** Marks a newly opened version as paused if an operator has paused its projection. */
@@ -40,18 +40,18 @@ export interface FollowedPorts extends Pick<ProjectionPorts, 'clock' | 'onTroubl
  * The same steps run at startup, so one kind never prevents the other tables from opening. If the
  * database is unreachable, every step is retried until it succeeds.
  */
-export class FollowedKinds {
-  private atWork: Promise<void> = Promise.resolve();
+export class KindTableSynchronizer {
+  private pendingSync: Promise<void> = Promise.resolve();
   private isStopped = false;
   /** The generation of kinds that has been fully processed, except for building tables. */
   private generation = 0;
   /** The definitions for which tables have been opened, by projection name. */
   private readonly opened: Map<string, ProjectionDefinition>;
   /** The set of projections for which synchronization last succeeded. */
-  private followed: Projected | null = null;
+  private followed: ProjectionSet | null = null;
 
   constructor(
-    private readonly ports: FollowedPorts,
+    private readonly ports: KindTableSynchronizerPorts,
     opened: readonly ProjectionDefinition[],
   ) {
     this.opened = new Map(opened.map((definition) => [definition.name, definition]));
@@ -59,12 +59,12 @@ export class FollowedKinds {
 
   /** Schedules a synchronization and returns immediately. Call it whenever the kinds change. */
   follow(): void {
-    this.atWork = this.atWork.then(() => this.settle());
+    this.pendingSync = this.pendingSync.then(() => this.settle());
   }
 
   async stop(): Promise<void> {
     this.isStopped = true;
-    await this.atWork;
+    await this.pendingSync;
   }
 
   /** False while the views may not yet match the newest declarations. */
@@ -82,7 +82,9 @@ export class FollowedKinds {
     return projected().definitions.every(({ name, applied }) => {
       if (applied?.since === null) return true;
       const live = processor.versions.find((version) => version.name === name);
-      return live !== undefined && (live.isInStep || (applied?.generation ?? 0) < generation);
+      return (
+        live !== undefined && (live.matchesDeclaration || (applied?.generation ?? 0) < generation)
+      );
     });
   }
 
@@ -104,24 +106,24 @@ export class FollowedKinds {
     const { definitions, generation } = projected;
     const since = new Map(definitions.map(({ name, applied }) => [name, applied?.since ?? null]));
     for (const { name, applied } of this.opened.values()) {
-      if (since.get(name) !== (applied?.since ?? null)) await this.leave(name);
+      if (since.get(name) !== (applied?.since ?? null)) await this.closeProjection(name);
     }
     // Open the projections concurrently, so that a query on one view does not delay the others.
     const changed = definitions.filter((one) => this.opened.get(one.name) !== one);
     const ends = await Promise.allSettled(changed.map((definition) => this.open(definition)));
-    await supervisor.look();
+    await supervisor.check();
     const failed = ends.find((end) => end.status === 'rejected');
     if (failed) throw failed.reason;
     this.followed = projected;
     const needed = this.ports.needed();
-    await forgetKinds(database, [...since.keys(), ...needed], generation);
+    await dropUnknownProjections(database, [...since.keys(), ...needed], generation);
     const isOver = needed.every((name) => since.has(name));
-    if (!isOver) this.ports.clock.after(keptMs, () => this.follow());
+    if (!isOver) this.ports.clock.after(dropCheckIntervalMs, () => this.follow());
     this.generation = generation;
   }
 
   /** Cancels a projection's jobs and stops updating it, so that its tables can be dropped. */
-  private async leave(projection: string): Promise<void> {
+  private async closeProjection(projection: string): Promise<void> {
     const { jobs, processor } = this.ports;
     await jobs.abandon(projection);
     await processor.exclusive(async () => processor.remove(projection));
@@ -133,15 +135,16 @@ export class FollowedKinds {
     const { database, jobs, processor } = this.ports;
     const { name } = definition;
     const before = this.opened.get(name);
-    if (before && shapeOf(before) !== shapeOf(definition)) await jobs.abandon(name);
-    const [found] = await openVersions(database, [definition]);
+    if (before && serializeTableShapes(before) !== serializeTableShapes(definition))
+      await jobs.abandon(name);
+    const [found] = await openLiveVersions(database, [definition]);
     const live = processor.versions.find((version) => version.name === name);
     if (found && live?.version === found.version && !live.isFrozen) {
-      live.successor = found.fault && new Successor(definition, live.definition);
+      live.successor = found.fault && new PendingTableDeclaration(definition, live.definition);
     } else if (found) {
       await processor.exclusive(async () => {
         // Read the catalog again, because a rebuild may have activated another version meanwhile.
-        for (const version of await openVersions(database, [definition])) {
+        for (const version of await openLiveVersions(database, [definition])) {
           this.ports.pause(version);
           processor.replace(version);
         }

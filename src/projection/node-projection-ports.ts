@@ -9,19 +9,26 @@ import {
   type LogIndex,
   type PartitionId,
 } from '@metad/foundation';
-import type { RecordsAt } from '@metad/projection';
+import type { RecordsAtIndex } from '@metad/projection';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
 import type { Logger } from '../common/logger.js';
-import { CLOCK, CONFIGURATION, CONNECTION, LOGGER, SUBJECTS, TRACING } from '../common/tokens.js';
+import {
+  CLOCK,
+  CONFIGURATION,
+  NATS_CONNECTION,
+  LOGGER,
+  SUBJECTS,
+  TRACING,
+} from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { Consensus } from '../consensus/consensus.js';
-import { PeerAdmin } from '../consensus/membership/peer-admin.js';
+import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { PartitionMachines } from '../consensus/partition-machines.js';
+import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { LiveEventSource } from '../events/live-event-source.js';
 import type { Tracing } from '../telemetry/tracing/tracing.js';
-import { NodeHints } from '../transport/nats/node-hints.js';
+import { HintBroadcaster } from '../transport/nats/node-hints.js';
 import type { ProjectionPorts } from './projection-ports.js';
 
 const readIndexMs = 2_000;
@@ -43,10 +50,10 @@ export class NodeProjectionPorts {
     private readonly eventBus: EventBus,
     private readonly consensus: Consensus,
     private readonly directory: PartitionDirectory,
-    private readonly machines: PartitionMachines,
-    private readonly peerAdmin: PeerAdmin,
+    private readonly machines: PartitionStateMachines,
+    private readonly peerAdmin: PeerAdminClient,
     @Inject(CONFIGURATION) private readonly configuration: Configuration,
-    @Inject(CONNECTION) private readonly connection: NatsConnection,
+    @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
@@ -67,7 +74,7 @@ export class NodeProjectionPorts {
       committed: (partition) => this.commitIndex(partition),
       leaderOf: (partition) => consensus.leaderOf(partition),
       present: (partition, kind) => this.currentRecords(partition, kind),
-      hints: new NodeHints(this.connection, this.subjects.hints(cluster, schema), hintSchema),
+      hints: new HintBroadcaster(this.connection, this.subjects.hints(cluster, schema), hintSchema),
       hold: (partition, index) => consensus.node.holdLog(partition, LOG_HOLDER, logIndex(index)),
       peers: {
         names: () => directory.members(),
@@ -85,7 +92,7 @@ export class NodeProjectionPorts {
     return this.consensus.readIndex(partition, readIndexMs).catch(() => null);
   }
 
-  private currentRecords(partition: PartitionId, kind: string | null): RecordsAt {
+  private currentRecords(partition: PartitionId, kind: string | null): RecordsAtIndex {
     const machine = this.machines.user(partition);
     return {
       index: machine.appliedIndex(),

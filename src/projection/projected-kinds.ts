@@ -1,32 +1,36 @@
-import type { AppliedKind, AppliedKinds } from '@metad/kinds/rules';
-import { DECLARATIONS } from '@metad/kinds';
+import type { DynamicKind, ActiveKinds } from '@metad/kinds/rules';
+import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { KIND_PROJECTIONS, projectionFor } from '@metad/kinds/projections';
-import { changingTableOf } from '@metad/kinds/queries';
-import { orderDefinitions, projectionOf, type ProjectionDefinition } from '@metad/projection';
+import { dynamicKindTableShape } from '@metad/kinds/queries';
+import {
+  sortAndValidateProjections,
+  getProjectionDefinition,
+  type ProjectionDefinition,
+} from '@metad/projection';
 import type { KnownKinds } from '../consensus/known-kinds.js';
 import { HistoryProjection } from './history/history.projection.js';
-import type { Projected } from './projection-ports.js';
+import type { ProjectionSet } from './projection-ports.js';
 
 /** The projection classes that are built into every cluster. */
-export const OWN_PROJECTIONS = [...KIND_PROJECTIONS, HistoryProjection] as const;
+export const BUILT_IN_PROJECTIONS = [...KIND_PROJECTIONS, HistoryProjection] as const;
 
 /**
  * Returns the built-in projections plus those for the given kinds and `projections`, without Nest.
  */
-export function definitionsOf(
+export function listProjectionDefinitions(
   kinds: KnownKinds,
   projections: readonly ProjectionDefinition[] = [],
 ): readonly ProjectionDefinition[] {
-  const own = OWN_PROJECTIONS.flatMap((type) => projectionOf(new type()) ?? []);
+  const own = BUILT_IN_PROJECTIONS.flatMap((type) => getProjectionDefinition(new type()) ?? []);
   return new ProjectedKinds(() => [...own, ...projections], kinds).now().definitions;
 }
 
 /** Lists the current projections: the compiled-in ones, and one for each dynamic kind. */
 export class ProjectedKinds {
-  private readonly made = new WeakMap<AppliedKind, ProjectionDefinition>();
+  private readonly made = new WeakMap<DynamicKind, ProjectionDefinition>();
   /** Caches the compiled-in projections, which never change. */
   private program: readonly ProjectionDefinition[] | null = null;
-  private last: { readonly kinds: AppliedKinds; readonly projected: Projected } | null = null;
+  private last: { readonly kinds: ActiveKinds; readonly projected: ProjectionSet } | null = null;
 
   constructor(
     /** Returns the projections that Nest discovers. Called lazily, as discovery finishes later. */
@@ -34,28 +38,32 @@ export class ProjectedKinds {
     private readonly known: Pick<KnownKinds, 'now'>,
   ) {}
 
-  now(): Projected {
+  now(): ProjectionSet {
     const kinds = this.known.now;
     if (this.last?.kinds === kinds) return this.last.projected;
     const applied = kinds.applied.map((one) => this.definitionOf(one, kinds));
-    const brought = (this.program ??= [...this.brought(), ...kindsOfProgram(kinds)]);
+    const brought = (this.program ??= [...this.brought(), ...customKindProjections(kinds)]);
     // A dynamic kind replaces a custom projection that has the same name.
     const taken = new Set(applied.map(({ name }) => name));
     const left = brought.filter((one) => one.applied === undefined || !taken.has(one.name));
-    const definitions = orderDefinitions([...left, ...applied]);
+    const definitions = sortAndValidateProjections([...left, ...applied]);
     const projected = { definitions, generation: kinds.generation };
     this.last = { kinds, projected };
     return projected;
   }
 
-  private definitionOf(applied: AppliedKind, kinds: AppliedKinds): ProjectionDefinition {
+  private definitionOf(applied: DynamicKind, kinds: ActiveKinds): ProjectionDefinition {
     const known = this.made.get(applied);
     if (known !== undefined) return known;
     const { kind, since, generation } = applied;
     const declaration = kinds.registry.kind(kind)?.declaration;
-    const projection = declaration && projectionFor(declaration, changingTableOf(declaration));
-    const definition = projection && projectionOf(new projection());
-    if (!definition) throw new TypeError(`cannot create a projection for kind ${kind}: its declaration is missing`);
+    const projection =
+      declaration && projectionFor(declaration, dynamicKindTableShape(declaration));
+    const definition = projection && getProjectionDefinition(new projection());
+    if (!definition)
+      throw new TypeError(
+        `cannot create a projection for kind ${kind}: its declaration is missing`,
+      );
     const made = { ...definition, applied: { since, generation } };
     this.made.set(applied, made);
     return made;
@@ -63,8 +71,8 @@ export class ProjectedKinds {
 }
 
 /** Returns projections for the application's custom kinds. Built-in kinds already have theirs. */
-const kindsOfProgram = ({ builtIn }: AppliedKinds): ProjectionDefinition[] =>
+const customKindProjections = ({ builtIn }: ActiveKinds): ProjectionDefinition[] =>
   builtIn.kinds.flatMap(({ kind, declaration }) => {
-    if (DECLARATIONS.some((one) => one.kind === kind)) return [];
-    return projectionOf(new (projectionFor(declaration))()) ?? [];
+    if (BUILT_IN_DECLARATIONS.some((one) => one.kind === kind)) return [];
+    return getProjectionDefinition(new (projectionFor(declaration))()) ?? [];
   });

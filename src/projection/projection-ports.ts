@@ -6,13 +6,13 @@ import type {
   ProjectionDefinition,
   ProjectionEventBus,
   RebuildSource,
-  RecordsAt,
+  RecordsAtIndex,
   TableHints,
 } from '@metad/projection';
-import type { History } from './schema/schema-register.js';
+import type { LogIdentity } from './schema/schema-register.js';
 
 /** The current set of projections. The same object is returned until the set changes. */
-export interface Projected {
+export interface ProjectionSet {
   readonly definitions: readonly ProjectionDefinition[];
   /** The generation of the declared kinds. It is 0 until the first dynamic kind is applied. */
   readonly generation: number;
@@ -25,7 +25,7 @@ export interface ProjectionPorts {
   /**
    * Returns the identity of the cluster's log, or null until this node has applied the bootstrap.
    */
-  history(): History | null;
+  history(): LogIdentity | null;
   /** Returns this node's user partitions in ascending order. */
   partitions(): readonly PartitionId[];
   /** Returns a partition's commit index in the cluster, or null if it cannot be determined now. */
@@ -33,7 +33,7 @@ export interface ProjectionPorts {
   /** Returns the partition's leader, or null if there is none or this node cannot reach it. */
   leaderOf(partition: PartitionId): string | null;
   /** Returns this node's current records of a kind, or of all kinds if `kind` is null. */
-  present(partition: PartitionId, kind: string | null): RecordsAt;
+  present(partition: PartitionId, kind: string | null): RecordsAtIndex;
   /** This node's name, which is stored as the owner of the jobs that it runs. */
   readonly node: string;
   /** Notifications between the nodes that write to the same schema. */

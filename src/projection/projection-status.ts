@@ -56,10 +56,10 @@ const PROCESSOR_STATES = {
 } as const;
 
 /** The status reason of a projection whose first table is still being built. */
-export const FIRST_TABLE = 'the first table of the projection is being built';
+export const BUILDING_FIRST_TABLE_REASON = 'the first table of the projection is being built';
 
 /** Returns a projection's status. `waiting` explains why its tables are not available, if known. */
-export function statusOf(
+export function getProjectionStatus(
   name: string,
   processor: OrderedProcessor | null,
   ports: Pick<ProjectionPorts, 'partitions' | 'clock' | 'source' | 'history'>,
@@ -71,7 +71,7 @@ export function statusOf(
     const lagEntries = partitions.reduce((sum, p) => sum + ports.source.head(p), 0);
     const nothing = { version: 0, checkpoints: [], lagEntries, lagMs: 0, heartbeatAgeMs: 0 };
     const state = processor ? 'detached' : 'connecting';
-    return { name, state, ...nothing, reason: waiting ?? FIRST_TABLE };
+    return { name, state, ...nothing, reason: waiting ?? BUILDING_FIRST_TABLE_REASON };
   }
   const { fault } = version;
   const lag = processor.lag(name);

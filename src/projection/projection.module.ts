@@ -1,22 +1,22 @@
 import { Module } from '@nestjs/common';
 import { DiscoveryModule } from '@nestjs/core';
-import type { ProgramKinds } from '@metad/kinds/custom';
+import type { CompiledKinds } from '@metad/kinds/custom';
 import { ProjectionRegistry } from '@metad/projection';
 import { CONFIGURATION, PROGRAM_KINDS } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { EventBusModule } from '../events/event-bus.module.js';
 import { NodeProjectionPorts } from './node-projection-ports.js';
-import { OWN_PROJECTIONS, ProjectedKinds } from './projected-kinds.js';
+import { BUILT_IN_PROJECTIONS, ProjectedKinds } from './projected-kinds.js';
 import { defaultProjectionSettings } from './projection-ports.js';
 import { ProjectionService } from './projection.service.js';
-import { ServedTables } from './served-tables.js';
+import { ProjectionTableReader } from './served-tables.js';
 
 function createProjectionService(
   { database }: Configuration,
   ports: NodeProjectionPorts,
   registry: ProjectionRegistry,
-  program: ProgramKinds,
+  program: CompiledKinds,
   known: KnownKinds,
 ): ProjectionService | null {
   if (database === null) return null;
@@ -38,7 +38,7 @@ function createProjectionService(
 @Module({
   imports: [DiscoveryModule, EventBusModule],
   providers: [
-    ...OWN_PROJECTIONS,
+    ...BUILT_IN_PROJECTIONS,
     ProjectionRegistry,
     NodeProjectionPorts,
     {
@@ -47,11 +47,11 @@ function createProjectionService(
       useFactory: createProjectionService,
     },
     {
-      provide: ServedTables,
+      provide: ProjectionTableReader,
       inject: [ProjectionService],
       useFactory: (service: ProjectionService | null) => service?.tables ?? null,
     },
   ],
-  exports: [ProjectionService, ServedTables],
+  exports: [ProjectionService, ProjectionTableReader],
 })
 export class ProjectionModule {}

@@ -8,16 +8,20 @@ import {
   type SqlDatabase,
 } from '@metad/projection';
 import type { ProjectionJobs } from './jobs/projection-jobs.js';
-import type { Projected, ProjectionPorts, ProjectionSettings } from './projection-ports.js';
-import { FIRST_TABLE, statusOf, type ProjectionStatus } from './projection-status.js';
-import { connectReadModel, type OpenReadModel } from './read-model-connection.js';
+import type { ProjectionSet, ProjectionPorts, ProjectionSettings } from './projection-ports.js';
+import {
+  BUILDING_FIRST_TABLE_REASON,
+  getProjectionStatus,
+  type ProjectionStatus,
+} from './projection-status.js';
+import { connectReadModel, type ReadModelPools } from './read-model-connection.js';
 import { RunningProjections } from './running-projections.js';
-import { adoptSchema, type History } from './schema/schema-register.js';
+import { adoptSchema, type LogIdentity } from './schema/schema-register.js';
 import { schemaScript } from './schema/schema-script.js';
-import { ServedTables } from './served-tables.js';
-import { PAUSED } from './supervisor.js';
+import { ProjectionTableReader } from './served-tables.js';
+import { PAUSED_BY_OPERATOR } from './supervisor.js';
 
-interface WrittenSchema {
+interface SchemaStatus {
   readonly schema: string;
   readonly nodes: readonly string[];
   readonly reason?: string;
@@ -34,7 +38,7 @@ export interface ReadModelSession {
 }
 
 /** Interval between checks of whether a kind's table is ready. */
-const lookMs = 20;
+const pollIntervalMs = 20;
 
 /**
  * Manages this node's read model: it connects to the database, keeps the tables up to date with the
@@ -48,7 +52,7 @@ const lookMs = 20;
  */
 export class ProjectionService {
   /** The tables that queries read. Queries fail with RESTORING until the database is reached. */
-  readonly tables = new ServedTables();
+  readonly tables = new ProjectionTableReader();
   /** Null while the database is not open. */
   session: ReadModelSession | null = null;
   private running: RunningProjections | null = null;
@@ -59,14 +63,14 @@ export class ProjectionService {
   private reason = 'starting';
 
   constructor(
-    private readonly projected: () => Projected,
+    private readonly projected: () => ProjectionSet,
     private readonly ports: ProjectionPorts,
     private readonly settings: ProjectionSettings,
   ) {}
 
   /** Starts the read model in the background and returns immediately. */
   start(): void {
-    this.ended = this.run().catch((error: unknown) => this.despair(error));
+    this.ended = this.run().catch((error: unknown) => this.reportFailure(error));
   }
 
   /** Starts to update the tables after the declared kinds have changed. Returns immediately. */
@@ -79,7 +83,10 @@ export class ProjectionService {
    * kinds have all their columns and indexes, and removed kinds have been dropped. Returns false
    * after `timeoutMs`, or immediately if the open database has become unreachable.
    */
-  async shows({ generation }: Pick<Projected, 'generation'>, timeoutMs: number): Promise<boolean> {
+  async shows(
+    { generation }: Pick<ProjectionSet, 'generation'>,
+    timeoutMs: number,
+  ): Promise<boolean> {
     const { clock } = this.ports;
     const endsAt = clock.monotonic() + timeoutMs;
     while (!this.stopped) {
@@ -88,7 +95,7 @@ export class ProjectionService {
       if (state !== 'starting' && state !== 'running') return false;
       if (state === 'running' && running?.kinds.shows(generation) === true) return true;
       if (clock.monotonic() >= endsAt) return false;
-      await delay(clock, lookMs);
+      await delay(clock, pollIntervalMs);
     }
     return false;
   }
@@ -127,7 +134,7 @@ export class ProjectionService {
     const { running, reason, ports } = this;
     const { definitions } = this.projected();
     return definitions.map(({ name }) =>
-      statusOf(name, processor, ports, running ? running.whyWaiting(name) : reason),
+      getProjectionStatus(name, processor, ports, running ? running.whyWaiting(name) : reason),
     );
   }
 
@@ -155,7 +162,7 @@ export class ProjectionService {
         throw new MetadError('RULE_VIOLATED', message, { rule: 'projection-live' });
       }
       await register.pause(name);
-      version.fault = PAUSED;
+      version.fault = PAUSED_BY_OPERATOR;
     });
   }
 
@@ -176,7 +183,7 @@ export class ProjectionService {
   }
 
   /** Returns the schema's name and the nodes that write to it, or the reason why it is not open. */
-  schema(): WrittenSchema {
+  schema(): SchemaStatus {
     const { running, reason } = this;
     const { schema } = this.settings;
     return running ? { schema, nodes: running.register.nodes } : { schema, nodes: [], reason };
@@ -228,7 +235,7 @@ export class ProjectionService {
       try {
         await this.serve(open, history);
       } catch (error) {
-        this.despair(error);
+        this.reportFailure(error);
         await backOffDelay(this.ports.clock, attempt);
       } finally {
         await open.database.close();
@@ -238,7 +245,7 @@ export class ProjectionService {
   }
 
   /** Runs the projections until the node stops or the database must be reopened. */
-  private async serve(open: OpenReadModel, history: History): Promise<void> {
+  private async serve(open: ReadModelPools, history: LogIdentity): Promise<void> {
     const { projected, ports } = this;
     const { schema } = this.settings;
     const running = await RunningProjections.begin(open, schema, history, projected, ports);
@@ -256,7 +263,7 @@ export class ProjectionService {
       processor: running.processor,
       incarnation: history.incarnation,
       isSettled: () => running.kinds.isSettled,
-      whyAbsent: (projection) => running.whyWaiting(projection) ?? FIRST_TABLE,
+      whyAbsent: (projection) => running.whyWaiting(projection) ?? BUILDING_FIRST_TABLE_REASON,
       onSwitch: () => running.switched(),
       onLoss: (reason) => {
         ports.onTrouble(reason, null);
@@ -271,14 +278,14 @@ export class ProjectionService {
     this.running = null;
   }
 
-  private despair(error: unknown): void {
+  private reportFailure(error: unknown): void {
     const reason = describeFailure(error);
     this.tables.close(reason);
     if (reason !== this.reason) this.ports.onTrouble(reason, error);
     this.reason = reason;
   }
 
-  private async knownHistory(): Promise<History | null> {
+  private async knownHistory(): Promise<LogIdentity | null> {
     for (let attempt = 0; !this.stopped; attempt += 1) {
       const history = this.ports.history();
       if (history !== null) return history;

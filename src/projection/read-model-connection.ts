@@ -3,7 +3,7 @@ import type { ProjectionPorts, ProjectionSettings } from './projection-ports.js'
 import { migrateReadModel, SchemaTooNew } from './schema/read-model-schema.js';
 
 /** Connections to the read model: one pool for the writers, one for queries. */
-export interface OpenReadModel {
+export interface ReadModelPools {
   readonly database: PgDatabase;
   readonly queries: PgDatabase;
 }
@@ -27,7 +27,7 @@ export async function connectReadModel(
   ports: Pick<ProjectionPorts, 'clock' | 'onTrouble'>,
   isStopped: () => boolean,
   onWaiting: (reason: string) => void,
-): Promise<OpenReadModel | null> {
+): Promise<ReadModelPools | null> {
   for (let attempt = 0; !isStopped(); attempt += 1) {
     try {
       return await open(settings);
@@ -41,7 +41,7 @@ export async function connectReadModel(
   return null;
 }
 
-async function open(settings: ProjectionSettings): Promise<OpenReadModel> {
+async function open(settings: ProjectionSettings): Promise<ReadModelPools> {
   const { queryConnectionsMax, ...connection } = settings;
   await migrateReadModel(connection);
   const writers = { connectionsMax: writerConnectionsMax, applicationName: 'metad projection' };

@@ -1,32 +1,37 @@
-import type { PartitionId, Rounds } from '@metad/foundation';
+import type { PartitionId, PeriodicTask } from '@metad/foundation';
 import {
   DatabaseWentBack,
   DeadLetters,
-  noteFreshness,
-  openVersions,
+  startFreshnessReporting,
+  openLiveVersions,
   OrderedProcessor,
   type ProjectionVersion,
 } from '@metad/projection';
 import { PositionCompacted } from '../events/event-source.js';
-import { FollowedKinds } from './followed-kinds.js';
+import { KindTableSynchronizer } from './followed-kinds.js';
 import { ProjectionJobs } from './jobs/projection-jobs.js';
-import type { Projected, ProjectionPorts } from './projection-ports.js';
-import type { OpenReadModel } from './read-model-connection.js';
-import { isSchemaGone } from './schema/read-model-schema.js';
-import { SchemaRegister, type History } from './schema/schema-register.js';
-import { doFit, isOfProgram, PAUSED, Supervisor } from './supervisor.js';
+import type { ProjectionSet, ProjectionPorts } from './projection-ports.js';
+import type { ReadModelPools } from './read-model-connection.js';
+import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
+import { SchemaMembership, type LogIdentity } from './schema/schema-register.js';
+import {
+  tablesMatchDeclarations,
+  isCompiledInProjection,
+  PAUSED_BY_OPERATOR,
+  ProjectionSupervisor,
+} from './supervisor.js';
 
 /** A one-time signal, with a reason, that the database has changed and must be reopened. */
-class Loss {
+class ReopenSignal {
   declare: (reason: string) => void = () => undefined;
   readonly found = new Promise<string>((resolve) => (this.declare = resolve));
 }
 
 /** The background tasks that check the tables periodically. */
-interface Watchers {
-  readonly supervisor: Supervisor;
-  readonly freshness: Rounds;
-  readonly register: SchemaRegister;
+interface BackgroundTasks {
+  readonly supervisor: ProjectionSupervisor;
+  readonly freshness: PeriodicTask;
+  readonly register: SchemaMembership;
 }
 
 /** The components that run while the schema is open: the processor, jobs and periodic checks. */
@@ -35,9 +40,9 @@ export class RunningProjections {
     readonly processor: OrderedProcessor,
     readonly jobs: ProjectionJobs,
     readonly letters: DeadLetters,
-    readonly kinds: FollowedKinds,
-    private readonly watchers: Watchers,
-    private readonly loss: Loss,
+    readonly kinds: KindTableSynchronizer,
+    private readonly watchers: BackgroundTasks,
+    private readonly loss: ReopenSignal,
   ) {}
 
   /** Resolves with a reason when the database has changed and the read model must be reopened. */
@@ -45,7 +50,7 @@ export class RunningProjections {
     return this.loss.found;
   }
 
-  get register(): SchemaRegister {
+  get register(): SchemaMembership {
     return this.watchers.register;
   }
 
@@ -63,7 +68,7 @@ export class RunningProjections {
 
   /** Tells the supervisor that another node has activated a different version of a projection. */
   switched(): void {
-    this.watchers.supervisor.lookSoon();
+    this.watchers.supervisor.scheduleCheck();
   }
 
   lose(reason: string): void {
@@ -75,19 +80,19 @@ export class RunningProjections {
    * case the caller must still close `open`.
    */
   static async begin(
-    open: OpenReadModel,
+    open: ReadModelPools,
     schema: string,
-    history: History,
-    projected: () => Projected,
+    history: LogIdentity,
+    projected: () => ProjectionSet,
     ports: ProjectionPorts,
   ): Promise<RunningProjections> {
     const { database } = open;
     const { source, clock } = ports;
-    const loss = new Loss();
+    const loss = new ReopenSignal();
     const leaderOf = (partition: PartitionId) => ports.leaderOf(partition);
     const definitions = () => projected().definitions;
-    const opened = definitions().filter(isOfProgram);
-    const register = await SchemaRegister.join(database, schema, history, {
+    const opened = definitions().filter(isCompiledInProjection);
+    const register = await SchemaMembership.join(database, schema, history, {
       node: ports.node,
       clock,
       leaderOf,
@@ -96,7 +101,7 @@ export class RunningProjections {
       brings: opened.map(({ name }) => name),
     });
     const { incarnation } = history;
-    const supervisor = new Supervisor(ports, incarnation, database, register);
+    const supervisor = new ProjectionSupervisor(ports, incarnation, database, register);
     const shared = {
       source,
       eventBus: ports.eventBus,
@@ -112,13 +117,14 @@ export class RunningProjections {
       present: (partition: PartitionId, kind: string | null) => ports.present(partition, kind),
       onTrouble: (reason: string, error: unknown) => {
         ports.onTrouble(reason, error);
-        if (error instanceof DatabaseWentBack || isSchemaGone(error)) loss.declare(reason);
+        if (error instanceof DatabaseWentBack || isMissingSchemaObjectError(error))
+          loss.declare(reason);
       },
     };
-    const versions = await openVersions(database, opened);
-    await register.tell(doFit(opened, versions));
+    const versions = await openLiveVersions(database, opened);
+    await register.publishMatch(tablesMatchDeclarations(opened, versions));
     const pause = (version: ProjectionVersion): void => {
-      if (register.isPaused(version.name)) version.fault ??= PAUSED;
+      if (register.isPaused(version.name)) version.fault ??= PAUSED_BY_OPERATOR;
     };
     versions.forEach(pause);
     const processor = new OrderedProcessor(
@@ -140,9 +146,9 @@ export class RunningProjections {
     register.start();
     const needed = () => register.needed;
     const followed = { ...shared, projected, processor, jobs, supervisor, needed, pause };
-    const kinds = new FollowedKinds(followed, opened);
+    const kinds = new KindTableSynchronizer(followed, opened);
     supervisor.start(processor, jobs, definitions, (definition) => kinds.open(definition));
-    const freshness = noteFreshness({ ...shared, processor });
+    const freshness = startFreshnessReporting({ ...shared, processor });
     const watchers = { supervisor, freshness, register };
     return new RunningProjections(processor, jobs, letters, kinds, watchers, loss);
   }

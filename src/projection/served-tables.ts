@@ -2,20 +2,20 @@ import { invalidField, MetadError } from '@metad/contract';
 import { logIndex, partitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
   describeFailure,
-  failureOf,
+  classifySqlError,
   sqlStateOf,
-  tableFaultOf,
-  type Fault,
+  classifyTableError,
+  type ProjectionFault,
   type OrderedProcessor,
   type ProjectionVersion,
-  StatementNames,
+  PreparedStatementNames,
   type SqlSession,
   type Statement,
 } from '@metad/projection';
-import { isSchemaGone } from './schema/read-model-schema.js';
+import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
 
 /** The resources that queries use while the database is open. */
-export interface Serving {
+export interface TableReaderContext {
   readonly queries: SqlSession;
   readonly processor: OrderedProcessor;
   readonly incarnation: string;
@@ -32,18 +32,18 @@ export interface Serving {
 type Row = Readonly<Record<string, unknown>>;
 
 /** The rows that a query returned, and each partition's checkpoint at the time of the query. */
-export interface TablesReading {
+export interface RowsWithCheckpoints {
   readonly rows: readonly Row[];
   readonly at: ReadonlyMap<PartitionId, LogIndex>;
 }
 
 /** Runs queries on the projection tables, and checks that the tables are readable and current. */
-export class ServedTables {
-  private serving: Serving | null = null;
+export class ProjectionTableReader {
+  private serving: TableReaderContext | null = null;
   private reason = 'the projection database has not been reached yet';
-  private readonly names = new StatementNames();
+  private readonly names = new PreparedStatementNames();
 
-  open(serving: Serving): void {
+  open(serving: TableReaderContext): void {
     this.serving = serving;
   }
 
@@ -61,27 +61,27 @@ export class ServedTables {
     projection: string,
     text: string,
     values: readonly unknown[],
-  ): Promise<TablesReading> {
+  ): Promise<RowsWithCheckpoints> {
     const serving = this.mustServe();
     const { queries, processor, incarnation, onLoss, onSwitch } = serving;
     const version = readable(serving, projection);
-    const isChanging = !version.isInStep || !serving.isSettled();
+    const isChanging = !version.matchesDeclaration || !serving.isSettled();
     const written = processor.durable(projection);
-    const whole = withStanding(text, values.length + 1);
+    const whole = withCheckpoints(text, values.length + 1);
     const name = this.names.nameOf(whole);
     const statement = { text: whole, values: [...values, projection], ...(name && { name }) };
     const found = await run(queries, statement, (error) => {
       const reason = describeFailure(error);
-      if (isChanging && isSchemaGone(error)) {
+      if (isChanging && isMissingSchemaObjectError(error)) {
         throw restoring(`the table of ${projection} is being updated to its latest declaration`);
       }
-      const kind = tableFaultOf(error);
+      const kind = classifyTableError(error);
       if (kind !== null) version.fault ??= { kind, reason };
-      else if (isSchemaGone(error)) onLoss(reason);
+      else if (isMissingSchemaObjectError(error)) onLoss(reason);
       else return;
       throw restoring(reason);
     });
-    const { at, inUse } = standingOf(found[0]?.[AT], incarnation);
+    const { at, inUse } = parseCheckpoints(found[0]?.[AT], incarnation);
     // The checkpoints of the old version cannot be compared with those of the new one.
     const isSwitched = inUse !== null && inUse !== version.version;
     if (isSwitched) onSwitch();
@@ -113,18 +113,22 @@ export class ServedTables {
     return this.mustServe().processor.lag(projection)?.lagMs() ?? 0;
   }
 
-  private mustServe(): Serving {
+  private mustServe(): TableReaderContext {
     if (!this.serving) throw restoring(this.reason);
-    if (!this.serving.processor.isLoaded) throw restoring('the projection checkpoints are still being loaded');
+    if (!this.serving.processor.isLoaded)
+      throw restoring('the projection checkpoints are still being loaded');
     return this.serving;
   }
 }
 
 /** The faults that prevent reading a projection version as well as writing it. */
-const UNREADABLE: ReadonlySet<Fault['kind']> = new Set(['foreign', 'locked', 'missing']);
+const UNREADABLE: ReadonlySet<ProjectionFault['kind']> = new Set(['foreign', 'locked', 'missing']);
 
 /** Returns a projection's live version. Throws RESTORING if its tables cannot be read. */
-function readable({ processor, whyAbsent }: Serving, projection: string): ProjectionVersion {
+function readable(
+  { processor, whyAbsent }: TableReaderContext,
+  projection: string,
+): ProjectionVersion {
   const version = processor.versions.find(({ name }) => name === projection);
   if (!version) throw restoring(whyAbsent(projection));
   const { fault } = version;
@@ -139,13 +143,13 @@ const ROW = '@row';
  * Wraps a query so that its first row also holds the checkpoints, even if the query finds no rows.
  * Joining with a single row preserves the order of the results.
  */
-const withStanding = (text: string, parameter: number): string =>
+const withCheckpoints = (text: string, parameter: number): string =>
   `SELECT CASE WHEN row_number() OVER () = 1 THEN s.at END AS "${AT}", page.*
     FROM standing($${parameter}) AS s(at)
     LEFT JOIN (SELECT true AS "${ROW}", rows.* FROM (${text}) rows) page ON true`;
 
 /** Parses the live version and checkpoints from a query. Ignores those of other incarnations. */
-function standingOf(text: unknown, incarnation: string) {
+function parseCheckpoints(text: unknown, incarnation: string) {
   const at = new Map<PartitionId, LogIndex>();
   const [inUse, checkpoints] = typeof text === 'string' ? text.split(':') : [];
   for (const one of checkpoints?.split(',') ?? []) {
@@ -156,7 +160,7 @@ function standingOf(text: unknown, incarnation: string) {
 }
 
 async function run(
-  queries: Serving['queries'],
+  queries: TableReaderContext['queries'],
   statement: Statement,
   judge: (error: unknown) => void,
 ): Promise<readonly Row[]> {
@@ -164,8 +168,8 @@ async function run(
     return (await queries.run<Row>(statement)).rows;
   } catch (error) {
     judge(error);
-    if (failureOf(error) === 'unavailable') throw restoring(describeFailure(error));
-    if (sqlStateOf(error)?.startsWith(DATA_EXCEPTION)) throw incomparable(error);
+    if (classifySqlError(error) === 'unavailable') throw restoring(describeFailure(error));
+    if (sqlStateOf(error)?.startsWith(DATA_EXCEPTION)) throw invalidQueryValue(error);
     throw error;
   }
 }
@@ -174,7 +178,7 @@ async function run(
 const DATA_EXCEPTION = '22';
 
 /** Reports an invalid query value as the caller's error, because a retry would fail again. */
-function incomparable(error: unknown): MetadError {
+function invalidQueryValue(error: unknown): MetadError {
   const reason = `contain a value that is not valid for the column being searched: ${describeFailure(error)}`;
   return invalidField('params', reason);
 }

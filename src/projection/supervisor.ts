@@ -1,11 +1,11 @@
 import { MetadError } from '@metad/contract';
-import { Rounds } from '@metad/foundation';
+import { PeriodicTask } from '@metad/foundation';
 import {
-  cataloguedVersions,
+  listProjectionVersions,
   describeFailure,
   isWritable,
   sqlStateOf,
-  type Fault,
+  type ProjectionFault,
   type OrderedProcessor,
   type ProjectionDefinition,
   type ProjectionVersion,
@@ -15,38 +15,41 @@ import {
 import type { Job } from './jobs/job-store.js';
 import type { ProjectionJobs } from './jobs/projection-jobs.js';
 import type { ProjectionPorts } from './projection-ports.js';
-import type { SchemaRegister } from './schema/schema-register.js';
+import type { SchemaMembership } from './schema/schema-register.js';
 
 const periodMs = 1_000;
 /** Delay before another automatic rebuild, after both rebuild sources have failed. */
 const retryMs = 15_000;
 
-const MENDED_BY_REBUILD: ReadonlySet<Fault['kind']> = new Set([
+const FIXED_BY_REBUILD: ReadonlySet<ProjectionFault['kind']> = new Set([
   'compacted',
   'foreign',
   'missing',
   'outdated',
 ]);
-const isMended = (fault: Fault | null): boolean =>
-  fault !== null && MENDED_BY_REBUILD.has(fault.kind);
+const isFixedByRebuild = (fault: ProjectionFault | null): boolean =>
+  fault !== null && FIXED_BY_REBUILD.has(fault.kind);
 
 /** The SQLSTATE code for insufficient privileges. */
 const NOT_ALLOWED = '42501';
 const HINT = "the node's role needs CREATE in the schema";
 
 /** The fault that stops a projection until an operator resumes it. */
-export const PAUSED: Fault = { kind: 'paused', reason: 'paused by an operator' };
+export const PAUSED_BY_OPERATOR: ProjectionFault = {
+  kind: 'paused',
+  reason: 'paused by an operator',
+};
 
 /** Returns true for a compiled-in projection, and false for the projection of a dynamic kind. */
-export const isOfProgram = ({ applied }: ProjectionDefinition): boolean =>
+export const isCompiledInProjection = ({ applied }: ProjectionDefinition): boolean =>
   (applied?.since ?? null) === null;
 
 /** Returns true if every compiled-in projection has live tables that match its declaration. */
-export const doFit = (
+export const tablesMatchDeclarations = (
   definitions: readonly ProjectionDefinition[],
   versions: readonly ProjectionVersion[],
 ): boolean =>
-  definitions.filter(isOfProgram).every(({ name }) => {
+  definitions.filter(isCompiledInProjection).every(({ name }) => {
     const version = versions.find((found) => found.name === name);
     return version !== undefined && version.fault?.kind !== 'outdated';
   });
@@ -62,8 +65,8 @@ interface Attempt {
  * an outdated declaration, come from a different log, or are too far behind the log. Also tells the
  * log which entries the tables still need.
  */
-export class Supervisor {
-  private rounds: Rounds | null = null;
+export class ProjectionSupervisor {
+  private rounds: PeriodicTask | null = null;
   private supervise: () => Promise<void> = async () => undefined;
   private looking: Promise<void> = Promise.resolve();
   /** True if a check has been scheduled and has not started yet. */
@@ -83,12 +86,13 @@ export class Supervisor {
     private readonly ports: ProjectionPorts,
     private readonly incarnation: string,
     private readonly database: SqlDatabase,
-    private readonly register: SchemaRegister,
+    private readonly register: SchemaMembership,
   ) {}
 
   /** Returns why a projection's tables could not be built yet, or null if nothing has failed. */
   whyWaiting(projection: string): string | null {
-    if (this.register.isKept) return 'the tables cannot be rebuilt yet: nodes that run a different binary still use them';
+    if (this.register.isKept)
+      return 'the tables cannot be rebuilt yet: nodes that run a different binary still use them';
     const { job, before = null } = this.building.get(projection) ?? {};
     return this.refusals.get(projection) ?? (job?.state === 'failed' ? job.reason : before);
   }
@@ -112,25 +116,26 @@ export class Supervisor {
       await this.follow(processor, definitions(), open);
       this.hold(processor);
       await this.findAhead(processor);
-      await this.register.tell(doFit(definitions(), processor.versions));
+      await this.register.publishMatch(tablesMatchDeclarations(definitions(), processor.versions));
       await this.release(processor);
       await this.pause(processor);
       for (const definition of definitions()) {
         // A projection that cannot be built must not prevent the repair of the others.
-        await this.mend(definition, processor, jobs, open).catch((error: unknown) =>
+        await this.rebuildIfNeeded(definition, processor, jobs, open).catch((error: unknown) =>
           this.refused(definition.name, error),
         );
       }
     };
-    this.rounds = new Rounds(
+    this.rounds = new PeriodicTask(
       ports.clock,
       periodMs,
-      () => this.look(),
+      () => this.check(),
       (error) => this.failed(error),
     );
     this.rounds.start();
-    const heard = ({ what }: TableHint): void => void (what === 'switched' && this.lookSoon());
-    this.leave = ports.hints?.hear(heard) ?? this.leave;
+    const onHint = ({ what }: TableHint): void =>
+      void (what === 'switched' && this.scheduleCheck());
+    this.leave = ports.hints?.subscribe(onHint) ?? this.leave;
   }
 
   async stop(): Promise<void> {
@@ -140,14 +145,14 @@ export class Supervisor {
   }
 
   /** Checks all projections now, or after the check that is in progress. */
-  look(): Promise<void> {
+  check(): Promise<void> {
     const looked = this.looking.then(() => this.supervise());
     this.looking = looked.catch(() => undefined);
     return looked;
   }
 
   /** Schedules a check and returns immediately. Calls before the check starts are coalesced. */
-  lookSoon(): void {
+  scheduleCheck(): void {
     if (this.isAsked) return;
     this.isAsked = true;
     this.looking = this.looking.then(async () => {
@@ -166,7 +171,7 @@ export class Supervisor {
     definitions: readonly ProjectionDefinition[],
     open: (definition: ProjectionDefinition) => Promise<void>,
   ): Promise<void> {
-    const catalogued = await cataloguedVersions(this.database);
+    const catalogued = await listProjectionVersions(this.database);
     const inUse = catalogued.filter(({ state }) => state === 'live');
     for (const definition of definitions) {
       const { name } = definition;
@@ -177,31 +182,31 @@ export class Supervisor {
     }
   }
 
-  private isToBuild(
+  private needsRebuild(
     definition: ProjectionDefinition,
     processor: OrderedProcessor,
     jobs: ProjectionJobs,
   ): boolean {
     const { name } = definition;
     const version = processor.versions.find((found) => found.name === name);
-    const isSound = version?.successor === null && !isMended(version.fault);
+    const isSound = version?.successor === null && !isFixedByRebuild(version.fault);
     if (version?.fault?.kind === 'outdated' && this.register.isKept) return false;
     const isHeld = processor.state === 'waiting' || version?.fault?.kind === 'paused';
-    if (isSound) for (const told of [this.refusals, this.building]) told.delete(name);
+    if (isSound) for (const reasons of [this.refusals, this.building]) reasons.delete(name);
     return !isSound && !isHeld && !jobs.isBusy(name);
   }
 
-  private async mend(
+  private async rebuildIfNeeded(
     definition: ProjectionDefinition,
     processor: OrderedProcessor,
     jobs: ProjectionJobs,
     open: (definition: ProjectionDefinition) => Promise<void>,
   ): Promise<void> {
-    if (!this.isToBuild(definition, processor, jobs)) return;
+    if (!this.needsRebuild(definition, processor, jobs)) return;
     // Another node may have built the tables in the meantime.
     await this.follow(processor, [definition], open);
-    if (isOfProgram(definition) && this.register.isKept) return;
-    if (this.isToBuild(definition, processor, jobs)) await this.rebuild(definition, jobs);
+    if (isCompiledInProjection(definition) && this.register.isKept) return;
+    if (this.needsRebuild(definition, processor, jobs)) await this.rebuild(definition, jobs);
   }
 
   private refused(name: string, error: unknown): void {
@@ -226,11 +231,11 @@ export class Supervisor {
   /** Applies the pauses and resumes that an operator has requested on other nodes. */
   private async pause(processor: OrderedProcessor): Promise<void> {
     const isMeant = ({ name, fault }: ProjectionVersion): boolean =>
-      this.register.isPaused(name) ? fault === null : fault === PAUSED;
+      this.register.isPaused(name) ? fault === null : fault === PAUSED_BY_OPERATOR;
     if (!processor.versions.some(isMeant)) return;
     await processor.exclusive(async () => {
       for (const version of processor.versions.filter(isMeant)) {
-        version.fault = version.fault === null ? PAUSED : null;
+        version.fault = version.fault === null ? PAUSED_BY_OPERATOR : null;
       }
     });
   }

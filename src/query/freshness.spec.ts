@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
-import type { CheckedRequest } from '@metad/contract/requests';
+import type { ValidatedQueryRequest } from '@metad/contract/requests';
 import { logIndex, partitionId, type Clock } from '@metad/foundation';
 import type { Consensus } from '../consensus/consensus.js';
 import type { PartitionDirectory } from '../consensus/partition-directory.js';
-import { Freshness } from './freshness.js';
-import { NodeBarrier } from './local/node-barrier.js';
+import { ReadConsistency } from './freshness.js';
+import { LocalReadBarrier } from './local/node-barrier.js';
 import type { ReadModel } from './query-ports.js';
 
 const one = partitionId(1);
@@ -28,25 +28,26 @@ function freshness(given: { leader?: boolean; absorbed?: number; behindMs?: numb
     map: () => ({ partitions: () => [one] }),
     cluster: () => ({ incarnation: 'abc' }),
   };
-  const barrier = new NodeBarrier(
+  const barrier = new LocalReadBarrier(
     consensus as unknown as Consensus,
     directory as unknown as PartitionDirectory,
     { monotonic: () => now } as Clock,
   );
-  const fresh = new Freshness(barrier, 100);
+  const fresh = new ReadConsistency(barrier, 100);
   const model = { lagMs: () => behindMs } as Partial<ReadModel> as ReadModel;
   return {
     fresh,
     /** Reads as a table query does: the checkpoint that comes with the rows decides the result. */
-    read: async (request: CheckedRequest): Promise<void> => {
+    read: async (request: ValidatedQueryRequest): Promise<void> => {
       const demand = await fresh.tables(model, 'tenant', request, [one]);
-      fresh.judge(model, demand, new Map([[one, logIndex(absorbed)]]));
+      fresh.checkResult(model, demand, new Map([[one, logIndex(absorbed)]]));
     },
     pass: (ms: number) => void (now += ms),
   };
 }
 
-const within = (maxLagMs: number) => ({ consistency: 'bounded', maxLagMs }) as CheckedRequest;
+const within = (maxLagMs: number) =>
+  ({ consistency: 'bounded', maxLagMs }) as ValidatedQueryRequest;
 const messageOf = (asked: Promise<void>) =>
   asked.then(
     () => 'answered',

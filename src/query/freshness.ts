@@ -1,13 +1,13 @@
 import {
   formatPositions,
-  indexesIn,
+  validatePosition,
   invalidField,
   MetadError,
   parsePosition,
   type Position,
   type QueryReply,
 } from '@metad/contract';
-import type { CheckedRequest } from '@metad/contract/requests';
+import type { ValidatedQueryRequest } from '@metad/contract/requests';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ListQuery } from '@metad/kinds/queries';
 import type { Checkpoints, ReadBarrier, ReadModel } from './query-ports.js';
@@ -16,9 +16,9 @@ import type { Checkpoints, ReadBarrier, ReadModel } from './query-ports.js';
  * The consistency requirements of a query on the PostgreSQL tables, with the measurements needed to
  * check them.
  */
-export interface TablesDemand {
+export interface TableReadRequirements {
   readonly projection: string;
-  readonly request: CheckedRequest;
+  readonly request: ValidatedQueryRequest;
   /** By partition, the log index that the tables must have reached for the answer to be valid. */
   readonly wanted: Checkpoints;
   /**
@@ -39,14 +39,14 @@ export interface TablesDemand {
  * Makes a query wait until this node can answer it at the requested consistency level, or rejects
  * the query.
  */
-export class Freshness {
+export class ReadConsistency {
   constructor(
     private readonly barrier: ReadBarrier,
     private readonly waitMs: number,
   ) {}
 
   /** Waits until the partition's in-memory state machine is fresh enough for the request. */
-  async memory(partition: PartitionId, request: CheckedRequest): Promise<void> {
+  async memory(partition: PartitionId, request: ValidatedQueryRequest): Promise<void> {
     const { barrier, waitMs } = this;
     const index = this.positionOf(request)?.get(partition);
     if (index !== undefined) await this.reach(partition, index);
@@ -75,9 +75,9 @@ export class Freshness {
   async tables(
     model: ReadModel,
     projection: string,
-    request: CheckedRequest,
+    request: ValidatedQueryRequest,
     partitions: readonly PartitionId[],
-  ): Promise<TablesDemand> {
+  ): Promise<TableReadRequirements> {
     const { barrier, waitMs } = this;
     const wanted = await this.wantedOf(request, partitions);
     const waits = [...wanted].map(([partition, index]) =>
@@ -97,16 +97,16 @@ export class Freshness {
    * Returns the position and lag for rows that were read at checkpoint `at`. Throws
    * POSITION_NOT_REACHED if they are less fresh than requested.
    */
-  judge(
+  checkResult(
     model: ReadModel,
-    demand: TablesDemand,
+    demand: TableReadRequirements,
     at: Checkpoints,
   ): Pick<QueryReply, 'position' | 'lagMs'> {
     const { wanted, applied, request, projection } = demand;
     const held = (partition: PartitionId): LogIndex => at.get(partition) ?? (0 as LogIndex);
     for (const [partition, index] of wanted) {
       if (held(partition) >= index) continue;
-      const hint = request.consistency === 'linearizable' ? orOlder : '';
+      const hint = request.consistency === 'linearizable' ? staleReadHint : '';
       throw notReached(partition, index, held(partition), hint);
     }
     // The lag is exactly 0 if the tables have caught up with the node. Otherwise it is an estimate
@@ -131,7 +131,7 @@ export class Freshness {
    */
   checkMoments(
     { moments = [] }: Pick<ListQuery, 'moments'>,
-    { params }: CheckedRequest,
+    { params }: ValidatedQueryRequest,
     partitions: readonly PartitionId[],
   ): void {
     for (const name of moments) {
@@ -140,7 +140,10 @@ export class Freshness {
       const field = `params.${name}`;
       for (const partition of this.oursOf(parsePosition(value, field), field).keys()) {
         if (partitions.includes(partition)) continue;
-        throw invalidField(field, `refers to partition ${partition}, which does not hold the record`);
+        throw invalidField(
+          field,
+          `refers to partition ${partition}, which does not hold the record`,
+        );
       }
     }
   }
@@ -152,7 +155,7 @@ export class Freshness {
 
   /** Returns the log index that the tables must have reached in each partition. */
   private async wantedOf(
-    request: CheckedRequest,
+    request: ValidatedQueryRequest,
     partitions: readonly PartitionId[],
   ): Promise<Checkpoints> {
     const given = this.positionOf(request);
@@ -174,21 +177,21 @@ export class Freshness {
     } catch (error) {
       if (!(error instanceof MetadError)) throw error;
       const message = `partition ${partition} cannot confirm its latest state: ${error.message}`;
-      throw new MetadError(error.code, `${message}${orOlder}`, error.details);
+      throw new MetadError(error.code, `${message}${staleReadHint}`, error.details);
     }
   }
 
-  private positionOf({ position }: CheckedRequest): Checkpoints | undefined {
+  private positionOf({ position }: ValidatedQueryRequest): Checkpoints | undefined {
     return position ? this.oursOf(parsePosition(position), 'position') : undefined;
   }
 
   private oursOf(position: Position, field: string): Checkpoints {
     const { barrier } = this;
     const history = { incarnation: barrier.incarnation(), partitions: barrier.partitions() };
-    return indexesIn(history, position, field);
+    return validatePosition(history, position, field);
   }
 
-  private mustBeWithin(lagMs: number, { maxLagMs = 0 }: CheckedRequest): void {
+  private mustBeWithin(lagMs: number, { maxLagMs = 0 }: ValidatedQueryRequest): void {
     if (lagMs <= maxLagMs) return;
     // Round up, so that a lag below one millisecond is not reported as zero.
     const whole = Math.ceil(lagMs);
@@ -201,7 +204,7 @@ export class Freshness {
 }
 
 /** A hint in error messages for callers that would accept a stale answer. */
-const orOlder = '; use consistency session or any to accept an answer that may be older';
+const staleReadHint = '; use consistency session or any to accept an answer that may be older';
 
 function notReached(
   partition: PartitionId,

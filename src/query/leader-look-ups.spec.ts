@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError, type QueryReply } from '@metad/contract';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
-import { LeaderSearches } from '../command/leader-search.js';
-import { LeaderLookUps } from './leader-look-ups.js';
+import { LeaderSearchQueue } from '../command/leader-search.js';
+import { LeaderQueryRouter } from './leader-look-ups.js';
 
 const names = { namespace: 'prod', query: 'GetResource' };
 const request = Buffer.from('{}');
@@ -21,16 +21,16 @@ function lookUps(isCutOff: boolean) {
     asked.push(question.slice(0, 3));
     return Buffer.from(JSON.stringify(fromLeader));
   };
-  const searches = new LeaderSearches(clock);
+  const searches = new LeaderSearchQueue(clock);
   const consensus = { node: { status: () => ({ state: isCutOff ? 'stopped' : 'running' }) } };
-  const leaders = new LeaderLookUps(searches, { forward } as never, consensus as never);
+  const leaders = new LeaderQueryRouter(searches, { forward } as never, consensus as never);
   return { clock, asked, leaders };
 }
 
 describe('a look-up that this node cannot confirm', () => {
   it('is answered by the leader when the replica here has stopped', async () => {
     const { leaders, asked } = lookUps(true);
-    const answer = await leaders.through(refused, names, true, request);
+    const answer = await leaders.run(refused, names, true, request);
     expect(answer).toEqual(fromLeader);
     expect(asked).toEqual([[3, 'query', names]]);
   });
@@ -40,7 +40,7 @@ describe('a look-up that this node cannot confirm', () => {
     ['several partitions answer it', true, false],
   ])('waits for a leader when %s', async (_when, isCutOff, isLookUp) => {
     const { clock, leaders, asked } = lookUps(isCutOff);
-    const answer = leaders.through(refused, names, isLookUp, request);
+    const answer = leaders.run(refused, names, isLookUp, request);
     const ended = expect(answer).rejects.toMatchObject({ code: 'NO_LEADER' });
     await clock.advance(2_100);
     await ended;

@@ -3,7 +3,7 @@ import { readReply } from '@metad/client';
 import { MetadError, type QueryReply } from '@metad/contract';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import { CommandForwarder } from '../command/command-forwarder.js';
-import { isLeaderless, LeaderSearches } from '../command/leader-search.js';
+import { isNoLeaderError, LeaderSearchQueue } from '../command/leader-search.js';
 import { Consensus } from '../consensus/consensus.js';
 
 interface QueryNames {
@@ -16,9 +16,9 @@ interface QueryNames {
  * lookups that this node cannot answer.
  */
 @Injectable()
-export class LeaderLookUps {
+export class LeaderQueryRouter {
   constructor(
-    private readonly searches: LeaderSearches,
+    private readonly searches: LeaderSearchQueue,
     private readonly forwarder: CommandForwarder,
     private readonly consensus: Consensus,
   ) {}
@@ -28,21 +28,21 @@ export class LeaderLookUps {
    * lookup to the leader, so that one stopped replica does not fail a query that other nodes can
    * answer.
    */
-  through(
+  run(
     answer: () => Promise<QueryReply>,
     names: QueryNames,
     isLookUp: boolean,
     body: Uint8Array,
   ): Promise<QueryReply> {
-    return this.searches.through(async () => {
+    return this.searches.withRetries(async () => {
       try {
         return await answer();
       } catch (error) {
-        if (!isLookUp || !isLeaderless(error)) throw error;
+        if (!isLookUp || !isNoLeaderError(error)) throw error;
         const partition = partitionId(Number(error.details['partition'] ?? 0));
         if (!this.isCutOff(partition)) throw error;
-        const told = await this.forwarder.forward(partition, 'query', { ...names }, body);
-        const reply = told instanceof MetadError ? told : readReply(told);
+        const forwarded = await this.forwarder.forward(partition, 'query', { ...names }, body);
+        const reply = forwarded instanceof MetadError ? forwarded : readReply(forwarded);
         if (reply instanceof MetadError) throw reply;
         return reply as unknown as QueryReply;
       }

@@ -2,22 +2,22 @@ import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { partitionId } from '@metad/foundation';
-import { apply, GPU_POOL } from '../consensus/kinds/testing/applied.js';
+import { applyTestKind, GPU_POOL } from '../consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
-import { catalogOf } from '@metad/kinds/queries';
+import { queryCatalogOf } from '@metad/kinds/queries';
 import { QueryService } from './query-service.js';
-import { freeConnections } from './testing/free-connections.js';
+import { unlimitedConnections } from './testing/free-connections.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 
 const known = new KnownKinds();
-const before = catalogOf(known.now);
-apply(known, GPU_POOL);
+const before = queryCatalogOf(known.now);
+applyTestKind(known, GPU_POOL);
 
 describe('the available queries', () => {
   it('are built once per generation of the kinds', () => {
-    expect(catalogOf(known.now)).toBe(catalogOf(known.now));
+    expect(queryCatalogOf(known.now)).toBe(queryCatalogOf(known.now));
     expect(before.find('GetGpuPool')).toBeNull();
-    const names = catalogOf(known.now).names();
+    const names = queryCatalogOf(known.now).names();
     expect(names.filter((name) => !before.names().includes(name))).toEqual([
       'GetGpuPool',
       'ListGpuPools',
@@ -32,7 +32,7 @@ describe('the available queries', () => {
     ['ListGpuPools', { region: 'eu', size: '8', state: 'ready', label: 'a=b', owner: 'me' }],
   ])('include those of a dynamic kind: %s %j', (name, params) => {
     const isGood = (catalog = before) => catalog.find(name)?.params.safeParse(params).success;
-    expect([isGood(), isGood(catalogOf(known.now))]).toEqual([
+    expect([isGood(), isGood(queryCatalogOf(known.now))]).toEqual([
       name.includes('Gpu') ? undefined : false,
       true,
     ]);
@@ -73,7 +73,7 @@ describe('a query about a dynamic kind', () => {
     lookup,
     { ...barrier, appliedIndex: () => 1, incarnation: () => 'aa' } as unknown as ReadBarrier,
     model,
-    freeConnections,
+    unlimitedConnections,
   );
   const ask = (name: string, params: object) =>
     service

@@ -5,24 +5,28 @@ import {
   invalidField,
   LIMITS,
   MetadError,
-  unknownName,
+  unknownNameError,
   type QueryReply,
   type QueryRequest,
 } from '@metad/contract';
-import { mustBeAboutOne, parseRequest, type CheckedRequest } from '@metad/contract/requests';
-import type { PartitionId } from '@metad/foundation';
-import type { Shares } from '../limits/shares.js';
-import { KnownKinds } from '../consensus/known-kinds.js';
-import { movedError } from '../consensus/proposal-outcome.js';
-import { NodeShares } from '../limits/node-shares.js';
-import { defaultProjectionSettings } from '../projection/projection-ports.js';
-import { ServedTables } from '../projection/served-tables.js';
-import { MachineLookup } from './local/machine-lookup.js';
-import { NodeBarrier } from './local/node-barrier.js';
-import { Freshness, type TablesDemand } from './freshness.js';
-import { pageStatement, readPage } from './page/page-reader.js';
 import {
-  catalogOf,
+  requireQueryNamespace,
+  parseQueryRequest,
+  type ValidatedQueryRequest,
+} from '@metad/contract/requests';
+import type { PartitionId } from '@metad/foundation';
+import type { ConcurrencyLimiter } from '../limits/shares.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { partitionMovedError } from '../consensus/proposal-outcome.js';
+import { NamespaceLimiters } from '../limits/node-shares.js';
+import { defaultProjectionSettings } from '../projection/projection-ports.js';
+import { ProjectionTableReader } from '../projection/served-tables.js';
+import { StateMachineLookup } from './local/machine-lookup.js';
+import { LocalReadBarrier } from './local/node-barrier.js';
+import { ReadConsistency, type TableReadRequirements } from './freshness.js';
+import { buildPageStatement, readPage } from './page/page-reader.js';
+import {
+  queryCatalogOf,
   type ListQuery,
   type OutcomeQuery,
   type QueryCatalog,
@@ -46,21 +50,21 @@ interface QueryServiceOptions {
  */
 @Injectable()
 export class QueryService {
-  private readonly freshness: Freshness;
+  private readonly freshness: ReadConsistency;
   /** Limits how many database connections each namespace may use at once. */
-  private readonly connections: Pick<Shares, 'during'>;
+  private readonly connections: Pick<ConcurrencyLimiter, 'during'>;
 
   constructor(
     @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
-    @Inject(MachineLookup) private readonly lookup: RecordLookup,
-    @Inject(NodeBarrier) private readonly barrier: ReadBarrier,
+    @Inject(StateMachineLookup) private readonly lookup: RecordLookup,
+    @Inject(LocalReadBarrier) private readonly barrier: ReadBarrier,
     /** Null if the node runs without a database. */
-    @Inject(ServedTables) private readonly model: ReadModel | null,
-    limits: NodeShares,
+    @Inject(ProjectionTableReader) private readonly model: ReadModel | null,
+    limits: NamespaceLimiters,
     @Optional() options: QueryServiceOptions = { waitMs: 5_000 },
   ) {
     this.connections = limits.open('lists', 'lists', defaultProjectionSettings.queryConnectionsMax);
-    this.freshness = new Freshness(barrier, options.waitMs);
+    this.freshness = new ReadConsistency(barrier, options.waitMs);
   }
 
   /**
@@ -78,7 +82,7 @@ export class QueryService {
     const query = this.catalog.find(name);
     if (!query) throw this.unknownQuery(name);
     if (at !== null && !this.isLookUp(name)) throw noLookUp(name);
-    const checked = parseRequest(namespace, query.params, request);
+    const checked = parseQueryRequest(namespace, query.params, request);
     switch (query.mode) {
       case 'record':
         return this.record(query, checked, at);
@@ -96,7 +100,7 @@ export class QueryService {
   }
 
   private get catalog(): QueryCatalog {
-    return catalogOf(this.kinds.now);
+    return queryCatalogOf(this.kinds.now);
   }
 
   /**
@@ -110,11 +114,11 @@ export class QueryService {
 
   private async record(
     query: RecordQuery,
-    request: CheckedRequest,
+    request: ValidatedQueryRequest,
     at: PartitionId | null,
   ): Promise<QueryReply> {
     const { namespace } = request;
-    mustBeAboutOne(namespace, query.name);
+    requireQueryNamespace(namespace, query.name);
     const params = request.params as never;
     const partition = this.lookup.partitionOf(query.partitionKey(namespace, params) ?? '', true);
     this.mustOwn(at, [partition]);
@@ -126,15 +130,15 @@ export class QueryService {
       const message = `no such ${query.kind} in ${namespace}`;
       throw new MetadError('NOT_FOUND', message, { kind: query.kind, key: query.key(params) });
     }
-    return { item: { ...answer }, ...this.standing(partition) };
+    return { item: { ...answer }, ...this.positionAndLag(partition) };
   }
 
   private async outcome(
     query: OutcomeQuery,
-    request: CheckedRequest,
+    request: ValidatedQueryRequest,
     at: PartitionId | null,
   ): Promise<QueryReply> {
-    mustBeAboutOne(request.namespace, query.name);
+    requireQueryNamespace(request.namespace, query.name);
     const { commandId, key } = request.params as { commandId: string; key: string };
     // A routing key does not show how its kind hashes it, so check both partitions that it could
     // belong to.
@@ -144,35 +148,35 @@ export class QueryService {
     for (const partition of partitions) await this.freshness.memory(partition, request);
     for (const partition of partitions) {
       const item = this.lookup.outcomeOf(partition, request.namespace, commandId);
-      if (item) return { item, ...this.standing(partition) };
+      if (item) return { item, ...this.positionAndLag(partition) };
     }
     const message = `the outcome of command ${commandId} is not stored under this key; it may have expired`;
     throw new MetadError('NOT_FOUND', message, { commandId, key });
   }
 
-  private async list(query: ListQuery, request: CheckedRequest): Promise<QueryReply> {
+  private async list(query: ListQuery, request: ValidatedQueryRequest): Promise<QueryReply> {
     const model = this.readModel();
     const demand = await this.demandOf(model, query, request);
     const { limit = LIMITS.pageItemsMax, cursor } = request;
     const { page, at } = await this.connections.during(request.namespace, () =>
       readPage(model, query, { ...request, limit, cursor }),
     );
-    return { ...page, ...this.freshness.judge(model, demand, at) };
+    return { ...page, ...this.freshness.checkResult(model, demand, at) };
   }
 
-  private async row(query: RowQuery, request: CheckedRequest): Promise<QueryReply> {
+  private async row(query: RowQuery, request: ValidatedQueryRequest): Promise<QueryReply> {
     const model = this.readModel();
-    mustBeAboutOne(request.namespace, query.name);
+    requireQueryNamespace(request.namespace, query.name);
     const demand = await this.demandOf(model, query, request);
-    const { text, values } = pageStatement(query, request, null, 1);
+    const { text, values } = buildPageStatement(query, request, null, 1);
     const { rows, at } = await this.connections.during(request.namespace, () =>
       model.select(demand.projection, text, values),
     );
-    const standing = this.freshness.judge(model, demand, at);
+    const positionAndLag = this.freshness.checkResult(model, demand, at);
     const [row] = rows;
     const item = row ? query.toItem(row, request.params as never) : null;
     if (!item) throw new MetadError('NOT_FOUND', `nothing was found in ${request.namespace}`, {});
-    return { item, ...standing };
+    return { item, ...positionAndLag };
   }
 
   /**
@@ -181,8 +185,8 @@ export class QueryService {
   private async demandOf(
     model: ReadModel,
     query: ListQuery | RowQuery,
-    request: CheckedRequest,
-  ): Promise<TablesDemand> {
+    request: ValidatedQueryRequest,
+  ): Promise<TableReadRequirements> {
     const { namespace, params } = request;
     const spanned = namespace === ALL_NAMESPACES ? null : namespace;
     const key = query.partitionKey?.(spanned, params as never) ?? null;
@@ -199,11 +203,11 @@ export class QueryService {
   private mustOwn(at: PartitionId | null, owners: readonly PartitionId[]): void {
     const [owner] = owners;
     if (at === null || owner === undefined || owners.includes(at)) return;
-    throw movedError(owner, this.lookup.mapGeneration());
+    throw partitionMovedError(owner, this.lookup.mapGeneration());
   }
 
   private unknownQuery(name: string): MetadError {
-    return unknownName('UNKNOWN_QUERY', name, this.catalog.names());
+    return unknownNameError('UNKNOWN_QUERY', name, this.catalog.names());
   }
 
   private readModel(): ReadModel {
@@ -212,7 +216,7 @@ export class QueryService {
     throw new MetadError('RESTORING', message, { retryAfterMs: 60_000 });
   }
 
-  private standing(partition: PartitionId): Pick<QueryReply, 'position' | 'lagMs'> {
+  private positionAndLag(partition: PartitionId): Pick<QueryReply, 'position' | 'lagMs'> {
     const { barrier } = this;
     const index = barrier.appliedIndex(partition);
     const position = formatPosition(barrier.incarnation(), partition, index);
@@ -221,4 +225,7 @@ export class QueryService {
 }
 
 const noLookUp = (query: string): MetadError =>
-  invalidField('query', `must be a look-up that one partition can answer; send ${query} to any node instead`);
+  invalidField(
+    'query',
+    `must be a look-up that one partition can answer; send ${query} to any node instead`,
+  );

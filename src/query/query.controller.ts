@@ -4,7 +4,7 @@ import { Ctx, MessagePattern } from '@nestjs/microservices';
 import type { QueryReply } from '@metad/contract';
 import { partitionId } from '@metad/foundation';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import { PATTERNS } from '../transport/patterns.js';
+import { MESSAGE_PATTERNS } from '../transport/patterns.js';
 import { RunQuery } from './queries.js';
 
 /** Receives queries over NATS. */
@@ -13,13 +13,13 @@ export class QueryController {
   constructor(private readonly queryBus: QueryBus) {}
 
   /** Handles `query.<namespace>.<query>`, which any node answers. */
-  @MessagePattern(PATTERNS.query)
+  @MessagePattern(MESSAGE_PATTERNS.query)
   run(@Ctx() request: IncomingRequest): Promise<QueryReply> {
     return this.queryBus.execute(new RunQuery(request));
   }
 
   /** Handles `p.<partition>.query`, to which only the partition's leader subscribes. */
-  @MessagePattern(PATTERNS.leaderQuery)
+  @MessagePattern(MESSAGE_PATTERNS.leaderQuery)
   runAtLeader(@Ctx() request: IncomingRequest): Promise<QueryReply> {
     return this.queryBus.execute(new RunQuery(request, partitionId(Number(request.names[0]))));
   }

@@ -1,9 +1,9 @@
 import { Module } from '@nestjs/common';
 import { CommandModule } from '../command/command.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
-import { LeaderLookUps } from './leader-look-ups.js';
-import { MachineLookup } from './local/machine-lookup.js';
-import { NodeBarrier } from './local/node-barrier.js';
+import { LeaderQueryRouter } from './leader-look-ups.js';
+import { StateMachineLookup } from './local/machine-lookup.js';
+import { LocalReadBarrier } from './local/node-barrier.js';
 import { QueryService } from './query-service.js';
 import { QueryController } from './query.controller.js';
 import { RunQueryHandler } from './run-query.handler.js';
@@ -12,6 +12,12 @@ import { RunQueryHandler } from './run-query.handler.js';
 @Module({
   imports: [ProjectionModule, CommandModule],
   controllers: [QueryController],
-  providers: [RunQueryHandler, QueryService, LeaderLookUps, MachineLookup, NodeBarrier],
+  providers: [
+    RunQueryHandler,
+    QueryService,
+    LeaderQueryRouter,
+    StateMachineLookup,
+    LocalReadBarrier,
+  ],
 })
 export class QueryModule {}

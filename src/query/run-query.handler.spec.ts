@@ -3,14 +3,14 @@ import type { ErrorBody, MetadError } from '@metad/contract';
 import { logIndex, partitionId } from '@metad/foundation';
 import { openApiDocument } from '../http/openapi/openapi-document.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
-import { informed } from '../consensus/kinds/testing/applied.js';
+import { createUpToDateRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
-import type { LeaderLookUps } from './leader-look-ups.js';
+import type { LeaderQueryRouter } from './leader-look-ups.js';
 import { RunQuery } from './queries.js';
 import { RunQueryHandler } from './run-query.handler.js';
 import type { ReadBarrier, RecordLookup } from './query-ports.js';
 import { QueryService } from './query-service.js';
-import { freeConnections } from './testing/free-connections.js';
+import { unlimitedConnections } from './testing/free-connections.js';
 
 const [one, two, three] = [partitionId(1), partitionId(2), partitionId(3)];
 
@@ -40,9 +40,9 @@ const barrier: ReadBarrier = {
 
 /** Returns the reply to a query, or the body of its error. */
 async function run(query: RunQuery): Promise<Partial<ErrorBody>> {
-  const kinds = informed();
-  const service = new QueryService(kinds.known, lookup, barrier, null, freeConnections);
-  const leaders = { run: (answer: () => unknown) => answer() } as unknown as LeaderLookUps;
+  const kinds = createUpToDateRefresher();
+  const service = new QueryService(kinds.known, lookup, barrier, null, unlimitedConnections);
+  const leaders = { run: (answer: () => unknown) => answer() } as unknown as LeaderQueryRouter;
   const metrics = { queryAnswered: () => undefined };
   const queryBus = { execute: async () => ({ items: [], position: '', lagMs: 0 }) };
   const handler = new RunQueryHandler(service, leaders, kinds, metrics as never, queryBus as never);
@@ -75,15 +75,18 @@ describe("the leader's own subject", () => {
     ['GetResource', { tenantId: 'far', resourceId: 'db-1' }, 2],
     ['GetTenant', { tenantId: 'other' }, 3],
     ['GetCommandOutcome', { commandId, key: 'tenants/far/resources' }, 2],
-  ])('redirects %s to the right partition if the caller has a stale map', async (query, params, owner) => {
-    const { error } = await atLeaderOf1(query, params);
-    expect(error).toMatchObject({
-      code: 'PARTITION_MOVED',
-      status: 503,
-      definite: true,
-      details: { partition: owner, generation: 7, retryAfterMs: 0 },
-    });
-  });
+  ])(
+    'redirects %s to the right partition if the caller has a stale map',
+    async (query, params, owner) => {
+      const { error } = await atLeaderOf1(query, params);
+      expect(error).toMatchObject({
+        code: 'PARTITION_MOVED',
+        status: 503,
+        definite: true,
+        details: { partition: owner, generation: 7, retryAfterMs: 0 },
+      });
+    },
+  );
 
   it.each(['acme/db-1', 'tenants/acme', 'tenants/acme/resources/db-1/x'])(
     'does not report a command as unknown if %s cannot hold it',

@@ -1,10 +1,10 @@
 import { QueryBus, QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
 import type { QueryReply, QueryRequest } from '@metad/contract';
-import { nameOf, namespaceOf } from '@metad/contract/requests';
-import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
+import { resolveRequestName, resolveRequestNamespace } from '@metad/contract/requests';
+import { KindsRefresher } from '../consensus/kinds/kinds-barrier.js';
 import { Metrics } from '../telemetry/metrics.js';
 import { asMetadError } from '../transport/incoming-request.js';
-import { LeaderLookUps } from './leader-look-ups.js';
+import { LeaderQueryRouter } from './leader-look-ups.js';
 import { ReadEventsQuery, RunQuery } from './queries.js';
 import { QueryService } from './query-service.js';
 
@@ -16,8 +16,8 @@ const UNKNOWN = 'unknown';
 export class RunQueryHandler implements IQueryHandler<RunQuery> {
   constructor(
     private readonly service: QueryService,
-    private readonly leaders: LeaderLookUps,
-    private readonly kinds: KindsBarrier,
+    private readonly leaders: LeaderQueryRouter,
+    private readonly kinds: KindsRefresher,
     private readonly metrics: Metrics,
     private readonly queryBus: QueryBus,
   ) {}
@@ -30,10 +30,10 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
       const { namespace: namespaceInBody, query: queryInBody, ...envelope } = value;
       // On a leader's subject, the namespace and query name are only in the body.
       const [inAddress = null, queryInAddress = null] = partition === null ? request.names : [];
-      const namespace = namespaceOf(inAddress, namespaceInBody);
-      const query = nameOf('query', queryInAddress, queryInBody);
+      const namespace = resolveRequestNamespace(inAddress, namespaceInBody);
+      const query = resolveRequestName('query', queryInAddress, queryInBody);
       label = query;
-      const reply = await this.kinds.through(() =>
+      const reply = await this.kinds.withRefresh(() =>
         partition === null
           ? this.answerAtAnyNode(namespace, query, envelope, body)
           : this.service.execute(namespace, query, envelope, partition),
@@ -58,6 +58,6 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
       query === 'Catchup'
         ? this.queryBus.execute(new ReadEventsQuery(namespace, envelope))
         : this.service.execute(namespace, query, envelope);
-    return this.leaders.through(answer, { namespace, query }, this.service.isLookUp(query), body);
+    return this.leaders.run(answer, { namespace, query }, this.service.isLookUp(query), body);
   }
 }

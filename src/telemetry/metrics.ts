@@ -14,17 +14,17 @@ type Row = readonly [...labels: string[], value: number];
  * key defines the metric: `metad_requests_total{kind}` has one label, and is a counter because it
  * ends in `_total`.
  */
-export type Readings = Readonly<
+export type MetricDefinitions = Readonly<
   Record<string, readonly [help: string, read: () => number | Iterable<Row>]>
 >;
 
 /**
  * Defines metrics that are all derived from one source. `source` is called again for each metric.
  */
-export const readingsOf = <Source>(
+export const defineMetricsFrom = <Source>(
   source: () => Source,
   rows: Readonly<Record<string, readonly [string, (of: Source) => number | Iterable<Row>]>>,
-): Readings =>
+): MetricDefinitions =>
   Object.fromEntries(
     Object.entries(rows).map(([name, [help, read]]) => [name, [help, () => read(source())]]),
   );
@@ -88,15 +88,15 @@ export class Metrics {
   }
 
   /** Registers metrics whose values a component keeps itself. */
-  expose(readings: Readings): void {
-    for (const [described, [help, read]] of Object.entries(readings)) {
+  expose(definitions: MetricDefinitions): void {
+    for (const [described, [help, read]] of Object.entries(definitions)) {
       const [name = '', ...labelNames] = described.split(/[{},]/).filter((word) => word !== '');
       const options = { name, help, labelNames, registers: [this.registry] };
-      const eachRow = (tell: (labels: Record<string, string>, value: number) => void): void => {
+      const eachRow = (record: (labels: Record<string, string>, value: number) => void): void => {
         const found = read();
         for (const row of typeof found === 'number' ? [[found] as const] : found) {
           const labels = labelNames.map((label, at) => [label, row[at]] as const);
-          tell(Object.fromEntries(labels) as Record<string, string>, row.at(-1) as number);
+          record(Object.fromEntries(labels) as Record<string, string>, row.at(-1) as number);
         }
       };
       if (name.endsWith('_total')) {

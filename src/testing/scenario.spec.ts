@@ -31,15 +31,15 @@ describe('the scenarios of a kind', () => {
       .when('Count', { name, by })
       .then({ type: 'Counted', data: counted })
       .thenRecord(counted);
-    counters.given().when('Count', { name, by }).thenRefused('NOT_FOUND', 'counter-exists');
+    counters.given().when('Count', { name, by }).thenRejected('NOT_FOUND', 'counter-exists');
   });
 
   it('run the declared commands, and apply the check to both types', () => {
     counters.given().when('PutCounter', { name, value: 1 }).thenRecord({ name, value: 1 });
     counters.given({ name, value: 1 }).when('DeleteCounter', { name }).thenRecord(null);
     const full = counters.given({ name, value: 9 });
-    full.when('Count', { name, by }).thenRefused('RULE_VIOLATED', 'one-digit');
-    full.when('PatchCounter', { name, value: 10 }).thenRefused('RULE_VIOLATED', 'one-digit');
+    full.when('Count', { name, by }).thenRejected('RULE_VIOLATED', 'one-digit');
+    full.when('PatchCounter', { name, value: 10 }).thenRejected('RULE_VIOLATED', 'one-digit');
   });
 
   it('rethrow errors of the rules, and detect rules that modify their inputs', () => {

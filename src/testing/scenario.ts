@@ -1,21 +1,21 @@
 import type { Decider, Value } from '@metad/eventsourcing';
-import { scenarioOf as scenarioOfDecider, type Given } from '@metad/eventsourcing/testing';
+import { deciderScenario as scenarioOfDecider, type GivenStep } from '@metad/eventsourcing/testing';
 import {
-  ruledKind,
+  buildCustomKind,
   type CommandOf,
   type EventOf,
   type KindRules,
-  type OwnCommands,
-  type OwnKind,
+  type CustomCommands,
+  type CustomKind,
   type RecordOf,
 } from '@metad/kinds/custom';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 
-type DataOf<K extends OwnKind> = RecordOf<K> & Value;
+type DataOf<K extends CustomKind> = RecordOf<K> & Value;
 
-interface Scenario<K extends OwnKind, C extends OwnCommands, E extends string> {
+interface Scenario<K extends CustomKind, C extends CustomCommands, E extends string> {
   /** Sets the record's initial state. Without an argument, the record does not exist. */
-  given(record?: RecordOf<K>): Given<DataOf<K>, CommandOf<K, C>, EventOf<K, E>>;
+  given(record?: RecordOf<K>): GivenStep<DataOf<K>, CommandOf<K, C>, EventOf<K, E>>;
 }
 
 /**
@@ -31,14 +31,18 @@ interface Scenario<K extends OwnKind, C extends OwnCommands, E extends string> {
  * Each step also checks two properties that replication relies on: the rules do not modify their
  * inputs, and they give the same result when they run twice.
  */
-export function scenarioOf<K extends OwnKind, C extends OwnCommands, E extends string>(
+export function scenarioOf<K extends CustomKind, C extends CustomCommands, E extends string>(
   kind: K,
   rules: KindRules<K, C, E>,
 ): Scenario<K, C, E> {
-  const others = KINDS.kinds.map(({ declaration }) => declaration);
-  const definition = ruledKind({ ...kind, rules: rules }, others, (_kind, _command, error) => {
-    throw error;
-  });
+  const others = BUILT_IN_KINDS.kinds.map(({ declaration }) => declaration);
+  const definition = buildCustomKind(
+    { ...kind, rules: rules },
+    others,
+    (_kind, _command, error) => {
+      throw error;
+    },
+  );
   const effects = definition.declaration.events;
   const decider: Decider = {
     decide: (...asked) => definition.decide(...asked),

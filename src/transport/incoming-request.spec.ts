@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ForbiddenException, UnauthorizedException } from '@nestjs/common';
 import { RpcException } from '@nestjs/microservices';
-import { tooLarge } from '@metad/contract/requests';
+import { requestTooLargeError } from '@metad/contract/requests';
 import { encodeJson, JsonText } from './json-text.js';
 import { TestRequest } from './testing/test-request.js';
 
@@ -24,7 +24,7 @@ describe("a packet from Nest's ClientProxy", () => {
   it('gets a wrapped error even if it is too large to be parsed', () => {
     const request = new TestRequest([], packet({ a: 'x'.repeat(200) }), { requestBytesMax: 100 });
     expect(() => request.read()).toThrow(expect.objectContaining({ code: 'TOO_LARGE' }));
-    expect(JSON.parse(request.formatError(tooLarge(100)).body)).toMatchObject({
+    expect(JSON.parse(request.formatError(requestTooLargeError(100)).body)).toMatchObject({
       id: 'a1',
       err: { code: 'TOO_LARGE' },
       isDisposed: true,

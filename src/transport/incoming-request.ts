@@ -1,12 +1,12 @@
 import { HttpException } from '@nestjs/common';
 import { RpcException } from '@nestjs/microservices';
 import { MetadError } from '@metad/contract';
-import { packetIdIn, readRequestBody, type RequestBody } from '@metad/contract/requests';
+import { extractPacketId, readRequestBody, type RequestBody } from '@metad/contract/requests';
 import type { Logger } from '../common/logger.js';
 import { encodeJson, JsonText } from './json-text.js';
 
 /** The names and the caller that are parsed from a request's NATS subject or HTTP path. */
-export interface Address {
+export interface RequestAddress {
   /** The tokens that follow the type of request, such as `['prod', 'AssignResource']`. */
   readonly names: readonly string[];
   /** The authenticated caller, such as `token:billing` or `nats:ann`; null if there is none. */
@@ -25,15 +25,15 @@ export interface RequestSettings {
  */
 export abstract class IncomingRequest {
   abstract readonly via: 'nats' | 'http';
-  readonly names: Address['names'];
-  readonly provedBy: Address['provedBy'];
+  readonly names: RequestAddress['names'];
+  readonly provedBy: RequestAddress['provedBy'];
   /** Fields that identify the request in the log if it fails unexpectedly. */
   logFields: object | null = null;
   private body: RequestBody | null = null;
 
   constructor(
     private readonly settings: RequestSettings,
-    { names, provedBy }: Address,
+    { names, provedBy }: RequestAddress,
     private readonly data: Uint8Array,
   ) {
     this.names = names;
@@ -83,7 +83,7 @@ export abstract class IncomingRequest {
   }
 
   private packetId(): string | null {
-    return this.body === null ? packetIdIn(this.data) : this.body.packetId;
+    return this.body === null ? extractPacketId(this.data) : this.body.packetId;
   }
 }
 

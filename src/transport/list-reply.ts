@@ -4,14 +4,14 @@ import { LIMITS, MetadError } from '@metad/contract';
  * Maximum length of an error's message or details in a shortened reply. They can quote the request,
  * so they could be as long as the request.
  */
-const refusalCharsMax = 500;
+const errorCharsMax = 500;
 const bytesPerCharMax = 3;
 
 /**
  * Joins the replies to a list of requests into a JSON array. If the array exceeds `bytesMax`,
  * replies are shortened, starting with the last, until it fits.
  */
-export function listReply(
+export function encodeListReply(
   answers: readonly string[],
   bytesMax: number = LIMITS.listReplyBytesMax,
 ): string {
@@ -26,7 +26,7 @@ function shortened(answers: readonly string[], bytesMax: number): string {
   for (const text of texts) bytes += Buffer.byteLength(text) + 1;
   for (let at = texts.length - 1; at >= 0 && bytes > bytesMax; at -= 1) {
     const text = texts[at] as string;
-    const brief = inBrief(text);
+    const brief = shortenReply(text);
     bytes += Buffer.byteLength(brief) - Buffer.byteLength(text);
     texts[at] = brief;
   }
@@ -46,25 +46,25 @@ interface Answer {
  * Shortens a reply by removing its events and record, and marks it `brief`. A lookup result is
  * replaced by an error that tells the client to repeat the lookup.
  */
-function inBrief(text: string): string {
+function shortenReply(text: string): string {
   const answer = JSON.parse(text) as Answer;
   const { outcome, error, item } = answer;
-  if (item !== undefined) return NO_ROOM;
+  if (item !== undefined) return REPLY_TOO_LARGE;
   if (outcome !== undefined) {
     answer.brief = true;
     answer.events = [];
     answer.record = null;
   }
   if (error !== undefined) {
-    error.message = error.message.slice(0, refusalCharsMax);
+    error.message = error.message.slice(0, errorCharsMax);
     delete error.details['record'];
-    if (JSON.stringify(error.details).length > refusalCharsMax) error.details = {};
+    if (JSON.stringify(error.details).length > errorCharsMax) error.details = {};
     error.details['brief'] = true;
   }
   return JSON.stringify(answer);
 }
 
-const NO_ROOM = JSON.stringify(
+const REPLY_TOO_LARGE = JSON.stringify(
   new MetadError(
     'TOO_LARGE',
     'the replies to this list of requests exceed listReplyBytesMax; send this request on its own',

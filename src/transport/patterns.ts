@@ -2,7 +2,7 @@
  * The message patterns of the controllers. A pattern names a class of requests, not a subject:
  * `NatsServerStrategy` maps the subjects of the protocol to these patterns.
  */
-export const PATTERNS = {
+export const MESSAGE_PATTERNS = {
   command: 'command',
   query: 'query',
   watch: 'watch',
@@ -15,4 +15,4 @@ export const PATTERNS = {
   peer: 'peer',
 } as const;
 
-export type Pattern = (typeof PATTERNS)[keyof typeof PATTERNS];
+export type MessagePatternName = (typeof MESSAGE_PATTERNS)[keyof typeof MESSAGE_PATTERNS];

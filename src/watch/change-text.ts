@@ -1,6 +1,6 @@
 import {
   formatIsoTime,
-  jsonText,
+  stringifyCached,
   type AppliedEntry,
   type RecordChange,
 } from '@metad/eventsourcing';
@@ -17,7 +17,7 @@ interface SentMessage {
  * The JSON encoding of a change for clients. It is computed on first use and shared by all of them.
  * Encoding is lazy because on a follower most changes have no watcher.
  */
-export class ChangeText {
+export class EncodedChange {
   sent: SentMessage | null = null;
   private encoded: Buffer | null = null;
 
@@ -47,7 +47,7 @@ export class ChangeText {
   /**
    * Returns the message with extra fields. `chain` is ASCII, from a leading comma to the final `}`.
    */
-  continuedBy(chain: string): Buffer {
+  withChainFields(chain: string): Buffer {
     const { bytes } = this;
     const open = bytes.length - 1; // Leave out the closing brace.
     const message = Buffer.allocUnsafe(open + chain.length);
@@ -61,7 +61,7 @@ export class ChangeText {
     const { entry, change, records } = this;
     const { type, data, kind, namespace, key, before, after } = change;
     const named = `"kind":"${kind}","namespace":"${namespace}","id":${JSON.stringify(key)}`;
-    const what = `"type":"${type}","data":${jsonText(data)}`;
+    const what = `"type":"${type}","data":${stringifyCached(data)}`;
     // Encode the new record right after the event, so that it reuses the event data's JSON text.
     const record = after === null ? 'null' : records.bodyText(after);
     const was = withBefore && before !== null ? `,"before":${records.bodyText(before)}` : '';

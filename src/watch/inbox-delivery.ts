@@ -3,7 +3,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { Subjects } from '@metad/contract';
 import { newNodeInbox } from '../transport/nats/inboxes.js';
 import type { NatsConnection, Subscription } from '@nats-io/transport-node';
-import { CONNECTION, SUBJECTS } from '../common/tokens.js';
+import { NATS_CONNECTION, SUBJECTS } from '../common/tokens.js';
 import { WatchSessions } from './session/watch-sessions.js';
 import type { WatchSink } from './watch-ports.js';
 import type { Watcher } from './session/watcher.js';
@@ -30,7 +30,7 @@ export class InboxDelivery {
   private readonly subscriptions: Subscription[] = [];
 
   constructor(
-    @Inject(CONNECTION) private readonly connection: NatsConnection,
+    @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
     private readonly sessions: WatchSessions,
   ) {}
@@ -49,7 +49,7 @@ export class InboxDelivery {
       },
     });
     this.subscriptions.push(answered, closing);
-    void this.followLink();
+    void this.resetOnReconnect();
   }
 
   stop(): void {
@@ -98,7 +98,7 @@ export class InboxDelivery {
    * Resets every inbox watch after a NATS reconnect, because messages may have been lost. Consumers
    * then resume from their last position. Runs until the connection is closed.
    */
-  private async followLink(): Promise<void> {
+  private async resetOnReconnect(): Promise<void> {
     for await (const { type } of this.connection.status()) {
       if (type !== 'reconnect') continue;
       for (const { watcher } of [...this.byToken.values()]) {

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import { MachineLog } from '@metad/state-machine/testing';
+import { StateMachineHarness } from '@metad/state-machine/testing';
 import type { StoredRecord } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { LocalRecords } from './local-records.js';
 
 describe('a record that is older than a field of its kind', () => {
   it('is sent to watchers with empty labels, as it is to other clients', () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     const written = { kind: 'pool', about: 'Pools', key: ['pool'] };
     log.kinds({ type: 'ApplyKind', written });
     log.send('PutPool', { pool: 'a' });

@@ -2,13 +2,13 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { PartitionMachines } from '../consensus/partition-machines.js';
+import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
-import { recordText } from '@metad/state-machine';
-import { wholeRecord } from '@metad/kinds/rules';
+import { recordToJson } from '@metad/state-machine';
+import { withFieldDefaults } from '@metad/kinds/rules';
 
 /** A snapshot of a partition's records at one log index. */
-export interface RecordImage {
+export interface PartitionRecordSnapshot {
   readonly index: LogIndex;
   /** The records, which can be iterated only once. */
   readonly records: Iterable<StoredRecord>;
@@ -19,10 +19,10 @@ export interface RecordImage {
 export class LocalRecords {
   /** Returns a record as JSON, in the form that clients receive. */
   readonly bodyText = (record: StoredRecord): string =>
-    recordText(wholeRecord(record, this.kinds.now.registry));
+    recordToJson(withFieldDefaults(record, this.kinds.now.registry));
 
   constructor(
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly directory: PartitionDirectory,
     @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
   ) {}
@@ -54,7 +54,11 @@ export class LocalRecords {
    * Returns a snapshot of a partition's current records, which later changes do not affect. A null
    * `namespace` or `kind` selects all.
    */
-  capture(partition: PartitionId, namespace: string | null, kind: string | null): RecordImage {
+  capture(
+    partition: PartitionId,
+    namespace: string | null,
+    kind: string | null,
+  ): PartitionRecordSnapshot {
     const machine = this.machines.user(partition);
     return { index: machine.appliedIndex(), records: machine.records.records(kind, namespace) };
   }

@@ -1,15 +1,15 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ReadEventsQuery } from '../query/queries.js';
 import { partitionId } from '@metad/foundation';
-import { WatchedLog } from './testing/watched-log.js';
-import { WatchedNode } from './testing/watched-node.js';
+import { FakeWatchLog } from './testing/watched-log.js';
+import { WatchTestNode } from './testing/watched-node.js';
 
-let log: WatchedLog;
-let node: WatchedNode;
+let log: FakeWatchLog;
+let node: WatchTestNode;
 
 beforeEach(() => {
-  log = new WatchedLog(2);
-  node = new WatchedNode(log);
+  log = new FakeWatchLog(2);
+  node = new WatchTestNode(log);
   for (let at = 1; at <= 6; at += 1) {
     log.append(1, { key: `a${at}`, value: { node: `n${at % 2}` } });
     log.append(2, { key: `b${at}`, value: { node: 'n0' }, namespace: 'test' });

@@ -1,25 +1,25 @@
 import { Inject } from '@nestjs/common';
 import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
 import { invalidField, LIMITS, MetadError, type QueryReply } from '@metad/contract';
-import { parseRequest } from '@metad/contract/requests';
+import { parseQueryRequest } from '@metad/contract/requests';
 import { logIndex, type PartitionId } from '@metad/foundation';
 import type { z } from 'zod';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PositionCompacted, type EventSource } from '../events/event-source.js';
 import {
   catchupParams,
-  changePasses,
-  parseFilter,
-  partitionsOf,
+  changeMatchesFilter,
+  parseWatchFilter,
+  partitionsForFilter,
   type WatchFilter,
 } from '@metad/kinds/queries';
 import { LiveEventSource } from '../events/live-event-source.js';
 import { ReadEventsQuery } from '../query/queries.js';
 import { LocalRecords } from './local-records.js';
-import { WatchShares } from './session/watch-shares.js';
+import { WatchConcurrencyLimits } from './session/watch-shares.js';
 import { WatchMessages } from './watch-message.js';
 import type { WatchedPartitions } from './watch-ports.js';
-import { parseStart, startIn, type WatchStart } from './watch-request.js';
+import { parseWatchStart, watchStartIndex, type WatchStart } from './watch-request.js';
 
 const entriesPerRead = 256;
 /** Maximum entries scanned per request, so that a narrow filter cannot keep a node busy. */
@@ -46,18 +46,22 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
     @Inject(LocalRecords) private readonly partitions: WatchedPartitions,
     private readonly messages: WatchMessages,
     @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
-    private readonly shares: WatchShares,
+    private readonly shares: WatchConcurrencyLimits,
   ) {}
 
   /** Throws INVALID_ARGUMENT, INCARNATION_CHANGED, POSITION_COMPACTED, OVERLOADED. */
   async execute({ namespace, request }: ReadEventsQuery): Promise<QueryReply> {
-    const { params, limit = pageItems, cursor } = parseRequest(namespace, catchupParams, request);
+    const {
+      params,
+      limit = pageItems,
+      cursor,
+    } = parseQueryRequest(namespace, catchupParams, request);
     const { after = cursor, filter: wanted } = params as z.infer<typeof catchupParams>;
     if (after === undefined) throw invalidField('params.after', 'is required');
-    const start = parseStart(cursor ?? after, this.partitions.incarnation());
-    const filter = parseFilter(namespace, wanted, this.kinds);
+    const start = parseWatchStart(cursor ?? after, this.partitions.incarnation());
+    const filter = parseWatchFilter(namespace, wanted, this.kinds);
     const page: Page = { items: [], limit, reached: new Map(), bytes: 0, scanned: 0 };
-    const partitions = partitionsOf(filter, this.partitions);
+    const partitions = partitionsForFilter(filter, this.partitions);
     const read = async (): Promise<boolean> => {
       let complete = true;
       for (const partition of partitions) {
@@ -66,7 +70,7 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
       return complete;
     };
     const replays = partitions.some((partition) => {
-      const index = startIn(partition, start);
+      const index = watchStartIndex(partition, start);
       return index !== null && this.source.isReplayed(partition, logIndex(index));
     });
     const complete = await (replays ? this.shares.replays.during(namespace, read) : read());
@@ -82,14 +86,14 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
     page: Page,
   ): Promise<boolean> {
     const head = this.source.head(partition);
-    let index: number = startIn(partition, start) ?? head;
+    let index: number = watchStartIndex(partition, start) ?? head;
     page.reached.set(partition, index);
     while (index < head) {
       if (isFull(page)) return false;
       for (const entry of await this.entriesAfter(partition, index, filter.namespace)) {
         if (isFull(page)) return false;
         const texts = entry.changes
-          .filter((change) => changePasses(filter, change))
+          .filter((change) => changeMatchesFilter(filter, change))
           .map((change) => this.messages.liveText(entry, change).bytes);
         const bytes = texts.reduce((sum, text) => sum + text.length + 1, 0);
         // An entry is never split across pages, so a single oversized entry may exceed the limit.

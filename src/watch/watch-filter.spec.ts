@@ -1,21 +1,21 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ReadEventsQuery } from '../query/queries.js';
-import { apply, GPU_POOL } from '../consensus/kinds/testing/applied.js';
-import { WatchedLog } from './testing/watched-log.js';
-import { WatchedNode, type Consumer } from './testing/watched-node.js';
+import { applyTestKind, GPU_POOL } from '../consensus/kinds/testing/applied.js';
+import { FakeWatchLog } from './testing/watched-log.js';
+import { WatchTestNode, type TestWatchConsumer } from './testing/watched-node.js';
 
-let log: WatchedLog;
-let node: WatchedNode;
+let log: FakeWatchLog;
+let node: WatchTestNode;
 
 beforeEach(() => {
-  log = new WatchedLog(2);
-  node = new WatchedNode(log);
+  log = new FakeWatchLog(2);
+  node = new WatchTestNode(log);
 });
 
 const pool = (partition: number, name: string, value: object) =>
   log.append(partition, { kind: 'gpu-pool', key: `eu/${name}`, value: { pool: name, ...value } });
 
-async function seenBy(consumer: Consumer): Promise<unknown[]> {
+async function seenBy(consumer: TestWatchConsumer): Promise<unknown[]> {
   await node.settle();
   return consumer.all('change', 'id');
 }
@@ -23,14 +23,14 @@ async function seenBy(consumer: Consumer): Promise<unknown[]> {
 describe('a watch that was open when a kind was applied', () => {
   it('receives events of the new kind if its filter names no kind', async () => {
     const all = node.watch('now');
-    apply(node.kinds, GPU_POOL);
+    applyTestKind(node.kinds, GPU_POOL);
     pool(1, 'a', {});
     expect(await seenBy(all)).toEqual(['eu/a']);
   });
 
   it('receives the events of the new kind that match its field filters', async () => {
     const ofNode = node.watch('now', { node: 'n1' });
-    apply(node.kinds, GPU_POOL);
+    applyTestKind(node.kinds, GPU_POOL);
     pool(1, 'a', { node: 'n1' });
     pool(1, 'b', { node: 'n2' });
     pool(1, 'b', { node: 'n1' });
@@ -41,14 +41,17 @@ describe('a watch that was open when a kind was applied', () => {
     const ofTenant = node.watch('now', { tenantId: 'acme' });
     const positions = () => ofTenant.watcher && node.sessions.positionOf(ofTenant.watcher);
     expect(positions()).toBe('m1.aa.1.0');
-    apply(node.kinds, { ...GPU_POOL, fields: { ...GPU_POOL.fields, tenantId: { type: 'id' } } });
+    applyTestKind(node.kinds, {
+      ...GPU_POOL,
+      fields: { ...GPU_POOL.fields, tenantId: { type: 'id' } },
+    });
     expect(positions()).toBe('m1.aa.1.0,2.0');
     pool(2, 'a', { tenantId: 'acme' });
     expect(await seenBy(ofTenant)).toEqual(['eu/a']);
   });
 
   it('receives the last events of a kind that has been removed', async () => {
-    apply(node.kinds, GPU_POOL);
+    applyTestKind(node.kinds, GPU_POOL);
     const ofNode = node.watch('now', { kind: 'gpu-pool', node: 'n1' });
     pool(1, 'a', { node: 'n1' });
     await node.settle();
@@ -60,7 +63,7 @@ describe('a watch that was open when a kind was applied', () => {
 
 describe('a watch of a dynamic kind', () => {
   it('can be filtered by any field of the kind', async () => {
-    apply(node.kinds, GPU_POOL);
+    applyTestKind(node.kinds, GPU_POOL);
     const value = { region: 'eu', size: 8, state: 'ready', labels: { tier: 'hot' } };
     pool(1, 'a', value);
     pool(1, 'b', { ...value, size: 9, state: 'building', labels: {} });
@@ -75,7 +78,7 @@ describe('a watch of a dynamic kind', () => {
 
   it('is rejected while the kind is unknown', () => {
     expect(() => node.watch('now', { kind: 'gpu-pool' })).toThrow(/kind must be one of tenant/);
-    apply(node.kinds, GPU_POOL);
+    applyTestKind(node.kinds, GPU_POOL);
     expect(() => node.watch('now', { kind: 'gpu-pool', colour: 'red' })).toThrow(/of gpu-pool/);
   });
 });

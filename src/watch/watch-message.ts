@@ -2,9 +2,9 @@ import { Inject, Injectable, Optional } from '@nestjs/common';
 import { formatPosition, formatPositions } from '@metad/contract';
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
-import { ChangeText } from './change-text.js';
+import { EncodedChange } from './change-text.js';
 import { LocalRecords } from './local-records.js';
-import { KeptTexts, type KeptTextsLimits } from './session/kept-texts.js';
+import { EncodedChangeCache, type EncodedChangeCacheLimits } from './session/kept-texts.js';
 
 /**
  * Encodes the messages of a watch.
@@ -16,13 +16,13 @@ import { KeptTexts, type KeptTextsLimits } from './session/kept-texts.js';
  */
 @Injectable()
 export class WatchMessages {
-  private readonly kept: KeptTexts;
+  private readonly kept: EncodedChangeCache;
 
   constructor(
     @Inject(LocalRecords) private readonly records: Pick<LocalRecords, 'bodyText' | 'incarnation'>,
-    @Optional() limits?: KeptTextsLimits,
+    @Optional() limits?: EncodedChangeCacheLimits,
   ) {
-    this.kept = new KeptTexts(limits);
+    this.kept = new EncodedChangeCache(limits);
   }
 
   position(partition: PartitionId, index: number): string {
@@ -36,14 +36,19 @@ export class WatchMessages {
   /**
    * Returns a change's encoding for live watchers. It is not cached, as they all use it at once.
    */
-  liveText(entry: AppliedEntry, change: RecordChange): ChangeText {
-    return new ChangeText(entry, change, this.position(entry.partition, entry.index), this.records);
+  liveText(entry: AppliedEntry, change: RecordChange): EncodedChange {
+    return new EncodedChange(
+      entry,
+      change,
+      this.position(entry.partition, entry.index),
+      this.records,
+    );
   }
 
   /**
    * Returns a change's cached encoding for lagging watchers, which may need it at different times.
    */
-  keptText(entry: AppliedEntry, change: RecordChange): ChangeText {
+  cachedText(entry: AppliedEntry, change: RecordChange): EncodedChange {
     const known = this.kept.of(change);
     if (known !== undefined) return known;
     const text = this.liveText(entry, change);
@@ -52,18 +57,18 @@ export class WatchMessages {
   }
 
   /** Clears the cache of encoded changes once no watcher lags, so that its memory can be freed. */
-  forgetKept(): void {
+  clearCache(): void {
     this.kept.clear();
   }
 
-  change(text: ChangeText, partition: PartitionId, previous: number, more: boolean): Uint8Array {
+  change(text: EncodedChange, partition: PartitionId, previous: number, more: boolean): Uint8Array {
     const { sent } = text;
     if (sent?.previous === previous && sent.more === more) return sent.bytes;
     const last = more ? ',"more":true}' : '}';
     const chain = `,"previous":"${this.position(partition, previous)}"${last}`;
-    const bytes = text.continuedBy(chain);
+    const bytes = text.withChainFields(chain);
     text.sent = { previous, more, bytes };
-    this.kept.madeFrom(text);
+    this.kept.updateSize(text);
     return bytes;
   }
 
@@ -88,7 +93,7 @@ export class WatchMessages {
    * Encodes a reset message. `available` is the position from which a new watch can resume without
    * a gap, or null if this node cannot name one.
    */
-  reset(reason: ResetReason, available: string | null): Uint8Array {
+  reset(reason: WatchResetReason, available: string | null): Uint8Array {
     return encode({ event: 'reset', reason, available });
   }
 }
@@ -97,7 +102,7 @@ export class WatchMessages {
  * The reason why a watch ended. After SLOW_CONSUMER, NODE_STOPPING or CONNECTION_LOST, the consumer
  * can resume from its last position. After the other reasons it must start from a snapshot.
  */
-export type ResetReason =
+export type WatchResetReason =
   | 'SLOW_CONSUMER'
   | 'NODE_STOPPING'
   | 'CONNECTION_LOST'

@@ -2,17 +2,17 @@ import {
   formatPositions,
   invalidField,
   MetadError,
-  NAME_RULE,
-  NAME_TOKEN,
+  INVALID_NAME_MESSAGE,
+  NAME_PATTERN,
   parsePosition,
-  readWith,
+  parseWithSchema,
   type Position,
 } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
-import type { Inboxes } from '../transport/nats/inboxes.js';
+import type { InboxPolicy } from '../transport/nats/inboxes.js';
 import { z } from 'zod';
 import type { KnownKinds } from '../consensus/known-kinds.js';
-import { parseFilter, type WatchFilter } from '@metad/kinds/queries';
+import { parseWatchFilter, type WatchFilter } from '@metad/kinds/queries';
 
 /** Where a watch starts: now, with a snapshot of the current records, or after a position. */
 export type WatchStart = 'now' | 'snapshot' | Position;
@@ -24,7 +24,7 @@ interface OpenWatch {
   readonly inbox: string;
 }
 
-const watchId = z.string().regex(NAME_TOKEN, NAME_RULE);
+const watchId = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 const openSchema = z.strictObject({
   watchId,
   filter: z.unknown().optional(),
@@ -34,36 +34,36 @@ const openSchema = z.strictObject({
 const closeSchema = z.strictObject({ close: watchId });
 
 /** Returns the ID of the watch that a request closes, or null if the request opens a watch. */
-export function parseClose(value: Readonly<Record<string, unknown>>): string | null {
+export function parseCloseWatchRequest(value: Readonly<Record<string, unknown>>): string | null {
   if (value['close'] === undefined) return null;
-  return readWith(closeSchema, value).close;
+  return parseWithSchema(closeSchema, value).close;
 }
 
 /**
  * Parses a request to open a watch. Throws INVALID_ARGUMENT with all validation errors, or
  * INCARNATION_CHANGED if the position is from another incarnation of the cluster.
  */
-export function parseOpen(
+export function parseOpenWatchRequest(
   namespace: string,
   value: Readonly<Record<string, unknown>>,
   incarnation: string,
-  inboxes: Inboxes,
+  inboxes: InboxPolicy,
   kinds: Pick<KnownKinds, 'now'>,
 ): OpenWatch {
-  const { watchId, inbox, filter, from } = readWith(openSchema, value);
-  if (!inboxes.isOfClient(inbox, namespace)) {
-    throw invalidField('inbox', `must be an inbox (${inboxes.placesOf(namespace)})`);
+  const { watchId, inbox, filter, from } = parseWithSchema(openSchema, value);
+  if (!inboxes.isClientInbox(inbox, namespace)) {
+    throw invalidField('inbox', `must be an inbox (${inboxes.describeAllowed(namespace)})`);
   }
   return {
     watchId,
     inbox,
-    filter: parseFilter(namespace, filter, kinds),
-    from: parseStart(from, incarnation),
+    filter: parseWatchFilter(namespace, filter, kinds),
+    from: parseWatchStart(from, incarnation),
   };
 }
 
 /** Parses the `from` field of a watch. Throws INVALID_ARGUMENT or INCARNATION_CHANGED. */
-export function parseStart(text: string, incarnation: string): WatchStart {
+export function parseWatchStart(text: string, incarnation: string): WatchStart {
   if (text === 'now' || text === 'snapshot') return text;
   const position = parsePosition(text, 'from');
   if (position.incarnation === incarnation) return position;
@@ -82,7 +82,7 @@ export function parseStart(text: string, incarnation: string): WatchStart {
  * and is read from the beginning. The position of a single write says nothing about the other
  * partitions, so they start now.
  */
-export function startIn(partition: PartitionId, from: WatchStart): number | null {
+export function watchStartIndex(partition: PartitionId, from: WatchStart): number | null {
   if (typeof from === 'string') return null;
   const { indexes } = from;
   return indexes.get(partition) ?? (indexes.size > 1 ? 0 : null);

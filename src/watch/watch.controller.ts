@@ -1,7 +1,7 @@
 import { Controller } from '@nestjs/common';
 import { Ctx, MessagePattern } from '@nestjs/microservices';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import { PATTERNS } from '../transport/patterns.js';
+import { MESSAGE_PATTERNS } from '../transport/patterns.js';
 import { WatchService } from './watch.service.js';
 
 /** Receives the requests that open and close watches over NATS. */
@@ -10,7 +10,7 @@ export class WatchController {
   constructor(private readonly watches: WatchService) {}
 
   /** Handles `watch.<namespace>`. */
-  @MessagePattern(PATTERNS.watch)
+  @MessagePattern(MESSAGE_PATTERNS.watch)
   openOrClose(@Ctx() request: IncomingRequest): Promise<object> {
     return this.watches.openOrClose(request);
   }

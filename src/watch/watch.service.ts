@@ -1,20 +1,20 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
-import { mustBeName } from '@metad/contract';
-import { namespaceOf } from '@metad/contract/requests';
-import { Rounds, type Clock } from '@metad/foundation';
-import { Inboxes } from '../transport/nats/inboxes.js';
-import { KindsBarrier } from '../consensus/kinds/kinds-barrier.js';
+import { requireValidName } from '@metad/contract';
+import { resolveRequestNamespace } from '@metad/contract/requests';
+import { PeriodicTask, type Clock } from '@metad/foundation';
+import { InboxPolicy } from '../transport/nats/inboxes.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-barrier.js';
 import type { Configuration } from '../config/configuration.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import { InboxDelivery } from './inbox-delivery.js';
-import { parseFilter } from '@metad/kinds/queries';
-import { Stages } from '../common/stages.js';
+import { parseWatchFilter } from '@metad/kinds/queries';
+import { LifecycleHooks } from '../common/stages.js';
 import { CLOCK, CONFIGURATION } from '../common/tokens.js';
 import { Metrics } from '../telemetry/metrics.js';
 import { LocalRecords } from './local-records.js';
-import { watchReadings } from './session/watch-readings.js';
+import { watchMetrics } from './session/watch-readings.js';
 import type { WatchedPartitions, WatchSink } from './watch-ports.js';
-import { parseClose, parseOpen, parseStart } from './watch-request.js';
+import { parseCloseWatchRequest, parseOpenWatchRequest, parseWatchStart } from './watch-request.js';
 import { WatchSessions } from './session/watch-sessions.js';
 import type { Watcher } from './session/watcher.js';
 
@@ -23,25 +23,25 @@ const sweepMs = 1_000;
 /** Opens and closes watches, for both NATS and HTTP clients. */
 @Injectable()
 export class WatchService implements OnModuleInit {
-  private readonly sweeps: Rounds;
-  private readonly places: Inboxes;
+  private readonly sweeps: PeriodicTask;
+  private readonly places: InboxPolicy;
 
   constructor(
     private readonly sessions: WatchSessions,
     private readonly inboxes: InboxDelivery,
     @Inject(LocalRecords) private readonly partitions: WatchedPartitions,
-    @Inject(KindsBarrier) private readonly kinds: Pick<KindsBarrier, 'through' | 'known'>,
+    @Inject(KindsRefresher) private readonly kinds: Pick<KindsRefresher, 'withRefresh' | 'known'>,
     @Inject(CLOCK) clock: Clock,
     @Inject(CONFIGURATION) private readonly configuration: Pick<Configuration, 'node' | 'nats'>,
-    private readonly stages: Stages,
+    private readonly stages: LifecycleHooks,
     @Inject(Metrics) private readonly metrics: Pick<Metrics, 'expose'>,
   ) {
-    this.places = new Inboxes(configuration.nats.inboxPrefix);
-    this.sweeps = new Rounds(clock, sweepMs, () => sessions.sweep());
+    this.places = new InboxPolicy(configuration.nats.inboxPrefix);
+    this.sweeps = new PeriodicTask(clock, sweepMs, () => sessions.sweep());
   }
 
   onModuleInit(): void {
-    this.metrics.expose(watchReadings(() => this.sessions.size, this.sessions.resets));
+    this.metrics.expose(watchMetrics(() => this.sessions.size, this.sessions.resets));
     this.stages.add({
       name: 'watch',
       start: async () => this.start(),
@@ -64,19 +64,19 @@ export class WatchService implements OnModuleInit {
   /** Handles a NATS request that opens or closes a watch on an inbox. */
   async openOrClose(incoming: IncomingRequest): Promise<object> {
     const { namespace: inBody, ...request } = incoming.read().value;
-    const namespace = namespaceOf(incoming.names[0] ?? '', inBody);
-    const closed = parseClose(request);
-    if (closed === null) return this.kinds.through(() => this.openInbox(namespace, request));
+    const namespace = resolveRequestNamespace(incoming.names[0] ?? '', inBody);
+    const closed = parseCloseWatchRequest(request);
+    if (closed === null) return this.kinds.withRefresh(() => this.openInbox(namespace, request));
     this.inboxes.close(namespace, closed);
     return { closed };
   }
 
   /** Opens a watch that delivers its messages to the caller's sink. Throws MetadError. */
   open(namespace: string, filter: unknown, from: string, sink: WatchSink): Promise<Watcher> {
-    return this.kinds.through(() => {
-      mustBeName('namespace', namespace);
-      const start = parseStart(from, this.partitions.incarnation());
-      return this.sessions.open(parseFilter(namespace, filter, this.kinds.known), start, sink);
+    return this.kinds.withRefresh(() => {
+      requireValidName('namespace', namespace);
+      const start = parseWatchStart(from, this.partitions.incarnation());
+      return this.sessions.open(parseWatchFilter(namespace, filter, this.kinds.known), start, sink);
     });
   }
 
@@ -92,7 +92,13 @@ export class WatchService implements OnModuleInit {
   private openInbox(namespace: string, value: Readonly<Record<string, unknown>>): object {
     const incarnation = this.partitions.incarnation();
     const { node } = this.configuration;
-    const request = parseOpen(namespace, value, incarnation, this.places, this.kinds.known);
+    const request = parseOpenWatchRequest(
+      namespace,
+      value,
+      incarnation,
+      this.places,
+      this.kinds.known,
+    );
     const { watchId, inbox, filter, from } = request;
     const watcher = this.inboxes.open(namespace, watchId, inbox, (sink) =>
       this.sessions.open(filter, from, sink),

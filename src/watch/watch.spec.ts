@@ -1,18 +1,18 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { WatchedLog } from './testing/watched-log.js';
-import { WatchedNode, type Consumer } from './testing/watched-node.js';
+import { FakeWatchLog } from './testing/watched-log.js';
+import { WatchTestNode, type TestWatchConsumer } from './testing/watched-node.js';
 
 const on = (node: string) => ({ node });
-const keys = (consumer: Consumer) =>
+const keys = (consumer: TestWatchConsumer) =>
   consumer.received.filter((one) => one.event === 'change').map((one) => one['id']);
 const assign = (key: string, node = 'n1') => ({ key, value: on(node) });
 
-let log: WatchedLog;
-let node: WatchedNode;
+let log: FakeWatchLog;
+let node: WatchTestNode;
 
 beforeEach(() => {
-  log = new WatchedLog(2);
-  node = new WatchedNode(log);
+  log = new FakeWatchLog(2);
+  node = new WatchTestNode(log);
 });
 
 describe('a watch from now', () => {
@@ -129,7 +129,7 @@ describe('a watch from a snapshot', () => {
   });
 
   it('is consistent while its consumer is slow', async () => {
-    node = new WatchedNode(log, { window: { messagesMax: 4, bytesMax: 1e6 } });
+    node = new WatchTestNode(log, { window: { messagesMax: 4, bytesMax: 1e6 } });
     for (let at = 0; at < 10; at += 1) log.append(1, assign(`r${at}`));
     const consumer = node.watch('snapshot', {}, 'prod', false);
     await node.settle();
@@ -206,7 +206,7 @@ describe('flow control', () => {
   const narrow = { window: { messagesMax: 4, bytesMax: 1e6 } };
 
   it('buffers nothing for a consumer with a full window, and rereads the log when there is room', async () => {
-    node = new WatchedNode(log, narrow);
+    node = new WatchTestNode(log, narrow);
     const consumer = node.watch('now');
     consumer.answers = false;
     for (let at = 0; at < 50; at += 1) log.append(1, assign(`r${at}`));
@@ -222,7 +222,7 @@ describe('flow control', () => {
   });
 
   it('does not let one slow consumer hold up another with the same filter', async () => {
-    node = new WatchedNode(log, narrow);
+    node = new WatchTestNode(log, narrow);
     const slow = node.watch('now');
     slow.answers = false;
     const quick = node.watch('now');
@@ -235,7 +235,7 @@ describe('flow control', () => {
   });
 
   it('resets unresponsive consumers and tells them where to resume', async () => {
-    node = new WatchedNode(log, narrow);
+    node = new WatchTestNode(log, narrow);
     const consumer = node.watch('now');
     consumer.answers = false;
     for (let at = 0; at < 10; at += 1) log.append(1, assign(`r${at}`));

@@ -20,7 +20,7 @@ async function main(): Promise<void> {
   const given = process.argv.slice(2);
   if (given.includes('--help') || given.includes('-h')) return say(usage);
   const options = readRunOptions(given);
-  if (options.teeth) process.exitCode = (await hasTeeth(options)) ? 0 : 1;
+  if (options.teeth) process.exitCode = (await detectsPlantedBugs(options)) ? 0 : 1;
   else process.exitCode = EXIT[await runOnce(options)];
 }
 
@@ -46,7 +46,7 @@ async function runOnce(options: RunOptions): Promise<keyof typeof EXIT> {
 /**
  * Tests the harness itself: runs once with each planted bug and returns true if all are detected.
  */
-async function hasTeeth(options: RunOptions): Promise<boolean> {
+async function detectsPlantedBugs(options: RunOptions): Promise<boolean> {
   const missed: string[] = [];
   for (const plant of PLANTS.filter((name) => name !== 'none')) {
     const faults = plant === 'no-fsync' ? ['power-loss'] : ['no fault'];

@@ -49,7 +49,8 @@ export function readRunOptions(args: readonly string[]): RunOptions {
   });
   const profile = PROFILES[values.profile as keyof typeof PROFILES];
   if (!profile) throw new Error('--profile must be ci or nightly');
-  if (!PLANTS.includes(values.plant as Plant)) throw new Error(`--plant must be one of: ${PLANTS.join(', ')}`);
+  if (!PLANTS.includes(values.plant as Plant))
+    throw new Error(`--plant must be one of: ${PLANTS.join(', ')}`);
   return {
     seed: Number(values.seed ?? Math.floor(Math.random() * 2 ** 31)),
     minutes: Number(values.minutes ?? profile.minutes),

@@ -13,11 +13,11 @@ import { MUTATIONS } from './plants/mutations.js';
 import { packageRoot } from './process/metad-node.js';
 import { Cluster } from './topology/cluster.js';
 import { Administration } from './verify/administration.js';
-import { checkHistory, checkLogs, type Folded } from './verify/check-history.js';
+import { checkHistory, checkLogs, type LogCheckResult } from './verify/check-history.js';
 import { LogCollector } from './verify/log-collector.js';
 import { loseADisk } from './verify/lost-disk.js';
 import { rebuildAll } from './verify/rebuild.js';
-import { settle } from './verify/settled.js';
+import { awaitConvergence } from './verify/settled.js';
 import { checkTables, projectionsCaughtUp } from './verify/tables.js';
 import { LeaseWorkload, leaseTtlMs } from './workload/lease-workload.js';
 import { ALL_KINDS } from './workload/subject.js';
@@ -69,7 +69,7 @@ async function exercise(
   const workload = new Workload({
     seed,
     brokerUrls: cluster.brokers.map((broker) => broker.url),
-    map: PartitionMap.ofEqualShares(partitions),
+    map: PartitionMap.withEqualRanges(partitions),
     kinds: ALL_KINDS,
     workers,
     subjectsAtOnce,
@@ -92,7 +92,7 @@ async function exercise(
     // Wait for leases to expire. Expiry writes log entries, and a new leader restarts each TTL.
     await sleep(2 * leaseTtlMs + leaseEndMs);
     violations.push(
-      ...(await settle(administration, options.nodes, workload.history.acknowledged)),
+      ...(await awaitConvergence(administration, options.nodes, workload.history.acknowledged)),
     );
     await logs.finish();
   } catch (error) {
@@ -124,7 +124,7 @@ async function checkProjections(
   cluster: Cluster,
   administration: Administration,
   { nodes }: RunOptions,
-  records: Folded['records'],
+  records: LogCheckResult['records'],
 ): Promise<string[]> {
   try {
     await projectionsCaughtUp(administration, nodes);

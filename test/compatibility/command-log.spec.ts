@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, term } from '@metad/foundation';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
-import { MachineLog } from '@metad/state-machine/testing';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness } from '@metad/state-machine/testing';
 import { writeGoldenLog } from './golden-log.js';
 
 // A golden log holds the entries that a release wrote and the results of applying them. The current
@@ -33,12 +33,12 @@ const effectOf = ({ index, time, command, changes, rejected }: AppliedEntry): st
   return `${index} @${time} ${command ?? '-'}: ${rejected ?? (done.join(', ') || 'nothing')}`;
 };
 
-function goldenOf(log: MachineLog, about: string): Golden {
+function goldenOf(log: StateMachineHarness, about: string): Golden {
   const entries = log.entries.map(({ term: of, kind, data }): [number, string | null] => [
     of,
     kind === 'noop' ? null : Buffer.from(data).toString('base64'),
   ]);
-  const digests = KINDS.kinds.map(({ kind }) => [kind, log.machine.digest(kind)]);
+  const digests = BUILT_IN_KINDS.kinds.map(({ kind }) => [kind, log.machine.digest(kind)]);
   const effects = log.applied.map(effectOf);
   return { about, entries, effects, digests: Object.fromEntries(digests) as Golden['digests'] };
 }
@@ -53,7 +53,9 @@ describe.each(LEVELS)('a log written at feature level %i', (level) => {
     }
     const golden = JSON.parse(readFileSync(path, 'utf8')) as Golden;
     const applied: AppliedEntry[] = [];
-    const machine = new MachineLog(KINDS).newMachine((entry) => applied.push(entry));
+    const machine = new StateMachineHarness(BUILT_IN_KINDS).newMachine((entry) =>
+      applied.push(entry),
+    );
     golden.entries.forEach(([of, data], at) => {
       const entry = { index: logIndex(at + 1), term: term(of), change: null };
       if (data === null)

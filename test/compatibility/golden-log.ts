@@ -1,5 +1,5 @@
-import { KINDS } from '@metad/kinds/rules';
-import { MachineLog } from '@metad/state-machine/testing';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness } from '@metad/state-machine/testing';
 
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
 const halves = [
@@ -9,8 +9,8 @@ const halves = [
 const blue = [{ backend: 'blue', weight: 1 }];
 
 /** Builds a log at the given feature level that exercises every command and rule at least once. */
-export function writeGoldenLog(level: number): MachineLog {
-  const log = new MachineLog(KINDS);
+export function writeGoldenLog(level: number): StateMachineHarness {
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   log.elect();
   const send = (
     command: string,
@@ -67,7 +67,7 @@ function placements(send: Send): void {
   send('ReleaseResource', { tenantId: 'acme', resourceId: 'none' });
 }
 
-function ownership(log: MachineLog, send: Send): void {
+function ownership(log: StateMachineHarness, send: Send): void {
   send('ClaimOwnership', { ...db1, owner: 'a', ttlMs: 1_000 });
   send('ClaimOwnership', { ...db1, owner: 'b', ttlMs: 1_000 });
   send('ClaimOwnership', { ...db1, owner: 'a', ttlMs: 1_000 });
@@ -87,7 +87,7 @@ function ownership(log: MachineLog, send: Send): void {
   send('ClaimOwnership', { ...db1, owner: 'e', ttlMs: 30_000 });
 }
 
-function instances(log: MachineLog, send: Send): void {
+function instances(log: StateMachineHarness, send: Send): void {
   const api = { service: 'api', address: '10.0.0.1', port: 8080, ttlMs: 1_000 };
   for (const instanceId of ['i-1', 'i-2', 'i-3']) send('RegisterInstance', { ...api, instanceId });
   send('RegisterInstance', {
@@ -162,7 +162,7 @@ function recordsSet(send: Send): void {
  * Creates and changes a dynamic kind, attempts an invalid change, and adds and removes another
  * kind.
  */
-function ownKinds(log: MachineLog, send: Send): void {
+function ownKinds(log: StateMachineHarness, send: Send): void {
   const field = { type: 'integer', min: 0 };
   const pool = { kind: 'pool', about: 'Pools', key: ['region', 'pool'], owner: true };
   const apply = (written: object): void => {

@@ -3,14 +3,14 @@ import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { logIndex, term } from '@metad/foundation';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import {
   encodeEntry,
   SystemMachine,
   type SystemCommand,
   type SystemState,
 } from '@metad/state-machine';
-import { MachineLog } from '@metad/state-machine/testing';
+import { StateMachineHarness } from '@metad/state-machine/testing';
 import type { Entry } from '@metad/raft';
 
 // The golden file holds the first entries of a restored cluster, as written at feature level 2, and
@@ -40,14 +40,14 @@ function replayed({ system, partition }: Pick<Golden, 'system' | 'partition'>) {
   const machine = new SystemMachine(() => undefined);
   for (const entry of entriesOf(system)) machine.apply(entry, undefined);
   const applied: AppliedEntry[] = [];
-  const user = new MachineLog(KINDS).newMachine((entry) => applied.push(entry));
+  const user = new StateMachineHarness(BUILT_IN_KINDS).newMachine((entry) => applied.push(entry));
   for (const entry of entriesOf(partition)) user.apply(entry, undefined);
   const versions = applied.flatMap(({ changes }) => changes.map(({ after }) => after?.version));
   return { state: machine.state(), versions };
 }
 
 function written(): Golden {
-  const log = new MachineLog(KINDS);
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   const disks = { n1: 'a1', n2: 'a2', n3: 'a3' };
   const about = { clusterId: 'c', incarnation: 'i1', began: { disks, partitions: 1 } };
   const commands: readonly SystemCommand[] = [

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { logIndex, term } from '@metad/foundation';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import type { PartitionMachine } from '@metad/state-machine';
-import { MachineLog, NO_MEMBERS } from '@metad/state-machine/testing';
+import { StateMachineHarness, NO_MEMBERS } from '@metad/state-machine/testing';
 
 // The golden file is a snapshot that a release took after applying the golden log of feature level
 // 1. The current code must restore the same state from it. Each new level adds a file; existing
@@ -31,7 +31,7 @@ function goldenMachine(): { machine: PartitionMachine; commandIds: (string | nul
   const text = readFileSync(join(FOLDER, 'command-log-level-1.json'), 'utf8');
   const { entries } = JSON.parse(text) as { entries: readonly [number, string | null][] };
   const commandIds: (string | null)[] = [];
-  const log = new MachineLog(KINDS);
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   const machine = log.newMachine(({ commandId }) => commandIds.push(commandId));
   for (const [at, [of, data]] of entries.entries()) {
     const entry = { index: logIndex(at + 1), term: term(of), change: null };
@@ -53,7 +53,7 @@ describe.each(LEVELS)('a snapshot taken at feature level %i', (level) => {
   it('restores the original state', async () => {
     const { machine, commandIds } = goldenMachine();
     if (level === NEWEST && !existsSync(path)) writeFileSync(path, await imageOf(machine));
-    const restored = new MachineLog(KINDS).newMachine(() => undefined);
+    const restored = new StateMachineHarness(BUILT_IN_KINDS).newMachine(() => undefined);
     const meta = { index: machine.appliedIndex(), term: machine.appliedTerm(), conf: NO_MEMBERS };
     await restored.restore(meta, once(readFileSync(path)));
     expect(recordsOf(restored)).toEqual(recordsOf(machine));

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { logIndex, term } from '@metad/foundation';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { decodeEntry, encodeCommand } from '@metad/state-machine';
-import { MachineLog } from '@metad/state-machine/testing';
+import { StateMachineHarness } from '@metad/state-machine/testing';
 
 // The golden file holds entries that record the authenticated sender of a command, as written at
 // feature level 2. Every later release must read the same names from these bytes.
@@ -20,9 +20,11 @@ interface Golden {
 
 function namesIn(entries: Golden['entries']): Golden['names'] {
   const names: [string | null, string | null][] = [];
-  const machine = new MachineLog(KINDS).newMachine(({ actor, provedBy, changes }: AppliedEntry) => {
-    if (changes.length > 0) names.push([actor, provedBy]);
-  });
+  const machine = new StateMachineHarness(BUILT_IN_KINDS).newMachine(
+    ({ actor, provedBy, changes }: AppliedEntry) => {
+      if (changes.length > 0) names.push([actor, provedBy]);
+    },
+  );
   entries.forEach((text, at) => {
     const data = Buffer.from(text, 'base64');
     const place = { index: logIndex(at + 1), term: term(1), change: null };
@@ -31,11 +33,11 @@ function namesIn(entries: Golden['entries']): Golden['names'] {
   return names;
 }
 
-const place = (log: MachineLog, tenantId: string, sent: object): void =>
+const place = (log: StateMachineHarness, tenantId: string, sent: object): void =>
   void log.send('PlaceTenant', { tenantId, cell: 'eu' }, sent);
 
 function written(): Golden {
-  const log = new MachineLog(KINDS);
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   const meta = { actor: 'ann' };
   place(log, 'a', { level: 2, meta, provedBy: 'token:billing' });
   place(log, 'b', { level: 2, provedBy: 'certificate:Zoë' });
@@ -58,7 +60,7 @@ it('reads the sender of a command as written at feature level 2', () => {
 it('omits provedBy below feature level 2, and changes no other field when it is present', () => {
   const about = { namespace: 'prod', command: 'PlaceTenant', body: Buffer.from('{"a":1}') };
   const bytes = (level: number, provedBy?: string): Buffer => {
-    const stamp = new MachineLog(KINDS).stamp(level);
+    const stamp = new StateMachineHarness(BUILT_IN_KINDS).stamp(level);
     return Buffer.from(encodeCommand({ ...about, ...stamp, provedBy: provedBy ?? null }));
   };
   expect(bytes(1, 'token:billing')).toEqual(bytes(1));

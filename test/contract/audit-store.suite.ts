@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import {
   AUDIT_KINDS,
-  bounded,
+  sanitizeAuditEvent,
   type AuditEvent,
   type StoredAuditEvent,
 } from '../../src/audit/audit-event.js';
-import { ChainCheck } from '../../src/audit/chain-check.js';
+import { AuditChainVerifier } from '../../src/audit/chain-check.js';
 import type { AuditQuery, AuditStore } from '../../src/audit/audit-store.js';
 
 export const ALL: AuditQuery = { before: null, limit: 1_000, kind: null, actor: null };
@@ -32,7 +32,7 @@ export const actionsOf = (events: readonly AuditEvent[]): string[] =>
  */
 export const faultsIn = (rows: readonly StoredAuditEvent[]): (string | null)[] =>
   AUDIT_KINDS.map((kind) => {
-    const check = new ChainCheck('n1', kind);
+    const check = new AuditChainVerifier('n1', kind);
     for (const row of rows) check.take(row);
     return check.end().fault;
   });
@@ -68,7 +68,7 @@ export function describeAuditStore(name: string, begin: () => Promise<() => Audi
       const store = (await begin())();
       const strange = '\u0000\ud800"\\\n\u{1f600}';
       const details = { [strange]: strange, z: [1e21, 1e-7, -0, 0.1, null], a: { 2: '', 1: {} } };
-      await store.append([bounded(event(strange, { actor: strange, details }))]);
+      await store.append([sanitizeAuditEvent(event(strange, { actor: strange, details }))]);
       const rows = await store.list(ALL);
       expect(rows[0]?.action).toBe('\u{fffd}\u{fffd}"\\\u{fffd}\u{1f600}');
       expect(faultsIn(rows)).toEqual(SOUND);

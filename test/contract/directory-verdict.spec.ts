@@ -2,7 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import { nodeName, term } from '@metad/foundation';
 import { verifyDirectory } from '@metad/raft';
 import { SimulatedDisk } from '@metad/raft/testing';
-import { readStamp, writeStamp } from '../../libs/raft/src/storage/disk/directory-stamp.js';
+import {
+  readDirectoryStamp,
+  writeDirectoryStamp,
+} from '../../libs/raft/src/storage/disk/directory-stamp.js';
 import { openNodeLog } from '../../libs/raft/src/storage/wal/open-node-log.js';
 import { writeSegmentHeader } from '../../libs/raft/src/storage/wal/segments.js';
 import { startReplica } from './crash/expect-promises-kept.js';
@@ -161,29 +164,32 @@ const CASES: Readonly<Record<string, Case>> = {
 };
 
 describe('verifying a data directory', () => {
-  it.each(Object.entries(CASES))('predicts what a starting node does when %s', async (_what, one) => {
-    const disk = await (one.from ?? livedIn)();
-    one.harm(disk);
-    const { steps } = disk;
-    const verdict = await verifyDirectory({ directory, fileSystem: disk });
-    expect(disk.steps).toBe(steps);
-    expect(verdict.sound).toBe(one.sound);
-    expect(verdict.findings.join('\n')).toMatch(one.finds ?? /^$/);
-    expect(verdict.actions.join('\n')).toMatch(one.does ?? /./);
-    expect(verdict.advice.join('\n')).toMatch(one.advises);
-    const states = one.states ?? ['sound', 'sound'];
-    expect(verdict.partitions.map(({ state }) => state)).toEqual(states);
-    // Start the node and check that it behaves as predicted.
-    const storage = await openStorage(disk);
-    expect(storage.log.report().unattributed).toBe(verdict.unattributed);
-    for (const [at, id] of PARTITIONS.entries()) {
-      await startReplica(storage, id);
-      const damage = storage.log.damageOf(id);
-      expect(damage === null ? 'sound' : 'corrupt').toBe(states[at]);
-      expect(damage).toBe(verdict.partitions[at]?.reason);
-    }
-    await storage.log.close();
-  });
+  it.each(Object.entries(CASES))(
+    'predicts what a starting node does when %s',
+    async (_what, one) => {
+      const disk = await (one.from ?? livedIn)();
+      one.harm(disk);
+      const { steps } = disk;
+      const verdict = await verifyDirectory({ directory, fileSystem: disk });
+      expect(disk.steps).toBe(steps);
+      expect(verdict.sound).toBe(one.sound);
+      expect(verdict.findings.join('\n')).toMatch(one.finds ?? /^$/);
+      expect(verdict.actions.join('\n')).toMatch(one.does ?? /./);
+      expect(verdict.advice.join('\n')).toMatch(one.advises);
+      const states = one.states ?? ['sound', 'sound'];
+      expect(verdict.partitions.map(({ state }) => state)).toEqual(states);
+      // Start the node and check that it behaves as predicted.
+      const storage = await openStorage(disk);
+      expect(storage.log.report().unattributed).toBe(verdict.unattributed);
+      for (const [at, id] of PARTITIONS.entries()) {
+        await startReplica(storage, id);
+        const damage = storage.log.damageOf(id);
+        expect(damage === null ? 'sound' : 'corrupt').toBe(states[at]);
+        expect(damage).toBe(verdict.partitions[at]?.reason);
+      }
+      await storage.log.close();
+    },
+  );
 
   it('warns that the result is unreliable while a node is using the directory', async () => {
     const disk = await livedIn();
@@ -220,8 +226,8 @@ interface Refusal {
 }
 
 const newer = async (disk: SimulatedDisk): Promise<void> => {
-  const { stamp } = readStamp(disk, directory);
-  if (stamp !== null) await writeStamp(disk, directory, { ...stamp, format: 2 });
+  const { stamp } = readDirectoryStamp(disk, directory);
+  if (stamp !== null) await writeDirectoryStamp(disk, directory, { ...stamp, format: 2 });
 };
 
 const REFUSALS: Readonly<Record<string, Refusal>> = {
@@ -243,7 +249,7 @@ const REFUSALS: Readonly<Record<string, Refusal>> = {
   'a segment is of a newer format': {
     harm: (disk) => {
       const path = segmentsOf(disk).at(-1) as string;
-      const { salt } = readStamp(disk, directory).stamp ?? { salt: 0 };
+      const { salt } = readDirectoryStamp(disk, directory).stamp ?? { salt: 0 };
       const sequence = Number(/(\d{12})\.log$/.exec(path)?.[1]);
       disk.open(path, 'write').write(writeSegmentHeader({ version: 2, sequence, salt }), 0);
     },
@@ -295,7 +301,9 @@ describe('a data directory that a node rejects', () => {
     const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
     const verdict = verifyDirectory({ directory, fileSystem: disk });
     await expect(verdict).rejects.toMatchObject({ code: 'NO_STAMP' });
-    await expect(verdict).rejects.toThrow(/begin with an empty log.*would reject it.*METAD_DATA_DIR/);
+    await expect(verdict).rejects.toThrow(
+      /begin with an empty log.*would reject it.*METAD_DATA_DIR/,
+    );
     const { log } = await openStorage(disk);
     expect(log.report().fresh).toBe(true);
     expect(log.recovered()).toEqual([]);

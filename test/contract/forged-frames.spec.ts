@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import { nodeName, partitionId, seededRandom } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import { NatsTransport } from '@metad/raft';
@@ -19,7 +19,7 @@ const MEMBERS = ['n1', 'n2', 'n3'];
 /** Two secrets, as during a rotation: the first signs frames, and both are accepted. */
 const secrets = ['the present secret', 'the coming secret'];
 const clusterName = 'c1';
-const subjects = subjectsUnder('metad.v1');
+const subjects = createSubjects('metad.v1');
 const forgerInbox = '_INBOX.forger.1';
 
 type Counts = Readonly<Record<string, number>>;

@@ -3,7 +3,7 @@ import { nodeName, partitionId } from '@metad/foundation';
 import { openNodeLog } from '@metad/raft';
 import type { NodeLog } from '@metad/raft';
 import { SimulatedDisk } from '@metad/raft/testing';
-import { MARK_AT } from '../../libs/raft/src/codec/index.js';
+import { LOG_MARK_OFFSETS } from '../../libs/raft/src/codec/index.js';
 import { entry, snapshotAt, write } from './log-material.js';
 import { stillClock } from './still-clock.js';
 
@@ -62,7 +62,7 @@ describe('a log whose disk was rolled back', () => {
   it('marks existing and later partitions as corrupt, and reports the loss only once', async () => {
     const { copy, mark } = await putBack();
     let log = await open(copy);
-    await log.condemnAll(mark, 'n2 has seen more');
+    await log.markAllCorrupt(mark, 'n2 has seen more');
     expect(log.damageOf(p1)).toBe('n2 has seen more');
     expect(log.hasLost(mark)).toBe(false);
     await log.close();
@@ -80,7 +80,7 @@ describe('a log whose disk was rolled back', () => {
       const disk = copy.clone(steps);
       const log = await open(disk);
       disk.cutPowerAfter(steps);
-      const condemned = log.condemnAll(mark, 'n2 has seen more').catch(() => 'power was cut');
+      const condemned = log.markAllCorrupt(mark, 'n2 has seen more').catch(() => 'power was cut');
       const isOver = (await condemned) === undefined;
       disk.crash();
       const after = await open(disk);
@@ -94,7 +94,7 @@ describe('a log whose disk was rolled back', () => {
     const { copy, mark } = await putBack();
     const log = await open(copy);
     const forged = Uint8Array.from(mark);
-    forged[MARK_AT.batch + 2] = 9;
+    forged[LOG_MARK_OFFSETS.batch + 2] = 9;
     expect(log.hasLost(forged)).toBe(false);
     const other = await open(new SimulatedDisk({ clock: stillClock, seed: 3 }));
     expect(other.hasLost(mark)).toBe(false);

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import { nodeName, seededRandom, type NodeName } from '@metad/foundation';
-import { MemoryHub } from '@metad/raft/testing';
+import { MemoryNetwork } from '@metad/raft/testing';
 import { NatsTransport, type Membership, type Transport } from '@metad/raft';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { connectTo, openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
@@ -19,7 +19,7 @@ interface Fixture {
 }
 
 function memory(): Fixture {
-  const hub = new MemoryHub(clock);
+  const hub = new MemoryNetwork(clock);
   return {
     start: async () => {},
     open: (self, membership) => Promise.resolve(hub.transport(self, membership)),
@@ -38,7 +38,7 @@ function nats(secrets: readonly string[]): Fixture {
       const connection = await connectTo(broker.url);
       connections.push(connection);
       const random = seededRandom(connections.length);
-      const subjects = subjectsUnder(broker.prefix);
+      const subjects = createSubjects(broker.prefix);
       const cluster = 'c1';
       return new NatsTransport({
         connection,

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
-import { program } from '../../src/cli/metactl/program.js';
+import { createMetactlProgram } from '../../src/cli/metactl/program.js';
 
 const file = join(import.meta.dirname, '../../deploy/kubernetes/backup.yaml');
 const claim = z.object({ kind: z.literal('PersistentVolumeClaim') });
@@ -36,7 +36,8 @@ describe('deploy/kubernetes/backup.yaml', () => {
     const { containers, volumes } = spec.jobTemplate.spec.template.spec;
     const [{ command, env, volumeMounts }] = containers;
     const [name, noun, verb] = command;
-    const nouns = program().commands.find((each) => each.name() === noun)?.commands ?? [];
+    const nouns =
+      createMetactlProgram().commands.find((each) => each.name() === noun)?.commands ?? [];
     expect([name, nouns.map((each) => each.name())]).toEqual([
       'metactl',
       expect.arrayContaining([verb]),

@@ -5,7 +5,7 @@ import { parseEnv } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
 import { composeFile } from './compose-file.js';
-import { needOf, permits } from '../../src/http/access/route-access.js';
+import { requiredPermissionOf, hasPermission } from '../../src/http/access/route-access.js';
 import { parseTokensFile } from '../../src/auth/tokens/tokens-file.js';
 import { environmentSchema, readConfiguration } from '../../src/config/configuration.js';
 
@@ -106,10 +106,10 @@ describe('the mounts in docker-compose.yml', () => {
     const hash = createHash('sha256').update(read('deploy/compose/prometheus-token')).digest();
     const owner = entries.find((entry) => entry.hash.equals(hash));
     if (!owner) throw new Error('the token of Prometheus is not among the tokens');
-    const need = (path: string) => needOf('GET', path, () => true);
-    expect(permits([owner], need('/metrics'))).toBe(true);
-    expect(permits([owner], { kind: 'read', namespace: 'prod' })).toBe(false);
-    expect(permits([owner], { kind: 'operate' })).toBe(false);
+    const need = (path: string) => requiredPermissionOf('GET', path, () => true);
+    expect(hasPermission([owner], need('/metrics'))).toBe(true);
+    expect(hasPermission([owner], { kind: 'read', namespace: 'prod' })).toBe(false);
+    expect(hasPermission([owner], { kind: 'operate' })).toBe(false);
   });
 });
 

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { environmentSchema, readConfiguration } from '../../src/config/configuration.js';
-import { needOf } from '../../src/http/access/route-access.js';
+import { requiredPermissionOf } from '../../src/http/access/route-access.js';
 import { manifestsIn, oneOf, type Manifest } from './kubernetes-shapes.js';
 
 // What the manifests say of metad must be true.
@@ -57,7 +57,8 @@ describe('deploy/kubernetes', () => {
       ({ httpGet }) => httpGet.path,
     );
     expect(paths).toEqual(['/startupz', '/livez', '/readyz']);
-    for (const path of paths) expect(needOf('GET', path, () => false).kind).toBe('nothing');
+    for (const path of paths)
+      expect(requiredPermissionOf('GET', path, () => false).kind).toBe('nothing');
   });
 
   it('keeps a majority: on machines apart, one disruption at a time, and time to drain', () => {

@@ -1,9 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { checkCommand, kindOf, KindRegistry, KINDS } from '@metad/kinds/rules';
-import { queriesOf, tableOf } from '@metad/kinds/queries';
-import { errorOf, MachineLog, replyOf } from '@metad/state-machine/testing';
+import {
+  checkCommand,
+  buildKindDefinition,
+  KindRegistry,
+  BUILT_IN_KINDS,
+} from '@metad/kinds/rules';
+import { queriesOf, tableShapeOf } from '@metad/kinds/queries';
+import { errorOf, StateMachineHarness, replyOf } from '@metad/state-machine/testing';
 import { maintenance } from './maintenance.js';
 
 const GUIDE = join(import.meta.dirname, '../../CONTRIBUTING.md');
@@ -20,11 +25,11 @@ describe('the example kind in CONTRIBUTING.md', () => {
 });
 
 describe('a sixth kind', () => {
-  const registry = new KindRegistry([...KINDS.kinds, kindOf(maintenance)]);
+  const registry = new KindRegistry([...BUILT_IN_KINDS.kinds, buildKindDefinition(maintenance)]);
   const upgrade = { node: 'n1', reason: 'kernel upgrade', ttlMs: 60_000 };
 
   it('has everything that the others have, for one declaration', async () => {
-    const log = new MachineLog(registry);
+    const log = new StateMachineHarness(registry);
     const commandId = log.freshId();
     const begun = log.send('BeginMaintenance', upgrade, { commandId, expect: { absent: true } });
     expect(replyOf(begun).record).toMatchObject({ id: 'n1', data: { ...upgrade, labels: {} } });
@@ -51,7 +56,7 @@ describe('a sixth kind', () => {
   });
 
   it('has a table with its columns, a look-up, and a list with its filters', () => {
-    const { name, columns } = tableOf(maintenance);
+    const { name, columns } = tableShapeOf(maintenance);
     expect([name, ...columns.map((column) => column.name)]).toEqual([
       'maintenance',
       'namespace',

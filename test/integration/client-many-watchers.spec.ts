@@ -1,39 +1,39 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient, systemClock } from '@metad/client';
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import { connect as connectOld } from 'nats';
-import { Stages } from '../../src/common/stages.js';
+import { LifecycleHooks } from '../../src/common/stages.js';
 import type { Configuration } from '../../src/config/configuration.js';
 import { TestRequest } from '../../src/transport/testing/test-request.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
 import { InboxDelivery } from '../../src/watch/inbox-delivery.js';
-import { WatchedLog } from '../../src/watch/testing/watched-log.js';
-import { WatchedNode } from '../../src/watch/testing/watched-node.js';
+import { FakeWatchLog } from '../../src/watch/testing/watched-log.js';
+import { WatchTestNode } from '../../src/watch/testing/watched-node.js';
 import { WatchService } from '../../src/watch/watch.service.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { informed } from '../../src/consensus/kinds/testing/applied.js';
+import { createUpToDateRefresher } from '../../src/consensus/kinds/testing/applied.js';
 
 /** The watch service of one node, connected to a broker and reading a log that the test writes. */
 class WatchingNode {
-  readonly stage: WatchedNode;
+  readonly stage: WatchTestNode;
   private constructor(
     readonly connection: NatsConnection,
     private readonly service: WatchService,
-    stage: WatchedNode,
+    stage: WatchTestNode,
   ) {
     this.stage = stage;
   }
 
-  static async start(url: string, name: string, log: WatchedLog): Promise<WatchingNode> {
+  static async start(url: string, name: string, log: FakeWatchLog): Promise<WatchingNode> {
     const connection = await connect({ servers: url, name, reconnectTimeWait: 20 });
-    const stage = new WatchedNode(log);
+    const stage = new WatchTestNode(log);
     const inboxes = new InboxDelivery(connection, subjects, stage.sessions);
     const configuration = { node: name, nats: { inboxPrefix: null } } as Configuration;
-    const kinds = informed(stage.kinds);
+    const kinds = createUpToDateRefresher(stage.kinds);
     const parts = [stage.sessions, inboxes, log, kinds, systemClock, configuration] as const;
-    const service = new WatchService(...parts, new Stages(), { expose: () => undefined });
+    const service = new WatchService(...parts, new LifecycleHooks(), { expose: () => undefined });
     service.start();
     connection.subscribe(subjects.watches, {
       queue: 'metad',
@@ -55,15 +55,15 @@ class WatchingNode {
   }
 }
 
-const subjects = subjectsUnder('metad.v1');
+const subjects = createSubjects('metad.v1');
 let broker: EmbeddedBroker;
-let log: WatchedLog;
+let log: FakeWatchLog;
 let nodes: WatchingNode[];
 let connection: NatsConnection;
 
 beforeEach(async () => {
   broker = await startBroker();
-  log = new WatchedLog(3);
+  log = new FakeWatchLog(3);
   nodes = [await WatchingNode.start(broker.url, 'n1', log)];
   connection = await connect({ servers: broker.url });
 });

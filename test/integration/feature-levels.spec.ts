@@ -6,16 +6,20 @@ import {
   type FeatureLevels,
   type SystemCommand,
 } from '@metad/state-machine';
-import { LAST_LEVELS, NEXT_KINDS, NEXT_LEVELS } from '@metad/state-machine/testing';
+import {
+  PREVIOUS_RELEASE_LEVELS,
+  NEXT_RELEASE_KINDS,
+  NEXT_RELEASE_LEVELS,
+} from '@metad/state-machine/testing';
 import { partitionId, type NodeName } from '@metad/foundation';
-import { BUILT_IN } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
 import { Consensus } from '../../src/consensus/consensus.js';
-import { entryStamp } from '../../src/consensus/entry-stamp.js';
-import { LevelRaises } from '../../src/consensus/membership/level-raises.js';
-import { PartitionMachines } from '../../src/consensus/partition-machines.js';
+import { createEntryStamp } from '../../src/consensus/entry-stamp.js';
+import { FeatureLevelRaiser } from '../../src/consensus/membership/level-raises.js';
+import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
 import { SYSTEM_PARTITION } from '../../src/consensus/system-partition.js';
 import type { Logger } from '../../src/common/logger.js';
-import type { PeerAdmin } from '../../src/consensus/membership/peer-admin.js';
+import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import type { VirtualTime } from './raft/test-time.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
@@ -31,9 +35,9 @@ const listener = {
 };
 
 interface Started {
-  readonly machines: PartitionMachines;
+  readonly machines: PartitionStateMachines;
   readonly consensus: Consensus;
-  readonly levels: LevelRaises;
+  readonly levels: FeatureLevelRaiser;
 }
 
 describe('an upgrade of three nodes', () => {
@@ -41,7 +45,7 @@ describe('an upgrade of three nodes', () => {
   let time: VirtualTime;
   /** The feature levels that each node's binary supports, effective from the node's next start. */
   let programs: Map<NodeName, FeatureLevels>;
-  let machines: Map<NodeName, PartitionMachines>;
+  let machines: Map<NodeName, PartitionStateMachines>;
   let nodes: Map<NodeName, Started>;
   let nextId: number;
 
@@ -54,10 +58,10 @@ describe('an upgrade of three nodes', () => {
       partitions: 1,
       limits: { snapshotEntries: 20, trailingEntries: 5 },
       machine: (self, partition) => {
-        const program = { ...BUILT_IN, registry: NEXT_KINDS };
+        const program = { ...BUILT_IN_COMPILED_KINDS, registry: NEXT_RELEASE_KINDS };
         let own = machines.get(self);
         if (own === undefined) {
-          own = new PartitionMachines(program, programs.get(self) ?? LAST_LEVELS);
+          own = new PartitionStateMachines(program, programs.get(self) ?? PREVIOUS_RELEASE_LEVELS);
           own.subscribe(listener);
           machines.set(self, own);
         }
@@ -77,13 +81,13 @@ describe('an upgrade of three nodes', () => {
   async function join(name: NodeName): Promise<void> {
     const { node } = cluster.member(name);
     await node.openPartition(SYSTEM_PARTITION, cluster.conf);
-    const own = machines.get(name) as PartitionMachines;
+    const own = machines.get(name) as PartitionStateMachines;
     const consensus = new Consensus(node);
     const peers = {
       askOrNull: async (peer: NodeName) => nodes.get(peer)?.levels.own() ?? null,
-    } as unknown as PeerAdmin;
+    } as unknown as PeerAdminClient;
     const version = `0.${own.levels.length}.0`;
-    const levels = new LevelRaises(name, version, consensus, own, peers, time.clock, logger);
+    const levels = new FeatureLevelRaiser(name, version, consensus, own, peers, time.clock, logger);
     nodes.set(name, { machines: own, consensus, levels });
   }
 
@@ -98,7 +102,7 @@ describe('an upgrade of three nodes', () => {
   }
 
   async function system(command: SystemCommand): Promise<void> {
-    const entry = encodeEntry('system', entryStamp(time.clock, 1), command);
+    const entry = encodeEntry('system', createEntryStamp(time.clock, 1), command);
     const { consensus } = of(await cluster.leader(SYSTEM_PARTITION));
     await cluster.until(consensus.propose(SYSTEM_PARTITION, entry));
   }
@@ -110,7 +114,7 @@ describe('an upgrade of three nodes', () => {
     const body = Buffer.from(JSON.stringify({ commandId, data: { id } }));
     return cluster.eventually(async () => {
       const { consensus, machines: own } = of(await cluster.leader(p1));
-      const stamp = entryStamp(time.clock, own.system.state()?.featureLevel ?? 1);
+      const stamp = createEntryStamp(time.clock, own.system.state()?.featureLevel ?? 1);
       const entry = encodeCommand({ namespace: 'n', command: 'TakeNote', ...stamp, body });
       const { outcome } = await cluster.until(consensus.propose<ApplyResult>(p1, entry));
       return outcome.accepted ? 'accepted' : outcome.rejection.code;
@@ -136,14 +140,14 @@ describe('an upgrade of three nodes', () => {
   it('raises the feature level once all nodes support it, and replays each entry at its original level', async () => {
     const [n1, n2, n3] = cluster.names as [NodeName, NodeName, NodeName];
     expect(await take('long-ago')).toBe('accepted');
-    for (const name of [n1, n2]) await replace(name, NEXT_LEVELS);
+    for (const name of [n1, n2]) await replace(name, NEXT_RELEASE_LEVELS);
     expect(await take('long-since')).toBe('accepted');
     await expect(raise()).rejects.toMatchObject({
       details: { rule: 'members-know-level', unaware: [n3], silent: [] },
     });
     // A node can be downgraded and upgraded again until the level is raised.
-    await replace(n1, LAST_LEVELS);
-    for (const name of [n1, n3]) await replace(name, NEXT_LEVELS);
+    await replace(n1, PREVIOUS_RELEASE_LEVELS);
+    for (const name of [n1, n3]) await replace(name, NEXT_RELEASE_LEVELS);
     expect(await raise()).toMatchObject({ outcome: 'raised', before: 1, featureLevel: 2 });
     expect(await take('too-long')).toBe('RULE_VIOLATED');
     expect(await take('new')).toBe('accepted');
@@ -152,7 +156,7 @@ describe('an upgrade of three nodes', () => {
     for (const entries of [0, 50]) {
       for (let at = 0; at < entries; at += 1) await take(`${at}`);
       const index = await agree();
-      for (const name of cluster.names) await replace(name, NEXT_LEVELS);
+      for (const name of cluster.names) await replace(name, NEXT_RELEASE_LEVELS);
       await agree(index);
       const { records } = of(n1).machines.user(p1);
       const names = [...records.records()].map(({ key }) => key).filter((key) => /[a-z]/.test(key));
@@ -162,19 +166,21 @@ describe('an upgrade of three nodes', () => {
 
   it('stops a node that is downgraded below the feature level, and lets it be upgraded again', async () => {
     const [, , n3] = cluster.names as [NodeName, NodeName, NodeName];
-    for (const name of cluster.names) await replace(name, NEXT_LEVELS);
+    for (const name of cluster.names) await replace(name, NEXT_RELEASE_LEVELS);
     await raise();
     expect(await take('new')).toBe('accepted');
     await agree();
-    await replace(n3, LAST_LEVELS);
+    await replace(n3, PREVIOUS_RELEASE_LEVELS);
     const { stopped } = cluster.member(n3);
     await cluster.eventually(() => (stopped.length === 2 ? true : null));
-    await replace(n3, NEXT_LEVELS);
+    await replace(n3, NEXT_RELEASE_LEVELS);
     for (let at = 0; at < 50; at += 1) await take(`${at}`);
     await agree();
     // This time the downgraded node starts from a snapshot.
-    await expect(replace(n3, LAST_LEVELS)).rejects.toThrow(/feature level 2 .*: upgrade this node/);
-    await replace(n3, NEXT_LEVELS);
+    await expect(replace(n3, PREVIOUS_RELEASE_LEVELS)).rejects.toThrow(
+      /feature level 2 .*: upgrade this node/,
+    );
+    await replace(n3, NEXT_RELEASE_LEVELS);
     await agree();
   });
 });

@@ -216,24 +216,31 @@ describe('a node that receives malformed input', () => {
 
   it.each([
     ['leader commands', 'p.1.cmd', { namespace: 'prod', command: 'PlaceTenant', data: {} }],
-    ['lists of leader commands', 'p.1.cmd', [1, 2, 3].map((at) => ({ command: 'PlaceTenant', data: { at } }))],
+    [
+      'lists of leader commands',
+      'p.1.cmd',
+      [1, 2, 3].map((at) => ({ command: 'PlaceTenant', data: { at } })),
+    ],
     ['queries', 'query.prod.ListResources', { params: { node: 'a' }, limit: 5, cursor: 'x' }],
     ['look-ups', 'query.prod.GetTenant', { params: { tenantId: 'a' }, position: 'm1.a.1.1' }],
     ['watches', 'watch.prod', { watchId: 'w', filter: { kind: 'resource' }, from: 'now' }],
     ['administration', 'admin.n1.log.read', { partition: 1, from: 1, limit: 10 }],
-  ])(`answers ${others} mutated requests without an undocumented error: %s`, async (_what, subject, envelope) => {
-    const odd = await askAll(
-      others,
-      (random) => ({ subject, body: spoiled(envelope, random) }),
-      (reply, asked) => {
-        const { error } = reply;
-        const isKnown = error === undefined || Object.hasOwn(ERROR_CODES, error.code);
-        return isKnown ? null : shown(asked, reply);
-      },
-    );
-    expect(odd.slice(0, 5)).toEqual([]);
-    await isHealthy();
-  });
+  ])(
+    `answers ${others} mutated requests without an undocumented error: %s`,
+    async (_what, subject, envelope) => {
+      const odd = await askAll(
+        others,
+        (random) => ({ subject, body: spoiled(envelope, random) }),
+        (reply, asked) => {
+          const { error } = reply;
+          const isKnown = error === undefined || Object.hasOwn(ERROR_CODES, error.code);
+          return isKnown ? null : shown(asked, reply);
+        },
+      );
+      expect(odd.slice(0, 5)).toEqual([]);
+      await isHealthy();
+    },
+  );
 
   it('rejects and counts frames that are not signed with the cluster secret', async () => {
     const subject = `${broker.prefix}.raft.${broker.cluster}.n1`;
@@ -253,7 +260,10 @@ describe('a node that receives malformed input', () => {
     ['deeply nested', `${'{"a":'.repeat(5_000)}1${'}'.repeat(5_000)}`],
     ['a long run of opening brackets', '['.repeat(100_000)],
     ['an object with a __proto__ key', '{"__proto__": {"isAdmin": true}, "data": {}}'],
-    ['an object with an escaped __proto__ key', '{"\\u005f_proto__": {"isAdmin": true}, "data": {}}'],
+    [
+      'an object with an escaped __proto__ key',
+      '{"\\u005f_proto__": {"isAdmin": true}, "data": {}}',
+    ],
     ['not UTF-8', Buffer.from([0x7b, 0xff, 0xfe, 0x7d])],
   ])('rejects an HTTP body that is %s', async (_what, body) => {
     const options = { method: 'POST', body, headers: { 'content-type': 'application/json' } };

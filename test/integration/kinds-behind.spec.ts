@@ -1,21 +1,21 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { encodeEntry, type SystemCommand } from '@metad/state-machine';
 import type { NodeName, PartitionId } from '@metad/foundation';
-import { BUILT_IN } from '@metad/kinds/custom';
-import type { MemoryHub } from '@metad/raft/testing';
+import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
+import type { MemoryNetwork } from '@metad/raft/testing';
 import { KindAdministration } from '../../src/admin/kind-administration.js';
-import { SystemLeader } from '../../src/admin/system-leader.js';
-import { LeaderSearches } from '../../src/command/leader-search.js';
+import { SystemPartitionLeader } from '../../src/admin/system-leader.js';
+import { LeaderSearchQueue } from '../../src/command/leader-search.js';
 import { Consensus } from '../../src/consensus/consensus.js';
-import { entryStamp } from '../../src/consensus/entry-stamp.js';
-import type { PeerAdmin } from '../../src/consensus/membership/peer-admin.js';
-import { KindChanges } from '../../src/consensus/kinds/kind-changes.js';
-import { KindCheck, type KindQuestion } from '../../src/consensus/kinds/kind-check.js';
-import { KindsUptake } from '../../src/consensus/kinds/kinds-uptake.js';
+import { createEntryStamp } from '../../src/consensus/entry-stamp.js';
+import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin.js';
+import { KindChangeCoordinator } from '../../src/consensus/kinds/kind-changes.js';
+import { KindRecordChecker, type KindCheckRequest } from '../../src/consensus/kinds/kind-check.js';
+import { KindsPropagator } from '../../src/consensus/kinds/kinds-uptake.js';
 import { GPU_POOL } from '../../src/consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { PartitionDirectory } from '../../src/consensus/partition-directory.js';
-import { PartitionMachines } from '../../src/consensus/partition-machines.js';
+import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
 import { SYSTEM_PARTITION } from '../../src/consensus/system-partition.js';
 import type { Logger } from '../../src/common/logger.js';
 import { BusyLoop } from './raft/busy-loop.js';
@@ -37,9 +37,9 @@ const narrow = poolOf(100);
 class Knowing {
   readonly kinds = new KnownKinds();
   readonly directory = new PartitionDirectory();
-  readonly machines = new PartitionMachines();
+  readonly machines = new PartitionStateMachines();
   consensus!: Consensus;
-  check!: KindCheck;
+  check!: KindRecordChecker;
   administration!: KindAdministration;
 
   constructor() {
@@ -57,7 +57,7 @@ class Knowing {
 
 describe('a node that was stalled while a kind changed', () => {
   let cluster: RaftCluster;
-  let hub: MemoryHub;
+  let hub: MemoryNetwork;
   let time: VirtualTime;
   let nodes: Map<NodeName, Knowing>;
   let loops: Map<NodeName, BusyLoop>;
@@ -105,24 +105,34 @@ describe('a node that was stalled while a kind changed', () => {
     const { kinds, directory, machines } = node;
     const { clock } = loops.get(name) as BusyLoop;
     const consensus = new Consensus(cluster.member(name).node);
-    const uptake = new KindsUptake(consensus, machines, kinds, directory, clock);
-    const checkOn = async (peer: NodeName, question: KindQuestion) =>
+    const uptake = new KindsPropagator(consensus, machines, kinds, directory, clock);
+    const checkOn = async (peer: NodeName, question: KindCheckRequest) =>
       isChecking ? of(peer).check.answer(question) : null;
-    const ownCheck = { answer: (question: KindQuestion) => checkOn(name, question) } as KindCheck;
+    const ownCheck = {
+      answer: (question: KindCheckRequest) => checkOn(name, question),
+    } as KindRecordChecker;
     const peers = {
       ask: (peer: NodeName, _noun: string, _verb: string, command: never) =>
-        of(peer).administration.lead(command),
-      askOrNull: (peer: NodeName, _noun: string, verb: string, body: KindQuestion) =>
+        of(peer).administration.changeAsLeader(command),
+      askOrNull: (peer: NodeName, _noun: string, verb: string, body: KindCheckRequest) =>
         verb === 'check' ? checkOn(peer, body) : of(peer).administration.known(body.generation),
-    } as unknown as PeerAdmin;
-    const leader = new SystemLeader(consensus, peers, new LeaderSearches(clock));
-    const changes = new KindChanges(consensus, kinds, directory, ownCheck, peers, clock, silent);
+    } as unknown as PeerAdminClient;
+    const leader = new SystemPartitionLeader(consensus, peers, new LeaderSearchQueue(clock));
+    const changes = new KindChangeCoordinator(
+      consensus,
+      kinds,
+      directory,
+      ownCheck,
+      peers,
+      clock,
+      silent,
+    );
     node.consensus = consensus;
-    node.check = new KindCheck(consensus, machines, uptake, directory, clock);
+    node.check = new KindRecordChecker(consensus, machines, uptake, directory, clock);
     node.administration = new KindAdministration(
       consensus,
       kinds,
-      BUILT_IN,
+      BUILT_IN_COMPILED_KINDS,
       changes,
       directory,
       peers,
@@ -137,7 +147,7 @@ describe('a node that was stalled while a kind changed', () => {
     const disks = Object.fromEntries(cluster.names.map((name) => [name, name]));
     const about = { clusterId: 'c', incarnation: 'i', began: { disks, partitions: 1 } };
     const command: SystemCommand = { type: 'InitCluster', ...about };
-    const entry = encodeEntry('system', entryStamp(time.clock, 1), command);
+    const entry = encodeEntry('system', createEntryStamp(time.clock, 1), command);
     const { consensus } = of(await cluster.leader(SYSTEM_PARTITION));
     await cluster.until(consensus.propose(SYSTEM_PARTITION, entry));
     await cluster.eventually(() =>

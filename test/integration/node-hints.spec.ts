@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
-import { NodeHints } from '../../src/transport/nats/node-hints.js';
+import { HintBroadcaster } from '../../src/transport/nats/node-hints.js';
 import { connectTo, openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually } from '../fixtures/eventually.js';
 
@@ -19,11 +19,11 @@ afterAll(async () => {
 });
 
 it('delivers a valid hint to the other nodes and drops malformed hints', async () => {
-  const subject = subjectsUnder(broker.prefix).hints(broker.cluster, 'metad');
+  const subject = createSubjects(broker.prefix).hints(broker.cluster, 'metad');
   const schema = z.object({ partitions: z.array(z.int()).max(2) });
-  const [one, other] = connections.map((each) => new NodeHints(each, subject, schema));
+  const [one, other] = connections.map((each) => new HintBroadcaster(each, subject, schema));
   const heard: unknown[] = [];
-  const leave = other?.hear((hint) => heard.push(hint));
+  const leave = other?.subscribe((hint) => heard.push(hint));
   await connections[1]?.flush();
   for (const forged of [
     '',
@@ -34,7 +34,7 @@ it('delivers a valid hint to the other nodes and drops malformed hints', async (
   ]) {
     connections[0]?.publish(subject, forged);
   }
-  one?.tell({ partitions: [7] });
+  one?.publish({ partitions: [7] });
   await eventually('it is heard', () => heard.length > 0);
   expect(heard).toEqual([{ partitions: [7] }]);
   leave?.();

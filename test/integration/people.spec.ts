@@ -4,14 +4,14 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { Holders, type Holder } from '../../src/auth/tokens/holders.js';
-import { newToken, hashOf } from '../../src/auth/tokens/tokens-file.js';
+import { BearerTokenAuthenticator, type TokenHolder } from '../../src/auth/tokens/holders.js';
+import { newToken, hashToken } from '../../src/auth/tokens/tokens-file.js';
 import { OpenIdProvider } from '../../src/auth/oidc/open-id-provider.js';
-import { TokenBook } from '../../src/auth/tokens/token-book.js';
+import { TokenStore } from '../../src/auth/tokens/token-book.js';
 import express from 'express';
 import { generateKeyPair, SignJWT, UnsecuredJWT } from 'jose';
 import { callerName } from '../../src/http/access/caller.js';
-import { FrontDoor } from '../../src/http/access/front-door.js';
+import { HttpAuthenticator } from '../../src/http/access/front-door.js';
 import { TestProvider } from '../fixtures/secured/open-id-provider.js';
 
 // These tests use real keys, real signatures and an OpenID provider that runs locally.
@@ -19,7 +19,7 @@ import { TestProvider } from '../fixtures/secured/open-id-provider.js';
 const minuteMs = 60_000;
 const static_ = newToken();
 const FILE = {
-  tokens: [{ name: 'ci', role: 'reader', sha256: hashOf(static_).toString('hex') }],
+  tokens: [{ name: 'ci', role: 'reader', sha256: hashToken(static_).toString('hex') }],
   groups: [
     { group: 'platform', role: 'operator' },
     { group: 'billing', role: 'writer', namespaces: ['billing'] },
@@ -30,8 +30,8 @@ const FILE = {
 let folder: string;
 let provider: TestProvider;
 let known: OpenIdProvider;
-let book: TokenBook;
-let holders: Holders;
+let book: TokenStore;
+let holders: BearerTokenAuthenticator;
 let now: number;
 let troubles: (string | null)[];
 
@@ -57,12 +57,12 @@ function open(issuer = provider.issuer): void {
   );
   write(FILE);
   const events = { onReload: () => undefined, onTrouble: () => undefined };
-  book = new TokenBook(join(folder, 'tokens.json'), events, () => now);
-  holders = new Holders(book, known, () => now);
+  book = new TokenStore(join(folder, 'tokens.json'), events, () => now);
+  holders = new BearerTokenAuthenticator(book, known, () => now);
 }
 
 const write = (file: object) => writeFileSync(join(folder, 'tokens.json'), JSON.stringify(file));
-const rolesOf = (holder: Holder) => holder.rights().map(({ role }) => role);
+const rolesOf = (holder: TokenHolder) => holder.rights().map(({ role }) => role);
 
 describe('a user', () => {
   it('has the roles of all their groups, according to the current tokens file', async () => {
@@ -89,9 +89,12 @@ describe('a user', () => {
     expect((await holders.find(await provider.sign(claims))).name).toBe(name);
   });
 
-  it.each([['platform'], [['platform', 7, null]]])('gets a role from the groups claim %j', async (groups) => {
-    expect(rolesOf(await holders.find(await provider.sign({ groups })))).toEqual(['operator']);
-  });
+  it.each([['platform'], [['platform', 7, null]]])(
+    'gets a role from the groups claim %j',
+    async (groups) => {
+      expect(rolesOf(await holders.find(await provider.sign({ groups })))).toEqual(['operator']);
+    },
+  );
 });
 
 describe('a token is rejected when it', () => {
@@ -147,7 +150,7 @@ describe('the OpenID provider', () => {
     await provider.rotate();
     now += 11 * minuteMs;
     await holders.find(token); // This call starts a key refresh but does not wait for it.
-    await known.ask();
+    await known.refresh();
     await expect(holders.find(token)).rejects.toThrow(/no applicable key/);
   });
 
@@ -158,7 +161,7 @@ describe('the OpenID provider', () => {
     await provider.stop();
     now += 20 * minuteMs;
     expect((await holders.find(token)).name).toBe('someone');
-    await known.ask();
+    await known.refresh();
     expect((await holders.find(token)).name).toBe('someone');
     expect(troubles).toEqual([expect.stringMatching(/./)]);
     open(issuer);
@@ -190,7 +193,7 @@ describe('the OpenID provider', () => {
 describe('HTTP authentication', () => {
   it('answers a user with 200, 403 or 401, and reveals why a token is invalid only in the log', async () => {
     const told: string[] = [];
-    const door = new FrontDoor({
+    const door = new HttpAuthenticator({
       tokens: book,
       provider: known,
       loopbackNames: null,
@@ -221,7 +224,9 @@ describe('HTTP authentication', () => {
     expect(await ask({ groups }, 'prices')).toBe(
       '403 a writer and a reader may not write in prices',
     );
-    expect(await ask({}, 'prices')).toBe('403 a user who is in no configured group may not write in prices');
+    expect(await ask({}, 'prices')).toBe(
+      '403 a user who is in no configured group may not write in prices',
+    );
     expect(await ask({ groups, aud: 'shop' }, 'billing')).toBe(nobody);
     expect(told).toEqual([
       expect.stringMatching(/^person:ann@example.com FORBIDDEN: a writer and a reader/),

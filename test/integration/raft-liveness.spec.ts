@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { partitionId, seededRandom, type NodeName } from '@metad/foundation';
-import type { MemoryHub } from '@metad/raft/testing';
-import type { Engine } from '../../libs/raft/src/node/engine.js';
+import type { MemoryNetwork } from '@metad/raft/testing';
+import type { RaftEngine } from '../../libs/raft/src/node/engine.js';
 import type { Partition } from '../../libs/raft/src/node/partition/partition.js';
 import type { ClusterOptions, RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
@@ -11,7 +11,7 @@ const p1 = partitionId(1);
 // These tests run complete Raft nodes in virtual time, so they are deterministic and fast.
 describe('three nodes that are idle, busy or failing', () => {
   let cluster: RaftCluster;
-  let hub: MemoryHub;
+  let hub: MemoryNetwork;
 
   async function start(options: Partial<ClusterOptions> = {}): Promise<void> {
     ({ cluster, hub } = await startVirtualCluster(options));
@@ -111,7 +111,7 @@ describe('three nodes that are idle, busy or failing', () => {
     await cluster.write(p1, 'a');
     const leader = await cluster.leader(p1);
     await cluster.eventually(() => (states().every((state) => state === 'quiet') ? true : null));
-    const { engine } = cluster.member(leader).node as unknown as { engine: Engine };
+    const { engine } = cluster.member(leader).node as unknown as { engine: RaftEngine };
     hub.route = () => []; // Drop the first message that announces the failure.
     engine.fail(engine.partitions.get(p1) as Partition, new Error('a record cannot be read'));
     await cluster.pass(1_500);

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { nodeName, partitionId, type NodeName, type PartitionId } from '@metad/foundation';
-import type { MemoryHub } from '@metad/raft/testing';
+import type { MemoryNetwork } from '@metad/raft/testing';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 
@@ -12,7 +12,7 @@ const [n1, n2, n3, n4, n5] = ['n1', 'n2', 'n3', 'n4', 'n5'].map(nodeName) as [
 
 describe('the members of a partition', () => {
   let cluster: RaftCluster;
-  let hub: MemoryHub;
+  let hub: MemoryNetwork;
 
   beforeEach(async () => {
     const limits = { snapshotEntries: 20, trailingEntries: 5 };

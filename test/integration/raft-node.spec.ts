@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { partitionId } from '@metad/foundation';
 import { NoLeaderError } from '@metad/raft';
-import type { MemoryHub } from '@metad/raft/testing';
+import type { MemoryNetwork } from '@metad/raft/testing';
 import type { ClusterOptions, RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 
@@ -11,7 +11,7 @@ const p2 = partitionId(2);
 // These tests run complete Raft nodes in virtual time, so they are deterministic and fast.
 describe('three nodes', () => {
   let cluster: RaftCluster;
-  let hub: MemoryHub;
+  let hub: MemoryNetwork;
 
   async function start(options: Partial<ClusterOptions> = {}): Promise<void> {
     ({ cluster, hub } = await startVirtualCluster(options));

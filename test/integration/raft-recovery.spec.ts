@@ -154,7 +154,9 @@ describe('three nodes that recover from their disks', () => {
     );
     const node = await cluster.start(forgetful);
     await cluster.eventually(() => (node.status(p1)?.state === 'corrupt' ? true : null));
-    expect(node.status(p1)?.reason).toMatch(`${leader} expects acknowledged entries that are missing`);
+    expect(node.status(p1)?.reason).toMatch(
+      `${leader} expects acknowledged entries that are missing`,
+    );
     await cluster.agreed(p1, ['a', 'b', 'c']);
     await cluster.eventually(() => (node.status(p1)?.state === 'corrupt' ? null : true));
     await cluster.kill(cluster.running.find((name) => name !== forgetful) as NodeName);
@@ -228,7 +230,7 @@ describe('three nodes that recover from their disks', () => {
         const before = new MemoryNodeLog(content);
         const base = { index: logIndex(0), term: term(0), conf: cluster.conf };
         before.create(p1, base);
-        if (self === n2) await before.condemn(p1, base, 'segment 7, byte 123');
+        if (self === n2) await before.markCorrupt(p1, base, 'segment 7, byte 123');
         const hardState = { term: term(1), vote: null, commit: logIndex(0) };
         const write = { partition: p1, hardState, snapshot: null };
         await before.append([{ ...write, entries: entries.slice(0, held.get(self)) }], true);

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { seededRandom, type NodeName, type PartitionId } from '@metad/foundation';
-import type { MemoryHub } from '@metad/raft/testing';
+import type { MemoryNetwork } from '@metad/raft/testing';
 import { BusyLoop } from './raft/busy-loop.js';
 import type { ClusterOptions, RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
@@ -8,7 +8,7 @@ import { startVirtualCluster } from './raft/virtual-cluster.js';
 // Leaders must not move in a healthy cluster, and must be replaced quickly after a failure.
 describe('leadership, on nodes in virtual time', () => {
   let cluster: RaftCluster;
-  let hub: MemoryHub;
+  let hub: MemoryNetwork;
   let loops: Map<NodeName, BusyLoop>;
 
   async function start(options: Partial<ClusterOptions>): Promise<void> {

@@ -2,12 +2,12 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { logTime, partitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../src/common/logger.js';
-import { StateComparison } from '../../src/consensus/comparison/state-comparison.js';
+import { ReplicaDivergenceDetector } from '../../src/consensus/comparison/state-comparison.js';
 import { Consensus } from '../../src/consensus/consensus.js';
 import type { PartitionDirectory } from '../../src/consensus/partition-directory.js';
-import { PartitionMachines } from '../../src/consensus/partition-machines.js';
+import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
 import { encodeCommand, type ApplyResult } from '@metad/state-machine';
-import type { PeerAdmin } from '../../src/consensus/membership/peer-admin.js';
+import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 
@@ -19,9 +19,9 @@ const directory = {
 } as unknown as PartitionDirectory;
 
 interface Parts {
-  readonly machines: PartitionMachines;
+  readonly machines: PartitionStateMachines;
   readonly consensus: Consensus;
-  readonly comparison: StateComparison;
+  readonly comparison: ReplicaDivergenceDetector;
 }
 
 describe('three nodes that compare their states', () => {
@@ -30,13 +30,13 @@ describe('three nodes that compare their states', () => {
   let nextId = 0;
 
   beforeEach(async () => {
-    const machines = new Map<NodeName, PartitionMachines>();
+    const machines = new Map<NodeName, PartitionStateMachines>();
     const machine = (self: NodeName, partition: PartitionId) => {
       const nobody = (): void => undefined;
       const listener = { applied: nobody, restored: nobody, kindsTakenUp: nobody };
       let own = machines.get(self);
       if (own === undefined) {
-        own = new PartitionMachines();
+        own = new PartitionStateMachines();
         own.subscribe({ ...listener, clusterChanged: nobody });
         machines.set(self, own);
       }
@@ -47,7 +47,7 @@ describe('three nodes that compare their states', () => {
     parts = new Map();
     for (const name of cluster.names) {
       const consensus = new Consensus(cluster.member(name).node);
-      const own = machines.get(name) as PartitionMachines;
+      const own = machines.get(name) as PartitionStateMachines;
       const peers = {
         askOrNull: async (
           peer: NodeName,
@@ -57,9 +57,9 @@ describe('three nodes that compare their states', () => {
         ) => ({
           marks: body.partitions.map((id) => machines.get(peer)?.user(id).mark ?? null),
         }),
-      } as unknown as PeerAdmin;
+      } as unknown as PeerAdminClient;
       const rest = [directory, peers, started.time.clock, silent] as const;
-      const comparison = new StateComparison(consensus, own, ...rest);
+      const comparison = new ReplicaDivergenceDetector(consensus, own, ...rest);
       comparison.start();
       parts.set(name, { machines: own, consensus, comparison });
     }

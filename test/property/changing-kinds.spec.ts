@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { MetadError } from '@metad/contract';
-import { decideKinds, type KindCommand } from '@metad/state-machine';
-import { AppliedKinds, KINDS, type KindsState } from '@metad/kinds/rules';
+import { decideKindCommand, type KindCommand } from '@metad/state-machine';
+import { ActiveKinds, BUILT_IN_KINDS, type KindsState } from '@metad/kinds/rules';
 
 // Partitions load kind declarations on demand, so each may start from a different generation, or
 // from none after a restart. A partition that cannot load them stops on all nodes. Every accepted
@@ -31,13 +31,13 @@ const command = fc.oneof(
  * Applies a kind command and returns the new state, or null if nothing changed. If an earlier
  * change is still pending, completes that change instead.
  */
-function next(now: AppliedKinds, said: object): KindsState | null {
+function next(now: ActiveKinds, said: object): KindsState | null {
   const changing = now.applied.find((one) => one.next !== undefined);
   const { kind, generation: begun } = changing ?? {};
   const settle = { type: 'SettleKind', kind, generation: begun, refused: null };
   const plain = JSON.stringify(changing === undefined ? said : settle);
   try {
-    const { generation, applied } = decideKinds(now, JSON.parse(plain) as KindCommand);
+    const { generation, applied } = decideKindCommand(now, JSON.parse(plain) as KindCommand);
     return generation === now.generation ? null : { generation, applied };
   } catch (error) {
     if (error instanceof MetadError) return null;
@@ -51,9 +51,9 @@ describe('dynamic kinds', () => {
     const property = fc.property(
       fc.array(command, { minLength: 20, maxLength: 30 }),
       (commands) => {
-        const past = [AppliedKinds.only(KINDS)];
+        const past = [ActiveKinds.only(BUILT_IN_KINDS)];
         for (const one of commands) {
-          const state = next(past.at(-1) as AppliedKinds, one);
+          const state = next(past.at(-1) as ActiveKinds, one);
           if (state === null) continue;
           changes += 1;
           const made = past.map((from) => from.following(state));
@@ -61,7 +61,7 @@ describe('dynamic kinds', () => {
             expect(applied).toEqual(state.applied);
             expect(declarations).toEqual(made[0]?.declarations);
           }
-          past.push(made[0] as AppliedKinds);
+          past.push(made[0] as ActiveKinds);
         }
       },
     );

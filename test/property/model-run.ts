@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { logIndex } from '@metad/foundation';
 import { Digest, recordHash, type StoredRecord } from '@metad/eventsourcing';
 import type { ApplyResult, PartitionMachine } from '@metad/state-machine';
-import { MachineLog } from '@metad/state-machine/testing';
-import { KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness } from '@metad/state-machine/testing';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { same } from '../fixtures/same.js';
 import type { RandomCommand } from './kind-commands.js';
 import { isOver, isSame, type KindModel, type ModelMoment } from './kind-model.js';
@@ -58,7 +58,7 @@ interface SentCommand extends RandomCommand {
 
 /** Runs the same commands against the state machine and a reference model, and compares them. */
 export class ModelRun {
-  readonly log = new MachineLog(KINDS);
+  readonly log = new StateMachineHarness(BUILT_IN_KINDS);
   private readonly sent: SentCommand[] = [];
   private measuredTerm = 0;
   private changes = 0;
@@ -191,7 +191,7 @@ function verdictOf({ outcome }: ApplyResult): string {
 type Contents = Record<string, unknown>;
 
 const recordsOf = (machine: PartitionMachine): StoredRecord[] =>
-  KINDS.kinds.flatMap(({ kind }) => [...machine.records.records(kind)]);
+  BUILT_IN_KINDS.kinds.flatMap(({ kind }) => [...machine.records.records(kind)]);
 
 /**
  * Returns all stored records by key. If `withLeases` is false, keeps only the lease data that a
@@ -206,7 +206,7 @@ function contentsOf(machine: PartitionMachine, withLeases: boolean): Contents {
 }
 
 /** Builds the rows that a projection would hold, using only the dispatched changes. */
-function foldOf({ applied }: MachineLog): Contents {
+function foldOf({ applied }: StateMachineHarness): Contents {
   const rows: Contents = {};
   for (const { changes, prolonged } of applied) {
     for (const { kind, key, after } of [...changes, ...prolonged]) {

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { logTime } from '@metad/foundation';
 import type { PartitionMachine } from '@metad/state-machine';
-import { MachineLog } from '@metad/state-machine/testing';
-import { KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness } from '@metad/state-machine/testing';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { dueRuns } from '../fixtures/share.js';
 import { COMMANDS } from './kind-commands.js';
 import { stepsOf, type Step } from './model-run.js';
@@ -35,8 +35,8 @@ const steps = fc
   .map((runs) => runs.flat());
 
 /** Returns the log that a leader would write for these steps, and the ids of its commands. */
-function logOf(taken: readonly Step[]): { log: MachineLog; ids: string[] } {
-  const log = new MachineLog(KINDS);
+function logOf(taken: readonly Step[]): { log: StateMachineHarness; ids: string[] } {
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   const ids: string[] = [];
   const sent: (Step & { kind: 'send' })[] = [];
   for (const step of taken) {

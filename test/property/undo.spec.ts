@@ -1,13 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { toError, toRecordBody, type PartitionMachine } from '@metad/state-machine';
-import { MachineLog } from '@metad/state-machine/testing';
-import { formatIsoTime, sameContent, type StoredRecord } from '@metad/eventsourcing';
+import { rejectionToError, toRecordBody, type PartitionMachine } from '@metad/state-machine';
+import { StateMachineHarness } from '@metad/state-machine/testing';
+import { formatIsoTime, hasSameContent, type StoredRecord } from '@metad/eventsourcing';
 import { partitionId } from '@metad/foundation';
-import { checkSetRecord, KINDS } from '@metad/kinds/rules';
-import { carryOut, type Attempt } from '../../src/cli/undo/carry-out.js';
+import { checkSetRecord, BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { executeUndoPlan, type RevertRecord } from '../../src/cli/undo/carry-out.js';
 import { planUndo } from '../../src/cli/undo/plan.js';
-import { settingBack, type ChangedRecord } from '../../src/cli/undo/changed-record.js';
+import { buildRevertRequest, type ChangedRecord } from '../../src/cli/undo/changed-record.js';
 import { dueRuns } from '../fixtures/share.js';
 import { COMMANDS, type RandomCommand } from './kind-commands.js';
 import { stepsOf, type Step } from './model-run.js';
@@ -39,7 +39,7 @@ const steps = fc
   .array(stepsOf(fc.oneof(poolCommand, ...Object.values(COMMANDS))), { minLength: 1, maxLength: 4 })
   .map((some) => some.flat());
 
-function take(log: MachineLog, step: Step): void {
+function take(log: StateMachineHarness, step: Step): void {
   if (step.kind === 'wait') log.now += step.ms;
   if (step.kind === 'elect') log.elect();
   if (step.kind === 'expire') log.expire();
@@ -52,7 +52,7 @@ const recordsOf = ({ records }: PartitionMachine): Map<string, StoredRecord> =>
 
 /** Computes the result that `ChangedSince` would return. */
 function changedSince(
-  { applied, machine }: MachineLog,
+  { applied, machine }: StateMachineHarness,
   entries: number,
   then: ReadonlyMap<string, StoredRecord>,
 ): ChangedRecord[] {
@@ -74,19 +74,19 @@ function changedSince(
  * Reverts a record as an administrative undo does: validates a SetRecord command, then applies it.
  */
 const setting =
-  (log: MachineLog): Attempt =>
+  (log: StateMachineHarness): RevertRecord =>
   async (record) => {
-    const { data, expect: expected } = settingBack(record);
+    const { data, expect: expected } = buildRevertRequest(record);
     checkSetRecord(log.machine.kinds.registry, 'prod', { data, expect: expected }, () => 1);
     const { outcome } = log.send('SetRecord', data, { level, expect: expected });
-    return outcome.accepted ? null : toError(outcome, scope);
+    return outcome.accepted ? null : rejectionToError(outcome, scope);
   };
 
 describe('undo', () => {
   it('restores every record that it does not report as a conflict', async () => {
     let [settled, refused] = [0, 0];
     const property = fc.asyncProperty(steps, steps, async (first, second) => {
-      const log = new MachineLog(KINDS);
+      const log = new StateMachineHarness(BUILT_IN_KINDS);
       log.elect();
       log.kinds({ type: 'ApplyKind', written: pool });
       log.settleKinds();
@@ -98,7 +98,7 @@ describe('undo', () => {
       const { declarations } = log.machine.kinds;
       const kinds = new Map(declarations.map((one) => [one.kind, one]));
       const plan = planUndo(changedSince(log, entries, then), kinds);
-      const conflicts = [...plan.conflicts, ...(await carryOut(plan, setting(log)))];
+      const conflicts = [...plan.conflicts, ...(await executeUndoPlan(plan, setting(log)))];
       const named = new Set(
         conflicts.map(({ record: { kind, id: key } }) => nameOf({ kind, key })),
       );
@@ -106,7 +106,7 @@ describe('undo', () => {
       for (const name of new Set([...then.keys(), ...now.keys()])) {
         if (named.has(name)) continue;
         const [was, is] = [then.get(name)?.value, now.get(name)?.value];
-        if (!sameContent(was, is)) expect({ name, is }).toEqual({ name, is: was });
+        if (!hasSameContent(was, is)) expect({ name, is }).toEqual({ name, is: was });
       }
       const again = planUndo(changedSince(log, entries, then), kinds);
       expect(again.rounds.flat().length).toBeLessThanOrEqual(conflicts.length);

@@ -3,9 +3,14 @@ import fc from 'fast-check';
 import { MetadError } from '@metad/contract';
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { FieldDeclaration, KindDeclaration } from '@metad/kinds';
-import { queriesOf, tableOf } from '@metad/kinds/queries';
-import { checkCommand, KINDS, type KindDefinition, type Written } from '@metad/kinds/rules';
-import { MachineLog } from '@metad/state-machine/testing';
+import { queriesOf, tableShapeOf } from '@metad/kinds/queries';
+import {
+  checkCommand,
+  BUILT_IN_KINDS,
+  type KindDefinition,
+  type RawKindDeclaration,
+} from '@metad/kinds/rules';
+import { StateMachineHarness } from '@metad/state-machine/testing';
 
 // Generates random kinds and commands for them, and checks three properties:
 // - Every command that passes validation is either applied or rejected.
@@ -123,7 +128,10 @@ function faultOf(act: () => unknown): MetadError | null {
   }
 }
 
-function mustBeAsDeclared({ machine }: MachineLog, { declaration: kind }: KindDefinition): void {
+function mustBeAsDeclared(
+  { machine }: StateMachineHarness,
+  { declaration: kind }: KindDefinition,
+): void {
   const records = [...machine.records.records(kind.kind)] as StoredRecord[];
   for (const fields of kind.unique ?? []) {
     const whole = records.filter(({ value }) => fields.every((name) => value[name] !== undefined));
@@ -134,7 +142,7 @@ function mustBeAsDeclared({ machine }: MachineLog, { declaration: kind }: KindDe
   }
   for (const record of records) {
     const { namespace, value, lease } = record;
-    expect(machine.records.refusalOf(record, false)).toBeNull();
+    expect(machine.records.checkConstraints(record, false)).toBeNull();
     expect(JSON.stringify(value)).not.toMatch(/[:,[]null/);
     expect(lease?.ttlMs).toBe(value['ttlMs']);
     if (kind.parent?.required !== true) continue;
@@ -144,7 +152,7 @@ function mustBeAsDeclared({ machine }: MachineLog, { declaration: kind }: KindDe
 
 /** Sends one random command of the kind, or of the tenants that its records may belong to. */
 function sendOne(
-  log: MachineLog,
+  log: StateMachineHarness,
   { declaration }: KindDefinition,
   draw: fc.GeneratorValue,
 ): boolean {
@@ -177,9 +185,9 @@ describe('a randomly generated dynamic kind', () => {
   it('never stops a partition, enforces its declaration, and replays to the same state', async () => {
     let [read, applied, changed] = [0, 0, 0];
     const property = fc.asyncProperty(written, fc.gen(), fc.nat(), async (form, draw, cut) => {
-      const log = new MachineLog(KINDS);
+      const log = new StateMachineHarness(BUILT_IN_KINDS);
       const apply = (one: object): boolean => {
-        const plain = JSON.parse(JSON.stringify(one)) as Written;
+        const plain = JSON.parse(JSON.stringify(one)) as RawKindDeclaration;
         return faultOf(() => log.kinds({ type: 'ApplyKind', written: plain })) === null;
       };
       if (!apply(form)) return;
@@ -196,7 +204,7 @@ describe('a randomly generated dynamic kind', () => {
       log.settleKinds();
       const kind = log.machine.kinds.registry.kind(form.kind) as KindDefinition;
       expect(queriesOf(kind.declaration).queries).toHaveLength(2);
-      const { columns } = tableOf(kind.declaration);
+      const { columns } = tableShapeOf(kind.declaration);
       expect(new Set(columns.map(({ name }) => name)).size).toBe(columns.length);
       mustBeAsDeclared(log, kind);
       const at = cut % (log.entries.length + 1);

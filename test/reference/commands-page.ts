@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { workMax } from '@metad/state-machine';
-import { AppliedKinds, KINDS } from '@metad/kinds/rules';
-import { catalogOf } from '@metad/kinds/queries';
+import { maxCommandWorkBytes } from '@metad/state-machine';
+import { ActiveKinds, BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { queryCatalogOf } from '@metad/kinds/queries';
 import { code, table } from './markdown.js';
 
 interface Shape {
@@ -48,12 +48,12 @@ function innerOf(shape: Shape): string {
 }
 
 export function commandsPage(): string {
-  const commands = KINDS.commandNames().map((name) => {
-    const { kind, definition } = KINDS.command(name) ?? {};
+  const commands = BUILT_IN_KINDS.commandNames().map((name) => {
+    const { kind, definition } = BUILT_IN_KINDS.command(name) ?? {};
     if (!kind || !definition) throw new Error(`no command ${name}`);
     return [code(name), kind.kind, fieldsOf(shapeOf(definition.schema))];
   });
-  const catalog = catalogOf(AppliedKinds.only(KINDS));
+  const catalog = queryCatalogOf(ActiveKinds.only(BUILT_IN_KINDS));
   const queries = catalog.names().map((name) => {
     const params = catalog.find(name)?.params;
     return [code(name), params ? fieldsOf(shapeOf(params)) || '–' : '–'];
@@ -71,7 +71,7 @@ Sent to \`metad.v1.cmd.<namespace>.<Command>\` or \`POST /api/v1/commands/<names
 ${table(['command', 'kind', 'data'], commands)}
 
 \`Batch\` takes \`{"commands": [{"command", "data", "expect"?}, …]}\`: at most 128 of the above,
-of one partition, all or none. The records that it touches may have ${workMax / 1024} KiB in all,
+of one partition, all or none. The records that it touches may have ${maxCommandWorkBytes / 1024} KiB in all,
 counted for each step; steps that state the same record count less, and become one change.
 
 ## Queries

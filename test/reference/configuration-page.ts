@@ -1,6 +1,10 @@
-import type { Variable } from '../../src/config/configuration.js';
-import { defaultOf, isRequired } from '../../src/node/config-print.js';
-import { SECRET_FILES, secretIn, type SecretFile } from '../../src/config/secrets.js';
+import type { EnvironmentVariable } from '../../src/config/configuration.js';
+import { defaultValueOf, isRequiredVariable } from '../../src/node/config-print.js';
+import {
+  SECRET_FILE_VARIABLES,
+  secretVariableOf,
+  type SecretFileVariable,
+} from '../../src/config/secrets.js';
 import { table } from './markdown.js';
 
 const INTRODUCTION = `# Configuration
@@ -25,7 +29,7 @@ interface Setting {
 }
 
 /** Every variable, in the order of the schema: a variable without a row does not compile. */
-const SETTINGS: Readonly<Record<Exclude<Variable, SecretFile>, Setting>> = {
+const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>, Setting>> = {
   METAD_CLUSTER: { meaning: "the cluster's name; nodes of another cluster are refused by name" },
   METAD_NODE: { meaning: "this node's name: 1 to 64 of `A-Z a-z 0-9 _ -`, unique in the cluster" },
   METAD_MEMBERS: {
@@ -194,11 +198,11 @@ const SETTINGS: Readonly<Record<Exclude<Variable, SecretFile>, Setting>> = {
 export function configurationPage(): string {
   const rows = (Object.keys(SETTINGS) as (keyof typeof SETTINGS)[]).map((variable) => {
     const { meaning, otherwise } = SETTINGS[variable];
-    const fallback = defaultOf(variable);
+    const fallback = defaultValueOf(variable);
     const byDefault = fallback === null ? (otherwise ?? '–') : `\`${fallback}\``;
-    return [`\`${variable}\``, isRequired(variable) ? 'required' : byDefault, meaning];
+    return [`\`${variable}\``, isRequiredVariable(variable) ? 'required' : byDefault, meaning];
   });
-  const files = SECRET_FILES.map((file) => {
+  const files = SECRET_FILE_VARIABLES.map((file) => {
     const again =
       file === 'METAD_NODE_SECRET_FILE'
         ? 'read again when it changes'
@@ -206,7 +210,7 @@ export function configurationPage(): string {
     return [
       `\`${file}\``,
       '–',
-      `path of a file with \`${secretIn(file)}\`, in its place; ${again}`,
+      `path of a file with \`${secretVariableOf(file)}\`, in its place; ${again}`,
     ];
   });
   return `${INTRODUCTION}\n${table(['variable', 'default', 'meaning'], [...rows, ...files])}\n`;

@@ -1,13 +1,16 @@
-import { memoryReadings } from '../../src/limits/memory/memory-readings.js';
-import { auditReadings } from '../../src/audit/audit-readings.js';
-import { cutOffReadings, refusalReadings } from '../../src/http/open-front-door.js';
-import { NodeShares } from '../../src/limits/node-shares.js';
+import { memoryMetrics } from '../../src/limits/memory/memory-readings.js';
+import { auditMetrics } from '../../src/audit/audit-readings.js';
+import {
+  droppedConnectionMetrics,
+  rejectedRequestMetrics,
+} from '../../src/http/open-front-door.js';
+import { NamespaceLimiters } from '../../src/limits/node-shares.js';
 import { systemClock } from '@metad/client';
 import { Metrics } from '../../src/telemetry/metrics.js';
-import { nodeReadings, requestReadings } from '../../src/node/node-readings.js';
-import { raftReadings } from '../../src/node/raft-readings.js';
-import { projectionReadings, stateReadings } from '../../src/node/state-readings.js';
-import { watchReadings } from '../../src/watch/session/watch-readings.js';
+import { processMetrics, requestMetrics } from '../../src/node/node-readings.js';
+import { raftMetrics } from '../../src/node/raft-readings.js';
+import { projectionMetrics, stateMachineMetrics } from '../../src/node/state-readings.js';
+import { watchMetrics } from '../../src/watch/session/watch-readings.js';
 
 export interface ExportedMetric {
   readonly name: string;
@@ -30,18 +33,18 @@ export function exportedMetrics(): ExportedMetric[] {
     status: unread,
     onLeaderChange: () => undefined,
   };
-  metrics.expose(nodeReadings({ state: 'starting', version: '' } as never, '.', unread));
-  metrics.expose(requestReadings(new Map(), unread));
-  metrics.expose(raftReadings({ node, log: { stats: unread }, transport: { stats: unread } }));
+  metrics.expose(processMetrics({ state: 'starting', version: '' } as never, '.', unread));
+  metrics.expose(requestMetrics(new Map(), unread));
+  metrics.expose(raftMetrics({ node, log: { stats: unread }, transport: { stats: unread } }));
   const part = {} as never;
-  metrics.expose(memoryReadings(part));
-  metrics.expose(stateReadings(part, part, part, part));
-  metrics.expose(new NodeShares({ of: unread }, systemClock).readings);
-  metrics.expose(watchReadings(unread, new Map()));
-  metrics.expose(projectionReadings(unread));
-  metrics.expose(auditReadings({} as never, {} as never));
-  metrics.expose(refusalReadings(new Map()));
-  metrics.expose(cutOffReadings({ counts: new Map() }));
+  metrics.expose(memoryMetrics(part));
+  metrics.expose(stateMachineMetrics(part, part, part, part));
+  metrics.expose(new NamespaceLimiters({ of: unread }, systemClock).metrics);
+  metrics.expose(watchMetrics(unread, new Map()));
+  metrics.expose(projectionMetrics(unread));
+  metrics.expose(auditMetrics({} as never, {} as never));
+  metrics.expose(rejectedRequestMetrics(new Map()));
+  metrics.expose(droppedConnectionMetrics({ counts: new Map() }));
   return metrics.registry
     .getMetricsAsArray()
     .map((metric) => metric as unknown as RegisteredMetric)

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { EXIT } from '../../src/cli/errors.js';
-import { equipAll, program } from '../../src/cli/metactl/program.js';
+import { EXIT_CODES } from '../../src/cli/errors.js';
+import { loadAllSubcommands, createMetactlProgram } from '../../src/cli/metactl/program.js';
 import { code, table } from './markdown.js';
 
-const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
+const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT_CODES, string>> = {
   done: 'done',
   usage: 'the command line cannot be meant; the message says what to write instead',
   cannotConnect: 'no broker, or no node behind it',
@@ -83,8 +83,8 @@ const describe = (command: Command): string =>
   command.description().replace(/<[\w-]+>(?:\/<[\w-]+>)*/g, (name) => code(name));
 
 export async function metactlPage(): Promise<string> {
-  const root = program();
-  await equipAll(root);
+  const root = createMetactlProgram();
+  await loadAllSubcommands(root);
   const all = leaves(root, 'metactl');
   const shared = sharedBy(all.map(([, command]) => command));
   const everywhere = shared.map(identityOf);
@@ -95,9 +95,9 @@ export async function metactlPage(): Promise<string> {
     const flags = own.length === 0 ? '' : `\n\n${table(['flag', 'meaning'], flagRows(own))}`;
     return `### ${code(`${path}${argumentsOf(command)}`)}\n\n${describe(command)}${flags}`;
   });
-  const exits = Object.entries(EXIT).map(([name, value]) => [
+  const exits = Object.entries(EXIT_CODES).map(([name, value]) => [
     String(value),
-    EXIT_MEANINGS[name as keyof typeof EXIT],
+    EXIT_MEANINGS[name as keyof typeof EXIT_CODES],
   ]);
   return `# metactl
 

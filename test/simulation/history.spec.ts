@@ -1,19 +1,20 @@
 import { describe, expect, it } from '@jest/globals';
-import { linearizabilityFault } from '@metad/raft/testing';
-import type { Operation } from '@metad/raft/testing';
+import { findLinearizabilityViolation } from '@metad/raft/testing';
+import type { RegisterOperation } from '@metad/raft/testing';
 
-const write = (value: string, invokedAt: number, completedAt: number): Operation => ({
+const write = (value: string, invokedAt: number, completedAt: number): RegisterOperation => ({
   kind: 'write',
   key: 'k',
   value,
   invokedAt,
   completedAt,
 });
-const read = (value: string, invokedAt: number, completedAt: number): Operation => ({
+const read = (value: string, invokedAt: number, completedAt: number): RegisterOperation => ({
   ...write(value, invokedAt, completedAt),
   kind: 'read',
 });
-const fault = (...operations: Operation[]): string | null => linearizabilityFault('k', operations);
+const fault = (...operations: RegisterOperation[]): string | null =>
+  findLinearizabilityViolation('k', operations);
 
 describe('the linearizability checker', () => {
   it('accepts valid histories of a register', () => {

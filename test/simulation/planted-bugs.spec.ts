@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { drawPlan, focused, PLANTED_BUGS, simulate } from '@metad/raft/testing';
-import type { Sabotage, SimulationLevel } from '@metad/raft/testing';
+import { generateSimulationPlan, restrictPlan, PLANTED_BUGS, simulate } from '@metad/raft/testing';
+import type { PlantedBug, SimulationLevel } from '@metad/raft/testing';
 
 // These tests show that the simulator can detect bugs. Each bug is injected into every node of a
 // run, and must be found within a stated number of seeds.
@@ -9,13 +9,13 @@ import type { Sabotage, SimulationLevel } from '@metad/raft/testing';
  * Returns the first seed that exposes the bug and the violation it reports, or null if none does.
  */
 async function find(
-  bug: Sabotage,
+  bug: PlantedBug,
   level: SimulationLevel,
 ): Promise<{ seed: number; violation: string } | null> {
   for (let seed = 1; seed <= (bug.seedsMax ?? 100); seed += 1) {
-    const plan = drawPlan(seed);
+    const plan = generateSimulationPlan(seed);
     try {
-      await simulate(bug.focus === undefined ? plan : focused(plan, bug.focus), level, bug);
+      await simulate(bug.focus === undefined ? plan : restrictPlan(plan, bug.focus), level, bug);
     } catch (error) {
       return { seed, violation: String(error) };
     }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { drawPlan, replayCommand, simulate } from '@metad/raft/testing';
+import { generateSimulationPlan, seedReplayCommand, simulate } from '@metad/raft/testing';
 import type { SimulationLevel } from '@metad/raft/testing';
 import { due } from '../fixtures/share.js';
 
@@ -12,10 +12,10 @@ import { due } from '../fixtures/share.js';
 /** Runs one seed. Returns `held` on success, or else the error and the command that replays it. */
 async function run(level: SimulationLevel, seed: number): Promise<string> {
   try {
-    const { applied } = await simulate(drawPlan(seed), level);
-    return applied > 0 ? 'held' : `${replayCommand(level, seed)}: nothing was applied`;
+    const { applied } = await simulate(generateSimulationPlan(seed), level);
+    return applied > 0 ? 'held' : `${seedReplayCommand(level, seed)}: nothing was applied`;
   } catch (error) {
-    return `${replayCommand(level, seed)}: ${String(error)}`;
+    return `${seedReplayCommand(level, seed)}: ${String(error)}`;
   }
 }
 
@@ -25,21 +25,30 @@ const groups = (from: number, count: number, size: number): number[][] =>
   );
 
 describe('seeds with whole nodes', () => {
-  it.each(due(groups(1, 108, 12)))('keep all invariants in the group that starts at seed %d', async (...seeds) => {
-    for (const seed of seeds) expect(await run('whole', seed)).toBe('held');
-  });
+  it.each(due(groups(1, 108, 12)))(
+    'keep all invariants in the group that starts at seed %d',
+    async (...seeds) => {
+      for (const seed of seeds) expect(await run('whole', seed)).toBe('held');
+    },
+  );
 });
 
 describe('seeds with membership changes', () => {
-  it.each(due(groups(1, 24, 4)))('keep all invariants in the group that starts at seed %d', async (...seeds) => {
-    for (const seed of seeds) expect(await run('members', seed)).toBe('held');
-  });
+  it.each(due(groups(1, 24, 4)))(
+    'keep all invariants in the group that starts at seed %d',
+    async (...seeds) => {
+      for (const seed of seeds) expect(await run('members', seed)).toBe('held');
+    },
+  );
 });
 
 describe('seeds with Raft cores only', () => {
-  it.each(due(groups(1, 180, 20)))('keep all invariants in the group that starts at seed %d', async (...seeds) => {
-    for (const seed of seeds) expect(await run('core', seed)).toBe('held');
-  });
+  it.each(due(groups(1, 180, 20)))(
+    'keep all invariants in the group that starts at seed %d',
+    async (...seeds) => {
+      for (const seed of seeds) expect(await run('core', seed)).toBe('held');
+    },
+  );
 });
 
 describe('seeds that once failed', () => {
@@ -54,7 +63,12 @@ describe('seeds that once failed', () => {
 });
 
 describe('a simulation run', () => {
-  it.each(['core', 'whole', 'members'] as const)('at level %s is determined by its seed', async (level) => {
-    expect(await simulate(drawPlan(7), level)).toEqual(await simulate(drawPlan(7), level));
-  });
+  it.each(['core', 'whole', 'members'] as const)(
+    'at level %s is determined by its seed',
+    async (level) => {
+      expect(await simulate(generateSimulationPlan(7), level)).toEqual(
+        await simulate(generateSimulationPlan(7), level),
+      );
+    },
+  );
 });

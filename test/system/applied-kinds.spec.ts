@@ -6,7 +6,7 @@ import { sqlStateOf } from '@metad/projection';
 import { headers } from '@nats-io/transport-node';
 import { parse } from 'yaml';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { lastWord, WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
+import { retryUntilFinalReply, WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
 
 // Applies new kinds to running nodes under load and uses them immediately over NATS and HTTP,
 // without a client library.
@@ -70,7 +70,9 @@ describe('kinds that are applied to a running cluster', () => {
     const { error } = await kinds('apply', { written });
     expect(error).toMatchObject({
       code: 'INVALID_ARGUMENT',
-      details: { faults: [{ field: 'written.fields.size.min', reason: 'must not be greater than max' }] },
+      details: {
+        faults: [{ field: 'written.fields.size.min', reason: 'must not be greater than max' }],
+      },
     });
     const dry = await kinds('apply', { written: pool, dryRun: true });
     expect(dry).toMatchObject({ outcome: 'created', dryRun: true });
@@ -155,7 +157,7 @@ describe('kinds that are applied to a running cluster', () => {
       const options = { headers: said, timeout: patienceMs };
       const ask = async (): Promise<Reply> =>
         (await cluster.nats.request(subject, JSON.stringify(body), options)).json();
-      expect((await lastWord(act, ask)).error).toBe(undefined);
+      expect((await retryUntilFinalReply(act, ask)).error).toBe(undefined);
     };
     await asAda(followerOf(0), 'kind.apply', { written: flag });
     const to = followerOf(1);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, afterAll, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
-import { brokerOf, connectBroker } from '../../src/cli/broker-address.js';
+import { brokerAddressFromEnv, connectBroker } from '../../src/cli/broker-address.js';
 import { connectNats } from '../../src/transport/nats/nats-connection.js';
 import { NatsServer } from '../cluster/process/nats-server.js';
 import { eventually } from '../fixtures/eventually.js';
@@ -75,7 +75,9 @@ describeWith(missingNatsServer(), 'a tls:// URL', () => {
 
   it('differs from a nats:// URL, whose login reaches a broker without TLS', async () => {
     const broker = await startBroker();
-    expect(await outcomeOf(connectBroker(brokerOf(broker.url('nats'), {}), 't'))).toBe('connected');
+    expect(await outcomeOf(connectBroker(brokerAddressFromEnv(broker.url('nats'), {}), 't'))).toBe(
+      'connected',
+    );
     await eventually('the login is logged', () => broker.logins().length === 1);
   });
 
@@ -87,7 +89,10 @@ describeWith(missingNatsServer(), 'a tls:// URL', () => {
     const login = { user: 'ops', pass: PASSWORD };
 
     it.each<[string, (urls: string[]) => Promise<{ close(): Promise<void> }>]>([
-      ['metactl and the launcher', (urls) => connectBroker(brokerOf(urls.join(), {}), 'test')],
+      [
+        'metactl and the launcher',
+        (urls) => connectBroker(brokerAddressFromEnv(urls.join(), {}), 'test'),
+      ],
       ['the client', (servers) => MetadClient.connect({ namespace: 'a', servers, nats: login })],
       [
         'the client, given nats.servers',
@@ -122,7 +127,7 @@ describeWith(missingNatsServer(), 'a tls:// URL', () => {
 
   it('lets metactl and the client log in to a broker with TLS', async () => {
     const broker = await startBroker({ tls: true });
-    const address = brokerOf(broker.url('tls'), { NATS_TLS_CA: certificates.ca });
+    const address = brokerAddressFromEnv(broker.url('tls'), { NATS_TLS_CA: certificates.ca });
     expect(await outcomeOf(connectBroker(address, 'test'))).toBe('connected');
     const nats = { user: 'ops', pass: PASSWORD, tls: { caFile: certificates.ca } };
     const options = { namespace: 'a', servers: broker.url('tls'), nats };

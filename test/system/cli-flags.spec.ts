@@ -158,7 +158,9 @@ describe('the help of metactl', () => {
     expect(await helpOf('get')).toContain('<tenant>/<resource>');
     const history = await helpOf('history');
     expect(history).toContain('<tenant>/<resource>');
-    expect(history).toMatch(/--from <moment> start of the range: an ISO 8601 time or a log position/);
+    expect(history).toMatch(
+      /--from <moment> start of the range: an ISO 8601 time or a log position/,
+    );
     expect(history).toMatch(/--to <moment> end of the range: an ISO 8601 time or a log position/);
     expect(await helpOf('job', 'list')).not.toContain('backup');
   });

@@ -3,7 +3,7 @@ import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { logIndex, logTime, nodeName, partitionId, term } from '@metad/foundation';
-import { FileIdentity, openNodeLog, type Entry } from '@metad/raft';
+import { FileDiskIdentity, openNodeLog, type Entry } from '@metad/raft';
 import { systemClock } from '@metad/client';
 import { encodeCommand } from '@metad/state-machine';
 import { runMetactl } from '../fixtures/cli/metactl.js';
@@ -29,7 +29,7 @@ const openLog = () => openNodeLog({ directory, segmentBytes: 1 << 20, ...owner }
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'metactl-log-'));
-  await FileIdentity.make(directory, false);
+  await FileDiskIdentity.create(directory, false);
   const log = await openLog();
   const conf = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
   const partition = partitionId(3);
@@ -88,7 +88,10 @@ describe('metactl log', () => {
     expect(JSON.parse(gone.out)).toMatchObject({ refused: 'LOG_LOST' });
     await rm(directory, { recursive: true });
     const empty = await runMetactl(nowhere, ['log', 'verify', directory]);
-    expect(empty).toMatchObject({ code: 1, err: expect.stringMatching(/would begin with an empty log/) });
+    expect(empty).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/would begin with an empty log/),
+    });
   });
 
   it('rejects a damaged identity file as the node would, and shows what it read', async () => {

@@ -57,8 +57,18 @@ describe('metactl cmd', () => {
       /VERSION_CONFLICT.*\n +version: 0/,
     ],
     ['4 when the service does not know it', ['cmd', 'Fly', '-n', 'prod'], 4, /UNKNOWN_COMMAND/],
-    ['1 when an assignment is malformed', [...assign, 'node'], 1, /expected key=value, or key:=json/],
-    ['1 when a namespace cannot be one', ['cmd', 'A', '-n', 'a.b'], 1, /"a\.b" is not a valid namespace name/],
+    [
+      '1 when an assignment is malformed',
+      [...assign, 'node'],
+      1,
+      /expected key=value, or key:=json/,
+    ],
+    [
+      '1 when a namespace cannot be one',
+      ['cmd', 'A', '-n', 'a.b'],
+      1,
+      /"a\.b" is not a valid namespace name/,
+    ],
     ['1 when nobody names a namespace', ['cmd', 'A'], 1, /no namespace was given: pass -n/],
   ])('exits with code %s', async (_when, args, code, words) => {
     expect(await metactl(...args)).toMatchObject({ code, err: expect.stringMatching(words) });
@@ -85,7 +95,10 @@ describe('metactl cmd', () => {
     const run = await runMetactl('nats://127.0.0.1:1', args, env);
     expect((JSON.parse(run.out) as unknown[]).length).toBe(3);
     const missing = await runMetactl(broker.url, ['node', 'list', '--context', 'gone'], env);
-    expect(missing).toMatchObject({ code: 1, err: expect.stringMatching(/unknown NATS context "gone"/) });
+    expect(missing).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/unknown NATS context "gone"/),
+    });
   });
 });
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { startPostgres, type RunningPostgres } from '../../tools/dev-cluster/index.js';
-import { isAlive } from '../../tools/dev-cluster/postgres/postmaster.js';
+import { isProcessAlive } from '../../tools/dev-cluster/postgres/postmaster.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
 import { execute } from '../fixtures/test-database.js';
@@ -34,7 +34,7 @@ describe('a PostgreSQL server managed by the launcher', () => {
     await execute(first.url, 'CREATE TABLE kept (n int)');
     await execute(first.url, 'INSERT INTO kept VALUES (7)');
     await first.stop();
-    expect(isAlive(first.pid)).toBe(false);
+    expect(isProcessAlive(first.pid)).toBe(false);
     const second = await start();
     expect(await execute(second.url, 'SELECT n FROM kept')).toEqual([{ n: 7 }]);
   });
@@ -58,12 +58,12 @@ describe('a PostgreSQL server managed by the launcher', () => {
       setInterval(() => undefined, 1000);`;
     const launcher = new ProcessUnderTest('--input-type=module', ['-e', code], process.env);
     const orphan = Number((await launcher.says(/started (\d+)\n/))[1]);
-    expect(isAlive(orphan)).toBe(true);
+    expect(isProcessAlive(orphan)).toBe(true);
     launcher.signal('SIGKILL');
     await launcher.exited();
     const next = await start();
     // The orphaned server may have released its files but not yet exited.
-    await eventually('the orphan has ended', () => !isAlive(orphan));
+    await eventually('the orphan has ended', () => !isProcessAlive(orphan));
     expect(await execute(next.url, 'SELECT 1 AS one')).toEqual([{ one: 1 }]);
   });
 

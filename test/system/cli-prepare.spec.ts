@@ -129,7 +129,10 @@ describe('prepare', () => {
   it('does not install when node_modules is a symbolic link', () => {
     mkdirSync(join(root, 'elsewhere'));
     symlinkSync(join(root, 'elsewhere'), join(root, 'node_modules'));
-    expect(prepare()).toMatchObject({ status: 1, said: expect.stringMatching(/is a symbolic link/) });
+    expect(prepare()).toMatchObject({
+      status: 1,
+      said: expect.stringMatching(/is a symbolic link/),
+    });
     expect(calls()).toEqual([]);
   });
 });

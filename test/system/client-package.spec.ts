@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { readKind } from '@metad/kinds/rules';
-import { typescriptOf } from '../../src/cli/metactl/kinds/typescript.js';
+import { generateTypeScript } from '../../src/cli/metactl/kinds/typescript.js';
 import { patienceMs } from '../fixtures/eventually.js';
 import { PackedClient, repository, run } from './client-package/packed-client.js';
 import { RunningCluster } from '../fixtures/running-cluster.js';
@@ -136,7 +136,7 @@ describe('the package @metad/client', () => {
       },
       [region],
     );
-    writeFileSync(join(folder, 'metad-kinds.ts'), typescriptOf([region, pool]));
+    writeFileSync(join(folder, 'metad-kinds.ts'), generateTypeScript([region, pool]));
     const typed = `
       import type { MetadClient } from '@metad/client';
       import type { GpuPool } from './metad-kinds.js';

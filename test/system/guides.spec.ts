@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, it } from '@jest/globals';
-import { ReadersCluster } from '../fixtures/cli/readers-cluster.js';
-import { expectTyped } from '../fixtures/cli/typed-guide.js';
+import { GuideCluster } from '../fixtures/cli/readers-cluster.js';
+import { expectGuideOutput } from '../fixtures/cli/typed-guide.js';
 
 // The guides are typed, one after the other, as a reader would on a cluster of `npm start`; what
 // they say that it prints, it prints.
@@ -13,11 +13,11 @@ const GUIDES = [
   ),
 ];
 
-const cluster = new ReadersCluster();
+const cluster = new GuideCluster();
 
 beforeAll(() => cluster.start());
 afterAll(() => cluster.close());
 
 it.each(GUIDES)('%s: every command prints what is shown', (name) =>
-  expectTyped(name, cluster.shell(), cluster.http),
+  expectGuideOutput(name, cluster.shell(), cluster.http),
 );

@@ -2,11 +2,11 @@ import { systemClock as clock } from '../../dist/libs/client/src/wire/system-clo
 import { seededRandom } from '../../dist/libs/foundation/src/index.js';
 import {
   createRaftNode,
-  immediateTurns,
+  setImmediateScheduler,
   openNodeLog,
   openSnapshotStore,
 } from '../../dist/libs/raft/src/index.js';
-import { MemoryHub } from '../../dist/libs/raft/src/testing/memory/memory-transport.js';
+import { MemoryNetwork } from '../../dist/libs/raft/src/testing/memory/memory-transport.js';
 
 // The process that kill-loop.spec.ts kills: one replica on the real file system. It prints the
 // highest number that it recovered, then proposes consecutive numbers and prints each acknowledged
@@ -55,11 +55,11 @@ const node = createRaftNode({
   self: 'n1',
   log,
   snapshots: openSnapshotStore({ directory }),
-  transport: new MemoryHub(clock).transport('n1'),
+  transport: new MemoryNetwork(clock).transport('n1'),
   stateMachine: () => counter,
   clock,
   random: seededRandom(process.pid),
-  turns: immediateTurns,
+  turns: setImmediateScheduler,
   onFatal: (error) => {
     throw error;
   },

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { resource } from '@metad/kinds';
 import { queriesOf, type ListQuery } from '@metad/kinds/queries';
 import { Client } from 'pg';
-import { pageStatement } from '../../src/query/page/page-reader.js';
+import { buildPageStatement } from '../../src/query/page/page-reader.js';
 import { openTestReadModel } from '../fixtures/projection/read-model.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
@@ -53,7 +53,7 @@ const steps = (plan: Plan): readonly Plan[] => [plan, ...(plan.Plans ?? []).flat
 async function found(label: string) {
   const [list] = queriesOf(resource).queries.filter(({ mode }) => mode === 'list');
   const request = { namespace: 'prod', params: { label } };
-  const { text, values } = pageStatement(list as ListQuery, request, null, pageRows);
+  const { text, values } = buildPageStatement(list as ListQuery, request, null, pageRows);
   const [row] = await query(`EXPLAIN (ANALYZE, FORMAT JSON) ${text}`, values);
   const [{ Plan: plan }] = row?.['QUERY PLAN'] as [{ readonly Plan: Plan }];
   const all = steps(plan);

@@ -46,7 +46,9 @@ describe('a node that restarts', () => {
 
     launch('n2');
     const emptied = launch('n3');
-    await emptied.says(/this disk is empty, but n3 is registered with a different disk.*metactl member replace n3/);
+    await emptied.says(
+      /this disk is empty, but n3 is registered with a different disk.*metactl member replace n3/,
+    );
 
     launch('n1');
     await nodes.ready('n1', 'n2');

@@ -141,7 +141,9 @@ describe('the members of a cluster', () => {
     const aside = join(nodes.folder, 'aside');
     await rename(nodes.disk('n3'), aside);
     const emptied = nodes.launch('n3', first);
-    await emptied.says(/this disk is empty, but n3 is registered with a different disk.*metactl member replace n3/);
+    await emptied.says(
+      /this disk is empty, but n3 is registered with a different disk.*metactl member replace n3/,
+    );
     const prefix = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
     const replacing = ['member', 'replace', 'n3', '--wait'];
     expect(await runMetactl(nodes.broker.url, replacing, prefix)).toMatchObject({ code: 0 });

@@ -7,13 +7,13 @@ import { text } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { ConsulSource } from '../../src/cli/mirror/consul-source.js';
 import { EtcdSource } from '../../src/cli/mirror/etcd-source.js';
-import { KeyMappings, type Meant } from '../../src/cli/mirror/key-mapping.js';
-import type { Batch, KeySource } from '../../src/cli/mirror/key-source.js';
-import { KeysFile } from '../../src/cli/mirror/keys-file.js';
+import { KeyMappings, type MappedCommand } from '../../src/cli/mirror/key-mapping.js';
+import type { SourceKeyBatch, KeySource } from '../../src/cli/mirror/key-source.js';
+import { MirrorStateFile } from '../../src/cli/mirror/keys-file.js';
 import { Mirror } from '../../src/cli/mirror/mirror.js';
 import { eventually } from '../fixtures/eventually.js';
 import { startConsul, startEtcd, type KeyStore } from '../fixtures/key-stores.js';
-import { describeWith, installed, missingMicromamba } from '../fixtures/needs.js';
+import { describeWith, installFromCondaForge, missingMicromamba } from '../fixtures/needs.js';
 
 // The mirror against a real Consul and a real etcd, with a set in place of the cluster's records.
 
@@ -59,13 +59,13 @@ class Target {
   state = join(mkdtempSync(join(folder, 'state-')), 'keys');
 
   async mirror(source: KeySource, { signal = new AbortController().signal, isOnce = true } = {}) {
-    const carry = async ({ isRemoval, data }: Meant) => {
+    const carry = async ({ isRemoval, data }: MappedCommand) => {
       if (isRemoval) this.tenants.delete(data['tenantId']);
       else this.tenants.add(data['tenantId']);
       return null;
     };
     const events = { onProgress: () => undefined, onLevel: (at: string) => (this.standing = at) };
-    const known = await KeysFile.open(this.state, 'test');
+    const known = await MirrorStateFile.open(this.state, 'test');
     await new Mirror(MAPPINGS, known, carry, events).run(source, signal, isOnce);
   }
 
@@ -93,7 +93,7 @@ async function expectNoRemoval(target: Target, source: KeySource, reason: RegExp
 describeWith(missingMicromamba(), 'a mirror', () => {
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'metad-mirror-sources-'));
-    bin = await installed(join(folder, 'programs'), 'etcd', 'consul');
+    bin = await installFromCondaForge(join(folder, 'programs'), 'etcd', 'consul');
   });
   afterEach(async () => {
     for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
@@ -212,7 +212,7 @@ describeWith(missingMicromamba(), 'a mirror', () => {
       const stop = new AbortController();
       cleanups.push(() => stop.abort());
       const batches = etcdAt(url).follow(stop.signal, new Map());
-      return async () => (await batches.next()).value as Batch;
+      return async () => (await batches.next()).value as SourceKeyBatch;
     }
 
     it('resumes an interrupted watch after the last event that it received', async () => {

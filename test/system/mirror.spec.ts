@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { eventually } from '../fixtures/eventually.js';
 import { startConsul, startEtcd, type KeyStore } from '../fixtures/key-stores.js';
-import { describeWith, installed, missingMicromamba } from '../fixtures/needs.js';
+import { describeWith, installFromCondaForge, missingMicromamba } from '../fixtures/needs.js';
 import { Operator, type Row } from './cli-verbs/operator.js';
 
 // Keys of a real etcd and a real Consul are carried over to real nodes, and followed.
@@ -18,7 +18,7 @@ const started: KeyStore[] = [];
 describeWith(missingMicromamba(), 'metactl mirror', () => {
   beforeAll(async () => {
     operator = await Operator.start();
-    bin = await installed(join(operator.folder, 'stores'), 'etcd', 'consul');
+    bin = await installFromCondaForge(join(operator.folder, 'stores'), 'etcd', 'consul');
   });
   afterAll(async () => {
     for (const store of started) await store.stop();

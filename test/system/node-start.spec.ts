@@ -48,7 +48,9 @@ describe('a node that starts', () => {
     const servers = [`nats://ops:${password}@localhost:${port}`, `127.0.0.1:${away}`];
     node = OneNode.launch(folder, { NATS_URL: servers.join(', '), METAD_RUN_ID: '7' });
     await node.says(/cannot reach the NATS broker(.|\n)*cannot reach the NATS broker/);
-    const [warning] = linesOf(node).filter(({ msg }) => String(msg).startsWith('cannot reach the NATS'));
+    const [warning] = linesOf(node).filter(({ msg }) =>
+      String(msg).startsWith('cannot reach the NATS'),
+    );
     expect(warning).toMatchObject({
       level: 'warn',
       servers: [`localhost:${port}`, `127.0.0.1:${away}`],

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { describeWith, installed, missingMicromamba } from '../fixtures/needs.js';
+import { describeWith, installFromCondaForge, missingMicromamba } from '../fixtures/needs.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 
 // Runs one node on each supported Node.js version, from the oldest that package.json allows.
@@ -22,7 +22,7 @@ const launch = (name: string) => nodes.launch(name, members, {}, undefined, prog
 
 /** Installs the newest release of a major Node.js version, and returns the path of its binary. */
 async function programOf(major: number): Promise<string> {
-  const bin = await installed(join(nodes.folder, `node-${major}`), `nodejs=${major}`);
+  const bin = await installFromCondaForge(join(nodes.folder, `node-${major}`), `nodejs=${major}`);
   const program = join(bin, 'node');
   expect((await run(program, ['--version'])).stdout).toMatch(new RegExp(`^v${major}\\.`));
   return program;

@@ -7,9 +7,9 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { GPU_POOL } from '../../src/consensus/kinds/testing/applied.js';
 import { openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { Shell } from '../fixtures/cli/console-session.js';
-import { expectTyped } from '../fixtures/cli/typed-guide.js';
+import { expectGuideOutput } from '../fixtures/cli/typed-guide.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { describeWith, installed, missingMicromamba } from '../fixtures/needs.js';
+import { describeWith, installFromCondaForge, missingMicromamba } from '../fixtures/needs.js';
 import { OneNode } from '../fixtures/secured/one-node.js';
 
 // Clients for two languages are generated from what a node says of itself, as the guide shows it.
@@ -45,7 +45,7 @@ afterAll(async () => {
 });
 
 const typed = (section: string, path = process.env['PATH']): Promise<void> =>
-  expectTyped(GUIDE, new Shell(folder, { ...process.env, PATH: path }), node.http, section);
+  expectGuideOutput(GUIDE, new Shell(folder, { ...process.env, PATH: path }), node.http, section);
 
 describe('a client for TypeScript', () => {
   it('is generated, compiles and works', () => typed('TypeScript'));
@@ -93,7 +93,7 @@ const missingJava = (): string | null =>
 
 describeWith(missingJava() ?? missingMicromamba(), 'a client for Python', () => {
   it('is generated and works', async () => {
-    const bin = await installed(join(folder, 'conda'), ...LIBRARIES);
+    const bin = await installFromCondaForge(join(folder, 'conda'), ...LIBRARIES);
     await typed('Python', [bin, process.env['PATH']].join(delimiter));
   });
 });

@@ -3,14 +3,14 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { connectTo } from '../fixtures/broker/test-broker.js';
-import { ReadersCluster } from '../fixtures/cli/readers-cluster.js';
+import { GuideCluster } from '../fixtures/cli/readers-cluster.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingPostgres } from '../fixtures/needs.js';
 import { execute } from '../fixtures/test-database.js';
 
 // Three nodes on PGlite, over one data folder. The tests run in order.
 
-const cluster = new ReadersCluster();
+const cluster = new GuideCluster();
 const data = join(cluster.folder, 'data');
 const NODES = ['n1', 'n2', 'n3'];
 let assigned = 0;
@@ -104,14 +104,17 @@ describeWith(await missingPostgres(), 'a data folder that changes its database',
   it.each([
     ['postgres', 'pglite'],
     ['pglite', 'postgres'],
-  ])('has every row in %s when it is ready, and reports that %s is unused', async (database, other) => {
-    await cluster.launcher.stop();
-    await cluster.start('--database', database);
-    expect(cluster.launcher.text).toContain(`${join(data, other)} is not used`);
-    const [row] = await sql('SELECT count(*)::int, version() FROM metad.resource');
-    expect(row?.['count']).toBe(assigned);
-    expect(String(row?.['version']).includes('PGlite')).toBe(database === 'pglite');
-    await assignUntil(() => assigned % 20 === 0);
-    await expectCompleteTables();
-  });
+  ])(
+    'has every row in %s when it is ready, and reports that %s is unused',
+    async (database, other) => {
+      await cluster.launcher.stop();
+      await cluster.start('--database', database);
+      expect(cluster.launcher.text).toContain(`${join(data, other)} is not used`);
+      const [row] = await sql('SELECT count(*)::int, version() FROM metad.resource');
+      expect(row?.['count']).toBe(assigned);
+      expect(String(row?.['version']).includes('PGlite')).toBe(database === 'pglite');
+      await assignUntil(() => assigned % 20 === 0);
+      await expectCompleteTables();
+    },
+  );
 });

@@ -1,8 +1,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Consistency, MetadError } from '@metad/contract';
 import { logIndex, partitionId } from '@metad/foundation';
-import { programKinds, type RuledKind } from '@metad/kinds/custom';
-import type { AppliedKind, Written } from '@metad/kinds/rules';
+import { compileKinds, type CustomKindWithRules } from '@metad/kinds/custom';
+import type { DynamicKind, RawKindDeclaration } from '@metad/kinds/rules';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
@@ -30,9 +30,9 @@ afterAll(() => postgres.close());
 afterEach(() => node.dispose());
 
 /** Sets the dynamic kinds to `applied`, as a new generation from partition 0 would. */
-function apply(...applied: Written[]): void {
+function apply(...applied: RawKindDeclaration[]): void {
   const generation = kinds.now.generation + 1;
-  const changed = applied.map((written): AppliedKind => {
+  const changed = applied.map((written): DynamicKind => {
     const kind = String(written['kind']);
     const before = kinds.now.find(kind);
     if (before && JSON.stringify(before.written) === JSON.stringify(written)) return before;
@@ -141,7 +141,7 @@ describe('a kind that is applied', () => {
   });
 
   it('also gets a table when it is compiled into the application', async () => {
-    const { registry } = programKinds([pool as RuledKind]);
+    const { registry } = compileKinds([pool as CustomKindWithRules]);
     kinds = new KnownKinds(registry);
     begin();
     put('a');

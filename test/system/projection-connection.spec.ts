@@ -1,5 +1,10 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { PgDatabase, binaryArray, type Cell, type ElementType } from '@metad/projection';
+import {
+  PgDatabase,
+  encodeBinaryArray,
+  type Cell,
+  type PgArrayElementType,
+} from '@metad/projection';
 import { patienceMs } from '../fixtures/eventually.js';
 import { FailingProxy } from '../fixtures/projection/failing-proxy.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
@@ -22,7 +27,7 @@ afterAll(async () => {
   await postgres.close();
 });
 
-const cases: readonly (readonly [ElementType, readonly Cell[]])[] = [
+const cases: readonly (readonly [PgArrayElementType, readonly Cell[]])[] = [
   ['text', ['', 'a"b\\c,{}', null, 'é€😀', 'x'.repeat(100_000), 'NULL']],
   ['integer', [0, -1, null, 2_147_483_647, -2_147_483_648]],
   ['bigint', [0, -1, null, 2 ** 31, 2 ** 32, -(2 ** 32) - 1, Number.MAX_SAFE_INTEGER]],
@@ -34,16 +39,18 @@ it.each(cases)('a binary array of %s reaches the server unchanged', async (type,
   const { rows } = await database.run<{ cell: Cell }>({
     text: `SELECT cell::text AS cell FROM unnest($1::${type}[]) WITH ORDINALITY a(cell, at)
       ORDER BY at`,
-    values: [binaryArray(type, cells)],
+    values: [encodeBinaryArray(type, cells)],
   });
   const expected = cells.map((cell) => (cell === null ? null : String(cell)));
   expect(rows.map(({ cell }) => cell)).toEqual(expected);
 });
 
 it('a binary array rejects a cell of the wrong type', () => {
-  expect(() => binaryArray('text', [1])).toThrow('cannot encode a number as PostgreSQL type text');
-  expect(() => binaryArray('bigint', [1.5])).toThrow('as PostgreSQL type bigint');
-  expect(() => binaryArray('integer', ['1'])).toThrow('as PostgreSQL type integer');
+  expect(() => encodeBinaryArray('text', [1])).toThrow(
+    'cannot encode a number as PostgreSQL type text',
+  );
+  expect(() => encodeBinaryArray('bigint', [1.5])).toThrow('as PostgreSQL type bigint');
+  expect(() => encodeBinaryArray('integer', ['1'])).toThrow('as PostgreSQL type integer');
 });
 
 it('a COPY that the server rejects leaves the connection usable', async () => {

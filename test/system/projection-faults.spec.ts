@@ -61,7 +61,9 @@ describe('tables that do not match the log', () => {
     await node.becomes('resource', { state: 'live', version: 2 });
     await node.proven();
     // During the rebuild, some tables may also be reported as ahead of the log.
-    const others = node.troubles.filter((trouble) => !trouble.includes(': the tables hold rows up to index'));
+    const others = node.troubles.filter(
+      (trouble) => !trouble.includes(': the tables hold rows up to index'),
+    );
     expect(others).toHaveLength(1);
   });
 

@@ -126,7 +126,9 @@ describe('jobs of a node', () => {
 
   it('reject a second job for the same projection, and unknown names', async () => {
     const job = await node.projections.jobs.rebuild('resource', endless);
-    await expect(node.projections.jobs.rebuild('resource', fromLog)).rejects.toThrow('already running');
+    await expect(node.projections.jobs.rebuild('resource', fromLog)).rejects.toThrow(
+      'already running',
+    );
     await expect(node.projections.jobs.rebuild('nothing', fromLog)).rejects.toThrow('nothing');
     await expect(node.projections.jobs.show('nothing')).rejects.toThrow('no job');
     await node.projections.jobs.cancel(job.jobId);

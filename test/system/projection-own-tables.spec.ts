@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { defineProjection, programKinds, type AnyProjection } from '@metad/kinds/custom';
+import { defineProjection, compileKinds, type AnyProjection } from '@metad/kinds/custom';
 import { partitionId, seededRandom } from '@metad/foundation';
 import { schemaScript } from '../../src/projection/schema/schema-script.js';
 import {
@@ -44,7 +44,7 @@ const zones = defineProjection({
 
 const ownDefinitions = (...projections: AnyProjection[]) => [
   ...allDefinitions(),
-  ...programKinds([], true, undefined, projections).projections,
+  ...compileKinds([], true, undefined, projections).projections,
 ];
 
 let postgres: TestDatabase;
@@ -231,7 +231,8 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
     earlier.work(1, 300);
     await known(earlier);
     const next = start([zones], { node: 'n2', leaderOf });
-    const reason = 'the tables cannot be rebuilt yet: nodes that run a different binary still use them';
+    const reason =
+      'the tables cannot be rebuilt yet: nodes that run a different binary still use them';
     await next.becomes('used_zone', { state: 'detached', reason });
     earlier.work(2, 300);
     await earlier.proven();

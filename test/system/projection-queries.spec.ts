@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadError, parsePosition, type QueryReply, type QueryRequest } from '@metad/contract';
 import { partitionId } from '@metad/foundation';
-import { DECLARATIONS } from '@metad/kinds';
-import { browse, type ChosenQuery } from '@metad/kinds/queries';
-import { pageStatement } from '../../src/query/page/page-reader.js';
+import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
+import { browseQuery, type DispatchingQuery } from '@metad/kinds/queries';
+import { buildPageStatement } from '../../src/query/page/page-reader.js';
 import { assigned, placed } from '../fixtures/projection/applied-log.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
@@ -148,9 +148,9 @@ describe('browsing', () => {
     [{ order: 'node' }, /^Limit.*\n *-> +Index Scan using/],
     [{ order: '-type' }, /^Limit.*\n *-> +Index Scan Backward/],
   ])('reads %j by an index', async (some, way) => {
-    const [params, query] = [{ kind: 'resource', ...some }, browse(DECLARATIONS)];
-    const list = (query as unknown as ChosenQuery<object>).choose(params, 'prod');
-    const { text, values } = pageStatement(list, { namespace: 'prod', params }, null, 50);
+    const [params, query] = [{ kind: 'resource', ...some }, browseQuery(BUILT_IN_DECLARATIONS)];
+    const list = (query as unknown as DispatchingQuery<object>).choose(params, 'prod');
+    const { text, values } = buildPageStatement(list, { namespace: 'prod', params }, null, 50);
     const whole = text.replace(/\$(\d+)/g, (_all, nth) => `'${String(values[Number(nth) - 1])}'`);
     const plan = await node.sql(`EXPLAIN ${whole}`, '-c enable_seqscan=off -c enable_sort=off');
     expect(plan.map((row) => row['QUERY PLAN']).join('\n')).toMatch(way);

@@ -14,7 +14,7 @@ import {
   createVersion,
   dropVersion,
   OrderedProcessor,
-  Pace,
+  JobThrottle,
   ProjectionVersion,
   RebuildRun,
   RunSuspended,
@@ -95,7 +95,11 @@ const live = (name: string): ProjectionVersion => {
   return found;
 };
 
-async function begin(name: string, options: RebuildOptions, pace = new Pace(systemClock, null)) {
+async function begin(
+  name: string,
+  options: RebuildOptions,
+  pace = new JobThrottle(systemClock, null),
+) {
   const { definition } = live(name);
   const made = await model.database.transaction((session) =>
     createVersion(session, definition, options.source),
@@ -103,7 +107,12 @@ async function begin(name: string, options: RebuildOptions, pace = new Pace(syst
   return runOf(name, made, options, pace);
 }
 
-function runOf(name: string, version: number, options: RebuildOptions, pace: Pace): RebuildRun {
+function runOf(
+  name: string,
+  version: number,
+  options: RebuildOptions,
+  pace: JobThrottle,
+): RebuildRun {
   const made = new ProjectionVersion(live(name).definition, version);
   return new RebuildRun({ ...ports(), source, processor }, made, pace, options);
 }
@@ -169,13 +178,13 @@ describe('a rebuild', () => {
   it('resumes from its checkpoints after an interruption', async () => {
     work(4, 4_000);
     await caughtUp();
-    const pace = new Pace(systemClock, 1);
+    const pace = new JobThrottle(systemClock, 1);
     const first = await begin('resource', { source: 'log', changesMax: 100 }, pace);
     const building = first.build();
     await eventually('a batch is written', () => first.progress().rows > 0);
     pace.end(new RunSuspended('stop'));
     await expect(building).rejects.toThrow(RunSuspended);
-    const second = runOf('resource', 2, { source: 'log' }, new Pace(systemClock, null));
+    const second = runOf('resource', 2, { source: 'log' }, new JobThrottle(systemClock, null));
     await second.build();
     expect((await second.verify()).equal).toBe(true);
     expect(await second.activate()).toBe(true);
@@ -260,7 +269,7 @@ describe('a rebuild', () => {
     const refusing = { ...definition, onFailure: 'park' as const, handler: { handle } };
     const version = new ProjectionVersion(refusing, 2);
     const options: RebuildOptions = { source: 'log', changesMax: 50 };
-    const pace = new Pace(systemClock, null);
+    const pace = new JobThrottle(systemClock, null);
     const late: SqlDatabase = {
       run: (statement) => model.database.run(statement),
       transaction: async (transacted, settings) => {

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import type { Job, JobOptions } from '../../src/projection/jobs/job-store.js';
-import type { NodeStep } from '../../src/projection/jobs/roll-out.js';
+import type { NodeRebuildProgress } from '../../src/projection/jobs/roll-out.js';
 import type { PeerNodes } from '../../src/projection/projection-ports.js';
 import { eventually } from '../fixtures/eventually.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
@@ -75,7 +75,9 @@ afterEach(async () => {
 });
 
 const stepsOf = (job: Job): string[] =>
-  (job.report as { readonly nodes: readonly NodeStep[] }).nodes.map(({ state }) => state);
+  (job.report as { readonly nodes: readonly NodeRebuildProgress[] }).nodes.map(
+    ({ state }) => state,
+  );
 
 describe('a rebuild on all nodes', () => {
   it('is a single job that rebuilds one node after another', async () => {
@@ -95,7 +97,9 @@ describe('a rebuild on all nodes', () => {
     away.add('n2');
     const { jobs } = node('n1').projections;
     const job = await jobs.rebuildAll('resource', fromLog);
-    await expect(jobs.rebuildAll('resource', fromLog)).rejects.toThrow('already being rebuilt on all nodes');
+    await expect(jobs.rebuildAll('resource', fromLog)).rejects.toThrow(
+      'already being rebuilt on all nodes',
+    );
     await eventually('n2 is named', async () =>
       (await jobs.show(job.jobId)).reason?.includes('n2 is away'),
     );

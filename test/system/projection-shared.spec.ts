@@ -33,11 +33,11 @@ const pool = { kind: 'gpu-pool', about: 'Pools', key: ['pool'], fields: {}, inde
 /** Hints between the nodes. Half of them are dropped at random. */
 const listeners = new Set<(hint: TableHint) => void>();
 const hints: TableHints = {
-  tell: (hint) => {
+  publish: (hint) => {
     if (random.below(2) === 0) return;
     for (const listener of listeners) setImmediate(() => listener(hint));
   },
-  hear: (listener) => {
+  subscribe: (listener) => {
     listeners.add(listener);
     return () => listeners.delete(listener);
   },

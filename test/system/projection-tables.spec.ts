@@ -2,8 +2,8 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { defineKind, type KindDeclaration } from '@metad/kinds';
 import {
   createVersion,
-  openVersions,
-  projectionOf,
+  openLiveVersions,
+  getProjectionDefinition,
   ProjectionVersion,
   type ProjectionDefinition,
 } from '@metad/projection';
@@ -38,11 +38,11 @@ const rack = defineKind({
 });
 
 const definitionOf = (kind: KindDeclaration): ProjectionDefinition =>
-  projectionOf(new (projectionFor(kind))()) as ProjectionDefinition;
+  getProjectionDefinition(new (projectionFor(kind))()) as ProjectionDefinition;
 
 /** Opens the kind's tables. Returns the live version and the type of its problem, if any. */
 async function open(kind: KindDeclaration): Promise<readonly unknown[]> {
-  const [version] = await openVersions(model.database, [definitionOf(kind)]);
+  const [version] = await openLiveVersions(model.database, [definitionOf(kind)]);
   return [version?.version, version?.fault?.kind ?? null];
 }
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { partitionId } from '@metad/foundation';
-import { filterTest, type KindDeclaration } from '@metad/kinds';
+import { buildRecordPredicate, type KindDeclaration } from '@metad/kinds';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
-import { apply } from '../../src/consensus/kinds/testing/applied.js';
+import { applyTestKind } from '../../src/consensus/kinds/testing/applied.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
@@ -41,7 +41,7 @@ const written = {
   ],
 };
 const known = new KnownKinds();
-apply(known, written);
+applyTestKind(known, written);
 const kind = known.registry.kind(written.kind)?.declaration as KindDeclaration;
 
 const full = {
@@ -110,7 +110,7 @@ describe('the table of a dynamic kind', () => {
   ])('finds the record by %j and returns it unchanged', async (params) => {
     const { items = [] } = await node.query('ListGpuPools', { params });
     expect(items.map(({ data }) => data)).toEqual([full]);
-    const passes = filterTest(kind, params);
+    const passes = buildRecordPredicate(kind, params);
     expect([full, bare].filter((value) => passes({ value, ownership: null }))).toEqual([full]);
   });
 

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { createToken } from '../../src/auth/tokens/create-token.js';
 import { runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
-import { lastWord, WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
+import { retryUntilFinalReply, WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
 
 // The identity that one node authenticated is stored in the log, so every node can report it.
 
@@ -31,7 +31,7 @@ afterAll(async () => {
 
 function post(node: string, path: string, body: object): Promise<Reply> {
   const headers = { authorization: `Bearer ${ci.token}`, 'content-type': 'application/json' };
-  return lastWord(path, async () => {
+  return retryUntilFinalReply(path, async () => {
     const sent = { method: 'POST', headers, body: JSON.stringify(body) };
     return (await (await fetch(`${cluster.httpOf(node)}/api/v1/${path}`, sent)).json()) as Reply;
   });
@@ -98,7 +98,9 @@ describe('the audit of nodes that share a table', () => {
       out: expect.stringMatching(`row ${second.id} .place 2. was changed or inserted`),
     });
     await cluster.rows('n1', `DELETE FROM audit WHERE id IN (${first.id}, ${second.id})`);
-    expect((await verify('--node', 'n1')).out).toMatch(/ 2 row\(s\) removed before row \d+ \(place 3\)/);
+    expect((await verify('--node', 'n1')).out).toMatch(
+      / 2 row\(s\) removed before row \d+ \(place 3\)/,
+    );
     expect(await verify('--node', 'n2')).toMatchObject({ code: 0 });
 
     // Until the next row is written, only an external copy reveals that the newest are missing.
@@ -109,6 +111,8 @@ describe('the audit of nodes that share a table', () => {
       out: expect.stringMatching(/2 row\(s\) removed after place 0/),
     });
     await refuse('n2');
-    expect((await verify('--node', 'n2')).out).toMatch(/ 2 row\(s\) removed before row \d+ \(place 3\)/);
+    expect((await verify('--node', 'n2')).out).toMatch(
+      / 2 row\(s\) removed before row \d+ \(place 3\)/,
+    );
   });
 });

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, it } from '@jest/globals';
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import { partitionId, seededRandom } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import { NatsTransport, openNodeLog, openSnapshotStore } from '@metad/raft';
@@ -32,7 +32,7 @@ describe('three nodes, over a real broker, with real disks', () => {
     opened.push(connection);
     const { clock } = realTime;
     const random = seededRandom(testSeed + opened.length);
-    const subjects = subjectsUnder(broker.prefix);
+    const subjects = createSubjects(broker.prefix);
     return new NatsTransport({
       connection,
       clock,

@@ -48,7 +48,11 @@ const saidBy = (node: string): ReadonlySet<string> =>
 describe('a node that starts with many entries after its snapshots', () => {
   it.each([
     ['works', '', "replayed a partition's log in the worker thread"],
-    ['dies', deadly, "failed to replay a partition's log in the worker thread; replaying it in the main thread"],
+    [
+      'dies',
+      deadly,
+      "failed to replay a partition's log in the worker thread; replaying it in the main thread",
+    ],
   ])('has the same state as the others when the thread %s', async (_what, preloaded, said) => {
     const options = {
       NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(preloaded)}`,

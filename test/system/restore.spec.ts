@@ -4,10 +4,10 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { logTime, seededRandom } from '@metad/foundation';
 import { restore } from '../../src/backup/restore/restore.js';
-import { KINDS } from '@metad/kinds/rules';
-import { beginNode } from '../../src/backup/testing/index.js';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { loadRestoredNode } from '../../src/backup/testing/index.js';
 import { systemClock as clock } from '@metad/client';
-import { isPassing, runMetactl } from '../fixtures/cli/metactl.js';
+import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
@@ -66,7 +66,7 @@ async function metactl(...args: readonly string[]): Promise<void> {
   // Each node finds out by itself that it may use the tables.
   const { code, err } = await eventually(`a last word on ${args.join(' ')}`, async () => {
     const run = await runMetactl(nodes.broker.url, args, env);
-    return !isPassing(run) && run;
+    return !isRetryableFailure(run) && run;
   });
   if (code !== 0) throw new Error(`metactl ${args.join(' ')}: ${err}`);
 }
@@ -145,11 +145,11 @@ async function tenantsIn(folder: string, moment: number): Promise<ReadonlyMap<st
     clock,
     expected: [],
     cluster: null,
-    program: { registry: KINDS, fingerprint: {} },
+    program: { registry: BUILT_IN_KINDS, fingerprint: {} },
     onChecked: () => undefined,
     onReplayed: () => undefined,
   });
-  const { users } = await beginNode(directory, clock, nodes.broker.cluster);
+  const { users } = await loadRestoredNode(directory, clock, nodes.broker.cluster);
   await rm(directory, { recursive: true });
   const records = users.flatMap((user) => [...user.records.records()]);
   const tenants = records.filter(({ kind }) => kind === 'tenant');

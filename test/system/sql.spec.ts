@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { recordView, viewsIn } from '@metad/client/typeorm';
 import { logAge, logIndex, logTime, partitionId } from '@metad/foundation';
-import { programKinds, type RuledKind } from '@metad/kinds/custom';
+import { compileKinds, type CustomKindWithRules } from '@metad/kinds/custom';
 import { DataSource } from 'typeorm';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
@@ -48,7 +48,7 @@ const one = partitionId(1);
 
 beforeAll(async () => {
   postgres = await OwnPostgres.start();
-  kinds = new KnownKinds(programKinds([pool as RuledKind]).registry);
+  kinds = new KnownKinds(compileKinds([pool as CustomKindWithRules]).registry);
   node = new ProjectedNode({ url: postgres.url, kinds, incarnation: 'c7f3' });
   const written = { kind: 'rack', written: rack, generation: 1, since: 1 };
   node.log.append(one, placed('acme', 'eu-1'));

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { isPassing, runMetactl, type MetactlRun } from '../fixtures/cli/metactl.js';
+import { isRetryableFailure, runMetactl, type MetactlRun } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { describeWith } from '../fixtures/needs.js';
 import {
@@ -48,7 +48,7 @@ const metactl = (...args: string[]): Promise<MetactlRun> =>
   eventually(`a last word on ${args.join(' ')}`, async () => {
     const { url, prefix } = nodes.broker;
     const run = await runMetactl(url, args, { METAD_SUBJECT_PREFIX: prefix });
-    return !isPassing(run) && run;
+    return !isRetryableFailure(run) && run;
   });
 
 describeWith(missingHistory(latestRelease.commit), 'a rolling upgrade', () => {

@@ -1,9 +1,9 @@
 export { startBroker, EmbeddedBroker } from './broker/broker.js';
-export type { BrokerOptions, Link } from './broker/broker.js';
-export type { Delivery, Verdict } from './broker/link-faults.js';
+export type { BrokerOptions, BrokerClientInfo } from './broker/broker.js';
+export type { Delivery, DeliveryAction } from './broker/link-faults.js';
 export { findNatsServer } from './broker/nats-server.js';
 export { startPglite } from './pglite/pglite.js';
 export type { PgliteOptions } from './pglite/pglite.js';
-export { NoPostgres, findPostgres, programCache } from './postgres/binaries.js';
+export { NoPostgres, findPostgres, programCacheDirectory } from './postgres/binaries.js';
 export { startPostgres } from './postgres/postgres.js';
 export type { PostgresOptions, RunningPostgres } from './postgres/postgres.js';

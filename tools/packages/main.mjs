@@ -68,7 +68,8 @@ const unpack = (file, target) =>
 
 const wanted = positionals.length > 0 ? positionals : Object.keys(MAKERS);
 const unknown = wanted.filter((name) => !(name in MAKERS));
-if (unknown.length > 0) throw new Error(`unknown package ${unknown}; expected one of ${Object.keys(MAKERS)}`);
+if (unknown.length > 0)
+  throw new Error(`unknown package ${unknown}; expected one of ${Object.keys(MAKERS)}`);
 
 mkdirSync(into, { recursive: true });
 const sums = [];

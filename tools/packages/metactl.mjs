@@ -13,7 +13,15 @@ import { about, writePackageFiles, repository } from './package.mjs';
  * Server-only packages that metactl must not depend on. The libraries import them only in code that
  * the bundle omits.
  */
-const SERVER_ONLY_PACKAGES = ['@nestjs/*', 'pg', 'pino', 'prom-client', 'reflect-metadata', 'rxjs', 'typeorm'];
+const SERVER_ONLY_PACKAGES = [
+  '@nestjs/*',
+  'pg',
+  'pino',
+  'prom-client',
+  'reflect-metadata',
+  'rxjs',
+  'typeorm',
+];
 
 const BANNER = `#!/usr/bin/env node
 import { createRequire } from 'node:module';
@@ -46,7 +54,9 @@ export async function buildMetactlPackage(target) {
   const outputs = Object.values(metafile.outputs).flatMap(({ imports }) => imports);
   const missing = outputs.filter(({ external, path }) => external && !isBuiltin(path));
   if (missing.length > 0) {
-    throw new Error(`the metactl bundle imports server-only packages: ${missing.map(({ path }) => path)}`);
+    throw new Error(
+      `the metactl bundle imports server-only packages: ${missing.map(({ path }) => path)}`,
+    );
   }
   writePackageFiles(target, {
     name: 'metactl',

@@ -56,17 +56,22 @@ function obstacles() {
     ...others.map(([file, each]) => `${file} has version ${each}, package.json ${version}`),
     ...(releaseNotes().isDated
       ? []
-      : [`CHANGELOG.md has no release date for ${version}: use a heading such as ## ${version} (2027-01-31)`]),
+      : [
+          `CHANGELOG.md has no release date for ${version}: use a heading such as ## ${version} (2027-01-31)`,
+        ]),
     ...(git('status', '--porcelain') === '' ? [] : ['the working tree has changes']),
     ...(git('tag', '--list', tag) === '' || !left.some(([, verb]) => verb === 'tag')
       ? []
       : [`the tag ${tag} exists`]),
-    ...(values.images === '<images>' ? ['--images must name the registry for the image and the chart'] : []),
+    ...(values.images === '<images>'
+      ? ['--images must name the registry for the image and the chart']
+      : []),
   ];
 }
 
 const first = Number(values.from);
-if (STEPS[first - 1] === undefined) throw new Error(`--from must be a step from 1 to ${STEPS.length}`);
+if (STEPS[first - 1] === undefined)
+  throw new Error(`--from must be a step from 1 to ${STEPS.length}`);
 const left = STEPS.slice(first - 1);
 const found = obstacles();
 for (const each of found) console.error(`cannot publish: ${each}`);
@@ -78,7 +83,9 @@ for (const [at, [program, ...args]] of left.entries()) {
   try {
     execFileSync(program, args, { cwd: repository, stdio: 'inherit' });
   } catch {
-    console.error(`publishing stopped; completed steps are not undone. To resume: --really --from ${first + at}`);
+    console.error(
+      `publishing stopped; completed steps are not undone. To resume: --really --from ${first + at}`,
+    );
     process.exit(1);
   }
 }

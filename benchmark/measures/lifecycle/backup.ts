@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { Side } from '../../load/side.js';
+import { SystemUnderTest } from '../../load/side.js';
 import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';
@@ -29,7 +29,7 @@ const programOf = (name: string): string =>
 export async function backup(options: VersusOptions): Promise<FigureReport> {
   const records = options.quick ? recordsWantedQuick : recordsWanted;
   let metad: MetadServers | null = null;
-  const side = await Side.start('metad', options.directory, async (directory) => {
+  const side = await SystemUnderTest.start('metad', options.directory, async (directory) => {
     metad = await startMetad({ ...options, projections: false, directory });
     return metad;
   });

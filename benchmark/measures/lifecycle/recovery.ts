@@ -3,7 +3,7 @@ import type { MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';
 import { eventually } from '../../../test/cluster/process/child.js';
-import { Side } from '../../load/side.js';
+import { SystemUnderTest } from '../../load/side.js';
 import type { VersusOptions } from '../versus.js';
 
 /** Number of log entries to write after the last snapshot, across all partitions. */
@@ -22,7 +22,7 @@ export async function recovery(options: VersusOptions): Promise<FigureReport> {
   const wanted = options.quick ? entriesWantedQuick : entriesWanted;
   const environment = { METAD_SNAPSHOT_ENTRIES: '100000000' };
   let servers: MetadServers | null = null;
-  const side = await Side.start('metad', options.directory, async (directory) => {
+  const side = await SystemUnderTest.start('metad', options.directory, async (directory) => {
     servers = await startMetad({ ...options, projections: false, directory, environment });
     return servers;
   });
@@ -42,7 +42,7 @@ export async function recovery(options: VersusOptions): Promise<FigureReport> {
 }
 
 /** Updates records until the log has at least `wanted` entries. Returns the number of entries. */
-async function write(side: Side, metad: MetadServers, wanted: number): Promise<number> {
+async function write(side: SystemUnderTest, metad: MetadServers, wanted: number): Promise<number> {
   const arrival = { kind: 'closed', outstanding: 1_000 } as const;
   const plan = { arrival, records, valueBytes: 256, warmupSeconds: 0 } as const;
   await side.run({ ...plan, operation: 'insert', seconds: 0 });

@@ -5,7 +5,7 @@ import {
   LIMITS,
   loadHasher,
   PartitionMap,
-  subjectsUnder,
+  createSubjects,
 } from '@metad/contract';
 import { InboxRequester } from '../inbox-requester.js';
 import type { Done, PeerAddress, PeerClient } from '../peer.js';
@@ -19,7 +19,7 @@ export const tenantOf = (record: number): string => `t${record % tenants}`;
 
 /** Number of distinct values of the records' `node` field, by which list queries filter. */
 const placesCount = 1_000;
-export const placeOf = (record: number): string => `node-${record % placesCount}`;
+export const nodeNameOfRecord = (record: number): string => `node-${record % placesCount}`;
 
 /**
  * Connects to metad using the public NATS protocol. Like the client library, it computes the
@@ -34,7 +34,7 @@ export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
   const { command, query } = leadersOf(requester, partitionOf);
   const ids = commandIds();
   const put = (record: number, value: string, done: Done): void => {
-    const data = written.data(tenantOf(record), `r${record}`, placeOf(record), value);
+    const data = written.data(tenantOf(record), `r${record}`, nodeNameOfRecord(record), value);
     const body =
       `{"commandId":"${ids()}","namespace":"${own}","command":"${written.put}",` +
       `"data":${JSON.stringify(data)}}`;
@@ -102,7 +102,7 @@ function leadersOf(
   requester: InboxRequester,
   partitionOf: (tenant: string) => number,
 ): { command: Leader[]; query: Leader[] } {
-  const subjects = subjectsUnder('metad.v1');
+  const subjects = createSubjects('metad.v1');
   const owners = Array.from({ length: tenants }, (_, tenant) => partitionOf(`t${tenant}`));
   const leaders = (subjectOf: (partition: number) => string): Leader[] => {
     const all = new Map(owners.map((owner) => [owner, new Leader(requester, subjectOf(owner))]));
@@ -126,7 +126,7 @@ function owners(
   kind: BenchKind,
   namespace: string,
 ): (tenant: string) => number {
-  const map = PartitionMap.ofEqualShares(partitions);
+  const map = PartitionMap.withEqualRanges(partitions);
   const { place } = benchRecords[kind] as BenchRecord;
   return (tenant) => map.ownerOf(getPrefixPartitionKey(place(tenant, namespace)));
 }

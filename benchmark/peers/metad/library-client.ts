@@ -1,7 +1,7 @@
 import { MetadClient } from '@metad/client';
 import { readKind } from '@metad/kinds/rules';
 import type { Done, PeerAddress, PeerClient } from '../peer.js';
-import { placeOf, tenantOf } from './client.js';
+import { nodeNameOfRecord, tenantOf } from './client.js';
 import { benchRecords, declarations, namespace } from './records.js';
 
 /** Connects to metad as a service would, through `@metad/client` with its retries and promises. */
@@ -14,7 +14,7 @@ export async function connectMetadLibrary(address: PeerAddress): Promise<PeerCli
   });
   const { item } = benchRecords;
   const put = (record: number, value: string, done: Done): void => {
-    const data = item.data(tenantOf(record), `r${record}`, placeOf(record), value);
+    const data = item.data(tenantOf(record), `r${record}`, nodeNameOfRecord(record), value);
     settle(client.command(item.put, data), done);
   };
   return {

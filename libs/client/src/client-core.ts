@@ -3,16 +3,16 @@ import {
   INBOX_PREFIX,
   inboxPrefixOf,
   loadHasher,
-  subjectsUnder,
+  createSubjects,
   type Subjects,
 } from '@metad/contract';
 import type { Clock, Random } from '@metad/foundation';
-import { DECLARATIONS } from '@metad/kinds';
+import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { Caller } from './call/caller.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';
 import { PartitionRoutes } from './routing/partition-routes.js';
-import { RecordPoints } from './routing/record-points.js';
+import { HashPointResolver } from './routing/record-points.js';
 import { ConnectionFollower } from './wire/connection-follower.js';
 import { NatsRequester } from './wire/requester.js';
 import { systemClock } from './wire/system-clock.js';
@@ -33,7 +33,7 @@ export class ClientCore {
   readonly subjects: Subjects;
   readonly requester: NatsRequester;
   readonly routes: PartitionRoutes;
-  readonly points: RecordPoints;
+  readonly points: HashPointResolver;
   readonly follower: ConnectionFollower;
   readonly caller: Caller;
   private readonly restoredListeners = new Set<() => void>();
@@ -46,9 +46,9 @@ export class ClientCore {
   ) {
     this.clock = options.clock ?? systemClock;
     this.random = options.random ?? systemRandom;
-    this.subjects = subjectsUnder(options.subjectPrefix ?? 'metad.v1');
+    this.subjects = createSubjects(options.subjectPrefix ?? 'metad.v1');
     this.requester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
-    this.points = new RecordPoints([...DECLARATIONS, ...(options.kinds ?? [])]);
+    this.points = new HashPointResolver([...BUILT_IN_DECLARATIONS, ...(options.kinds ?? [])]);
     this.routes = new PartitionRoutes(this.requester, this.subjects, this.clock);
     this.follower = new ConnectionFollower(connection, this.clock, {
       lost: () => {

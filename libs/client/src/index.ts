@@ -9,12 +9,19 @@ export type {
   WatchFilter,
   WatchMessage,
   WatchOptions,
-  WatchStanding,
+  WatchStatus,
+  /** @deprecated Use `WatchStatus`. */
+  WatchStatus as WatchStanding,
   ChangeMessage,
   SnapshotMessage,
 } from './watch/watch-types.js';
 export { RecordCache } from './watch/record-cache.js';
-export type { CacheOptions, CacheStanding } from './watch/record-cache.js';
+export type {
+  CacheOptions,
+  CacheStatus,
+  /** @deprecated Use `CacheStatus`. */
+  CacheStatus as CacheStanding,
+} from './watch/record-cache.js';
 export type { BatchEntry, KindName } from './kinds/any-kind.js';
 export type {
   InstanceRecord,
@@ -29,7 +36,11 @@ export { MetadError } from '@metad/contract';
 export type { CommandReply, Expectation, ErrorCode, RecordBody } from '@metad/contract';
 export { NatsRequester } from './wire/requester.js';
 export type { RequestOutcome, RequesterOptions, UnsentReason } from './wire/requester.js';
-export { isAboutCommand } from './call/call.js';
+export {
+  isDefiniteRejection,
+  /** @deprecated Use `isDefiniteRejection`. */
+  isDefiniteRejection as isAboutCommand,
+} from './call/call.js';
 export { readReply } from './wire/reply.js';
 export type { ReplyValue } from './wire/reply.js';
 export { ConnectionFollower } from './wire/connection-follower.js';

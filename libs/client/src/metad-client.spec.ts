@@ -214,7 +214,7 @@ describe('a command', () => {
 describe('routing', () => {
   const map = (generation: number) => ({
     incarnation: 'aa',
-    map: { ...PartitionMap.ofEqualShares(4).data, generation },
+    map: { ...PartitionMap.withEqualRanges(4).data, generation },
   });
   const subjects = () =>
     broker.published.map(({ subject }) => subject).filter((s) => !s.startsWith('_INBOX'));

@@ -1,6 +1,6 @@
 import { ALL_NAMESPACES, MetadError, type CommandReply, type QueryReply } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
-import type { Call } from './call/call.js';
+import type { PreparedCall } from './call/call.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import { SessionPositions } from './call/session-positions.js';
 import { uuidV7 } from './call/uuid-v7.js';
@@ -13,7 +13,7 @@ import { openConnection, type OpenOptions } from './wire/open-connection.js';
 import { RecordCache, type CacheOptions } from './watch/record-cache.js';
 import { Watch } from './watch/watch.js';
 import type { WatchFilter, WatchOptions } from './watch/watch-types.js';
-import { watchPorts } from './watch/watch-wire.js';
+import { createWatchPorts } from './watch/watch-wire.js';
 import type { WireConnection } from './wire/wire-connection.js';
 
 const timeoutMsDefault = 10_000;
@@ -103,7 +103,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       // The cluster's incarnation changed, so the session's positions are invalid. Drop them, so
       // that the caller sees this error only once. An error about an explicit `position` option
       // says nothing about the session.
-      if (isOfHistory(error) && options.position === undefined) {
+      if (isIncarnationChanged(error) && options.position === undefined) {
         this.session.forget(error.details['incarnation']);
       }
       throw error;
@@ -143,7 +143,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
 
   /** Opens an endless stream of this namespace's committed events, optionally after a snapshot. */
   watch(filter: WatchFilter = {}, options: WatchOptions = {}): Watch {
-    return new Watch(watchPorts(this.core, this.namespace), filter, options);
+    return new Watch(createWatchPorts(this.core, this.namespace), filter, options);
   }
 
   /**
@@ -185,7 +185,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     await this.closeConnection();
   }
 
-  private commandCall(name: string, data: Fields, options: CommandOptions): Call {
+  private commandCall(name: string, data: Fields, options: CommandOptions): PreparedCall {
     const { core, namespace } = this;
     const { expect, deadline, dryRun } = options;
     const commandId = options.commandId ?? uuidV7(core.clock.now());
@@ -217,7 +217,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     };
   }
 
-  private queryCall(name: string, params: Fields, options: QueryOptions): Call {
+  private queryCall(name: string, params: Fields, options: QueryOptions): PreparedCall {
     const { core, namespace } = this;
     const { maxLagMs, limit, cursor, consistency } = options;
     const point = this.routed() ? core.points.ofQuery(namespace, name, params) : null;
@@ -244,7 +244,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       timeoutMs: options.timeoutMs ?? core.options.timeoutMs ?? timeoutMsDefault,
       signal: options.signal,
       isOfLaggard: (error) =>
-        isOfHistory(error) && this.session.hasLeft(error.details['incarnation']),
+        isIncarnationChanged(error) && this.session.isReplaced(error.details['incarnation']),
     };
   }
 
@@ -253,5 +253,5 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   }
 }
 
-const isOfHistory = (error: unknown): error is MetadError =>
+const isIncarnationChanged = (error: unknown): error is MetadError =>
   error instanceof MetadError && error.code === 'INCARNATION_CHANGED';

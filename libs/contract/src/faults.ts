@@ -1,8 +1,8 @@
-import { nearest } from '@metad/foundation';
+import { findClosestName } from '@metad/foundation';
 import { MetadError } from './errors.js';
 
 /** One invalid field of a request, as listed in `details.faults` of an INVALID_ARGUMENT error. */
-export interface FieldFault {
+export interface FieldError {
   /** Path of the field, such as `data.tenantId`. Empty if the error concerns the whole request. */
   readonly field: string;
   /** The problem, worded to follow the field name, such as `is required`. */
@@ -15,13 +15,13 @@ const fieldCharsMax = 200;
 const nameCharsMax = 64;
 
 /** Creates an INVALID_ARGUMENT error that lists the first 20 invalid fields. */
-export function invalidArgument(faults: readonly FieldFault[]): MetadError {
-  const told = faults.slice(0, faultsMax).map(({ field, reason }) => {
+export function invalidArgument(faults: readonly FieldError[]): MetadError {
+  const reported = faults.slice(0, faultsMax).map(({ field, reason }) => {
     const isLong = field.length > fieldCharsMax;
     return { field: isLong ? `${field.slice(0, fieldCharsMax)}…` : field, reason };
   });
-  const message = told.map(({ field, reason }) => `${field} ${reason}`.trim()).join('; ');
-  return new MetadError('INVALID_ARGUMENT', message, { faults: told });
+  const message = reported.map(({ field, reason }) => `${field} ${reason}`.trim()).join('; ');
+  return new MetadError('INVALID_ARGUMENT', message, { faults: reported });
 }
 
 export const invalidField = (field: string, reason: string): MetadError =>
@@ -31,20 +31,20 @@ export const didYouMean = (near: string | null): string =>
   near === null ? '' : `; did you mean ${near}?`;
 
 /** Creates the error entry for an unknown field, and suggests the closest of the `known` names. */
-export const unknownField = (field: string, known: Iterable<string>): FieldFault => {
-  const near = nearest(field.slice(field.lastIndexOf('.') + 1), known);
+export const unknownField = (field: string, known: Iterable<string>): FieldError => {
+  const near = findClosestName(field.slice(field.lastIndexOf('.') + 1), known);
   return { field, reason: `is not a known field${didYouMean(near)}` };
 };
 
 /** Creates the error for an unknown command, query or kind, and suggests the closest known name. */
-export function unknownName(
+export function unknownNameError(
   code: 'UNKNOWN_COMMAND' | 'UNKNOWN_QUERY' | 'UNKNOWN_KIND',
   name: string,
   known: Iterable<string>,
   details: Readonly<Record<string, unknown>> = {},
 ): MetadError {
   const what = code.slice('UNKNOWN_'.length).toLowerCase();
-  const near = nearest(name, known);
+  const near = findClosestName(name, known);
   const message = `there is no ${what} ${name.slice(0, nameCharsMax)}${didYouMean(near)}`;
   return new MetadError(code, message, { ...details, ...(near !== null && { nearest: near }) });
 }

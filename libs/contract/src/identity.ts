@@ -3,8 +3,8 @@
  * (`person`) or a client certificate. A NATS caller uses a subject to which the broker lets only
  * that user publish.
  */
-const PROOFS = ['token', 'person', 'certificate', 'nats'] as const;
-export type Proof = (typeof PROOFS)[number];
+const AUTH_METHODS = ['token', 'person', 'certificate', 'nats'] as const;
+export type AuthMethod = (typeof AUTH_METHODS)[number];
 
 const nameCharsMax = 128;
 
@@ -12,17 +12,21 @@ const nameCharsMax = 128;
  * Formats an authenticated identity, such as `token:billing`, for the `provedBy` field. The name is
  * truncated and its control characters are replaced, so that it is safe in tables and log lines.
  */
-export const provedName = (proof: Proof, name: string): string =>
+export const formatIdentity = (proof: AuthMethod, name: string): string =>
   `${proof}:${name.slice(0, nameCharsMax).replace(/[\p{Cc}\p{Cs}]/gu, '\u{fffd}')}`;
 
-const PROVED = new RegExp(`^(${PROOFS.join('|')}):[^\\p{Cc}\\p{Cs}]{1,${nameCharsMax}}$`, 'u');
+const IDENTITY_PATTERN = new RegExp(
+  `^(${AUTH_METHODS.join('|')}):[^\\p{Cc}\\p{Cs}]{1,${nameCharsMax}}$`,
+  'u',
+);
 
 /** Returns true if the string has the format that `formatIdentity` produces. */
-export const isProvedName = (text: string): boolean => PROVED.test(text);
+export const isAuthenticatedIdentity = (text: string): boolean => IDENTITY_PATTERN.test(text);
 
-const LOOKS_PROVED = new RegExp(`^\\s*(${PROOFS.join('|')})\\s*:`, 'i');
+const RESERVED_PREFIX_PATTERN = new RegExp(`^\\s*(${AUTH_METHODS.join('|')})\\s*:`, 'i');
 
 /** Returns true if a caller-supplied name could be mistaken for an authenticated identity. */
-export const looksProved = (claimed: string): boolean => LOOKS_PROVED.test(claimed);
+export const hasReservedIdentityPrefix = (claimed: string): boolean =>
+  RESERVED_PREFIX_PATTERN.test(claimed);
 
-export const CLAIM_RULE = `must not begin with ${PROOFS.map((proof) => `${proof}:`).join(', ')}`;
+export const RESERVED_PREFIX_MESSAGE = `must not begin with ${AUTH_METHODS.map((proof) => `${proof}:`).join(', ')}`;

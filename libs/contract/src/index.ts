@@ -7,9 +7,15 @@
  */
 export { ERROR_CODES, MetadError } from './errors.js';
 export type { ErrorCode, ErrorBody } from './errors.js';
-export { didYouMean, invalidArgument, invalidField, unknownField, unknownName } from './faults.js';
-export type { FieldFault } from './faults.js';
-export { faultsOf, readWith } from './schema-faults.js';
+export {
+  didYouMean,
+  invalidArgument,
+  invalidField,
+  unknownField,
+  unknownNameError,
+} from './faults.js';
+export type { FieldError } from './faults.js';
+export { collectFieldErrors, parseWithSchema } from './schema-faults.js';
 export type {
   CommandRequest,
   CommandReply,
@@ -21,28 +27,33 @@ export type {
   QueryReply,
   Consistency,
 } from './envelope.js';
-export { formatPosition, formatPositions, indexesIn, parsePosition } from './position.js';
+export { formatPosition, formatPositions, validatePosition, parsePosition } from './position.js';
 export type { Position } from './position.js';
 export {
-  subjectsUnder,
-  subjectText,
-  mustBeName,
-  NAME_RULE,
+  createSubjects,
+  decodeSubjectToken,
+  requireValidName,
+  INVALID_NAME_MESSAGE,
   INBOX_PREFIX,
   inboxPrefixOf,
-  isByNamespace,
-  NAME_TOKEN,
+  hasNamespacePlaceholder,
+  NAME_PATTERN,
   ALL_NAMESPACES,
 } from './subjects.js';
 export type { Subjects } from './subjects.js';
-export { CLAIM_RULE, isProvedName, looksProved, provedName } from './identity.js';
-export { lostNumbersInfinite, parseExactly } from './exact-json.js';
+export {
+  RESERVED_PREFIX_MESSAGE,
+  isAuthenticatedIdentity,
+  hasReservedIdentityPrefix,
+  formatIdentity,
+} from './identity.js';
+export { replaceInexactIntegers, parseJsonLosslessly } from './exact-json.js';
 export { LIMITS } from './limits.js';
-export { isList, listElements } from './list-elements.js';
+export { startsWithJsonArray, splitJsonArray } from './list-elements.js';
 export { chooseVoters } from './partitioning/choose-voters.js';
-export type { Place } from './partitioning/choose-voters.js';
-export { hashHigh, loadHasher } from './partitioning/key-hash.js';
+export type { VoterCandidate } from './partitioning/choose-voters.js';
+export { hashHigh32Bits, loadHasher } from './partitioning/key-hash.js';
 export type { PartitionMapData } from './partitioning/partition-map-data.js';
 export { PartitionMap } from './partitioning/partition-map.js';
 export { getPartitionKey, getPrefixPartitionKey } from './partitioning/routing-key.js';
-export type { Point } from './partitioning/routing-key.js';
+export type { HashPoint } from './partitioning/routing-key.js';

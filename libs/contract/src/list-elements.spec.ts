@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { isList, listElements } from './list-elements.js';
+import { startsWithJsonArray, splitJsonArray } from './list-elements.js';
 
 const textsOf = (list: string | Uint8Array, countMax = 128): string[] | null =>
-  listElements(Buffer.from(list), countMax)?.map((each) => Buffer.from(each).toString()) ?? null;
+  splitJsonArray(Buffer.from(list), countMax)?.map((each) => Buffer.from(each).toString()) ?? null;
 
 describe('splitting a JSON array', () => {
   it.each([
@@ -71,7 +71,9 @@ describe('splitting a JSON array', () => {
   });
 
   it('recognizes input that starts as an array', () => {
-    const begin = ['[', ' \n[1]', '{"a":[]}', '', '  '].map((text) => isList(Buffer.from(text)));
+    const begin = ['[', ' \n[1]', '{"a":[]}', '', '  '].map((text) =>
+      startsWithJsonArray(Buffer.from(text)),
+    );
     expect(begin).toEqual([true, true, false, false, false]);
   });
 });

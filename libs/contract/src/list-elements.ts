@@ -5,7 +5,8 @@ const [LIST, LIST_END] = [0x5b, 0x5d];
 const [OBJECT, OBJECT_END] = [0x7b, 0x7d];
 
 /** Returns true if the first non-whitespace byte opens a JSON array. */
-export const isList = (data: Uint8Array): boolean => data[skipBlanks(data, 0)] === LIST;
+export const startsWithJsonArray = (data: Uint8Array): boolean =>
+  data[skipBlanks(data, 0)] === LIST;
 
 /**
  * Splits a JSON array into the bytes of its elements without parsing or copying them:
@@ -15,14 +16,14 @@ export const isList = (data: Uint8Array): boolean => data[skipBlanks(data, 0)] =
  * element may still be invalid JSON. Its parser detects that later, and the other elements are not
  * affected.
  */
-export function listElements(data: Uint8Array, countMax: number): Uint8Array[] | null {
-  if (!isList(data)) return null;
+export function splitJsonArray(data: Uint8Array, countMax: number): Uint8Array[] | null {
+  if (!startsWithJsonArray(data)) return null;
   const elements: Uint8Array[] = [];
   let start = skipBlanks(data, 0) + 1;
   let depth = 1;
   for (let at = start; at < data.length; at += 1) {
     const byte = data[at] as number;
-    if (byte === QUOTE) at = endOfText(data, at + 1);
+    if (byte === QUOTE) at = endOfString(data, at + 1);
     else if (byte === OBJECT || byte === LIST) depth += 1;
     else if (byte === OBJECT_END || byte === LIST_END) depth -= 1;
     if (depth > 1 || (depth === 1 && byte !== COMMA)) continue;
@@ -38,7 +39,7 @@ export function listElements(data: Uint8Array, countMax: number): Uint8Array[] |
 }
 
 /** Returns the offset of a string's closing quote, or an offset past the data if it is missing. */
-function endOfText(data: Uint8Array, start: number): number {
+function endOfString(data: Uint8Array, start: number): number {
   const { length } = data;
   let at = start;
   while (at < length) {

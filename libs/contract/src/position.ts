@@ -48,8 +48,10 @@ export function parsePosition(text: string, field = 'position'): Position {
     const match = PART.exec(part);
     if (!match) throw invalidField(field, `is not of the form ${form}`);
     const [partition, index] = [Number(match[1]), Number(match[2])];
-    if (partition > partitionMax) throw invalidField(field, `names partition ${partition}, which is out of range`);
-    if (!Number.isSafeInteger(index)) throw invalidField(field, `names index ${match[2] ?? ''}, which is out of range`);
+    if (partition > partitionMax)
+      throw invalidField(field, `names partition ${partition}, which is out of range`);
+    if (!Number.isSafeInteger(index))
+      throw invalidField(field, `names index ${match[2] ?? ''}, which is out of range`);
     if (indexes.has(partitionId(partition))) {
       throw invalidField(field, `names partition ${partition} twice`);
     }
@@ -59,7 +61,7 @@ export function parsePosition(text: string, field = 'position'): Position {
 }
 
 /** The cluster's current incarnation and partitions, against which positions are validated. */
-export interface History {
+export interface ClusterIncarnation {
   readonly incarnation: string;
   readonly partitions: readonly PartitionId[];
 }
@@ -68,14 +70,15 @@ export interface History {
  * Returns the log indexes of a position. Throws INCARNATION_CHANGED if the position is from another
  * incarnation of the cluster, and INVALID_ARGUMENT if it names an unknown partition.
  */
-export function indexesIn(
-  { incarnation, partitions }: History,
+export function validatePosition(
+  { incarnation, partitions }: ClusterIncarnation,
   position: Position,
   field: string,
 ): Position['indexes'] {
   const { indexes } = position;
   if (position.incarnation !== incarnation) {
-    const message = 'the position is from another incarnation of the cluster, for example from before a restore; retry without it';
+    const message =
+      'the position is from another incarnation of the cluster, for example from before a restore; retry without it';
     const [partition = 0] = indexes.keys();
     const available = formatPosition(incarnation, partition, 0);
     throw new MetadError('INCARNATION_CHANGED', message, { incarnation, available });

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { z } from 'zod';
 import type { MetadError } from './errors.js';
-import { faultsOf, readWith } from './schema-faults.js';
+import { collectFieldErrors, parseWithSchema } from './schema-faults.js';
 
 const reasons = (schema: z.ZodType, value: unknown) =>
-  faultsOf(schema, value, 'data').map(({ field, reason }) => `${field} ${reason}`);
+  collectFieldErrors(schema, value, 'data').map(({ field, reason }) => `${field} ${reason}`);
 
 describe('request validation errors', () => {
   const record = z.strictObject({
@@ -70,7 +70,7 @@ describe('request validation errors', () => {
     const many = Object.fromEntries(Array.from({ length: 1_000 }, (_, at) => [`f${at}`, 1]));
     const refusal = (value: object): MetadError => {
       try {
-        return readWith(z.strictObject({}), value) as never;
+        return parseWithSchema(z.strictObject({}), value) as never;
       } catch (error) {
         return error as MetadError;
       }

@@ -1,4 +1,4 @@
-import { invalidArgument, unknownField, type FieldFault } from './faults.js';
+import { invalidArgument, unknownField, type FieldError } from './faults.js';
 
 /** The fields of a zod validation issue that are used to build error messages. */
 interface Issue {
@@ -37,21 +37,25 @@ export interface Schema<Value> {
 }
 
 /** Parses a request with a schema. Throws INVALID_ARGUMENT that lists every invalid field. */
-export function readWith<Value>(schema: Schema<Value>, request: unknown): Value {
-  const { success, data, error } = schema.safeParse(request, IN_WORDS);
-  if (!success) throw invalidArgument(toFaults(error?.issues as readonly Issue[], []));
+export function parseWithSchema<Value>(schema: Schema<Value>, request: unknown): Value {
+  const { success, data, error } = schema.safeParse(request, PARSE_OPTIONS);
+  if (!success) throw invalidArgument(toFieldErrors(error?.issues as readonly Issue[], []));
   return data as Value;
 }
 
 /** Validates a value and returns its field errors. `path` is the value's place in the request. */
-export function faultsOf(schema: Schema<unknown>, value: unknown, path: string): FieldFault[] {
-  const { error } = schema.safeParse(value, IN_WORDS);
+export function collectFieldErrors(
+  schema: Schema<unknown>,
+  value: unknown,
+  path: string,
+): FieldError[] {
+  const { error } = schema.safeParse(value, PARSE_OPTIONS);
   return error === undefined
     ? []
-    : toFaults(error.issues as readonly Issue[], path === '' ? [] : [path]);
+    : toFieldErrors(error.issues as readonly Issue[], path === '' ? [] : [path]);
 }
 
-const toFaults = (issues: readonly Issue[], root: readonly string[]): FieldFault[] =>
+const toFieldErrors = (issues: readonly Issue[], root: readonly string[]): FieldError[] =>
   issues.flatMap((issue) => {
     const { code, keys = [], input, message = '', discriminator } = issue;
     const path = [...root, ...(issue.path ?? []).map(String)];
@@ -86,7 +90,7 @@ const UNITS: Readonly<Record<string, string>> = { string: ' characters', array: 
  * Returns the message for a zod issue. For unknown fields it returns the valid field names instead,
  * because the schema is no longer available when the suggestion is computed.
  */
-function wordsOf(issue: Issue): string {
+function describeIssue(issue: Issue): string {
   const { code, expected = '', format = '', values, origin = '', inst, errors = [] } = issue;
   switch (code) {
     case 'unrecognized_keys':
@@ -118,4 +122,4 @@ function wordsOf(issue: Issue): string {
 
 const listed = (values: readonly unknown[] = []): string => values.map(String).join(' or ');
 
-const IN_WORDS = { error: wordsOf, reportInput: true } as const;
+const PARSE_OPTIONS = { error: describeIssue, reportInput: true } as const;

@@ -1,7 +1,7 @@
 import { invalidField } from './faults.js';
 
 /** Returns builders for every NATS subject of the service. Callers must pass validated tokens. */
-export function subjectsUnder(prefix: string) {
+export function createSubjects(prefix: string) {
   return {
     prefix,
     command: (namespace: string, command: string) => `${prefix}.cmd.${namespace}.${command}`,
@@ -19,7 +19,7 @@ export function subjectsUnder(prefix: string) {
      * nodes may publish to it; clients are permitted `p.*.cmd`.
      */
     provedCommand: (partition: number, provedBy: string) =>
-      `${prefix}.p.${partition}.cmd.by.${subjectToken(provedBy)}`,
+      `${prefix}.p.${partition}.cmd.by.${encodeSubjectToken(provedBy)}`,
     provedCommands: (partition: number) => `${prefix}.p.${partition}.cmd.by.*`,
     /** Subject on which a node publishes its stored audit rows for operators. */
     audit: (node: string, kind: string) => `${prefix}.audit.${node}.${kind}`,
@@ -37,17 +37,17 @@ export function subjectsUnder(prefix: string) {
   } as const;
 }
 
-export type Subjects = ReturnType<typeof subjectsUnder>;
+export type Subjects = ReturnType<typeof createSubjects>;
 
 /** Matches a valid namespace, node or cluster name. */
-export const NAME_TOKEN = /^[A-Za-z0-9_-]{1,64}$/;
+export const NAME_PATTERN = /^[A-Za-z0-9_-]{1,64}$/;
 
-export const NAME_RULE = 'must be 1 to 64 of the characters A-Z a-z 0-9 _ -';
+export const INVALID_NAME_MESSAGE = 'must be 1 to 64 of the characters A-Z a-z 0-9 _ -';
 
 /** Returns a namespace, node or cluster name if it is valid. Throws INVALID_ARGUMENT otherwise. */
-export function mustBeName(field: string, text: string): string {
-  if (NAME_TOKEN.test(text)) return text;
-  throw invalidField(field, NAME_RULE);
+export function requireValidName(field: string, text: string): string {
+  if (NAME_PATTERN.test(text)) return text;
+  throw invalidField(field, INVALID_NAME_MESSAGE);
 }
 
 /** The namespace with which a query or watch selects all namespaces. It cannot hold records. */
@@ -61,14 +61,14 @@ const BY_NAMESPACE = '.{namespace}';
 export const INBOX_PREFIX = `_INBOX${BY_NAMESPACE}`;
 
 /** Returns true if a configured inbox prefix ends with the `{namespace}` placeholder. */
-export const isByNamespace = (prefix: string): boolean => prefix.endsWith(BY_NAMESPACE);
+export const hasNamespacePlaceholder = (prefix: string): boolean => prefix.endsWith(BY_NAMESPACE);
 
 /**
  * Returns the prefix of reply subjects for requests to a namespace. For a null namespace, returns
  * the part of the prefix that all namespaces share.
  */
 export function inboxPrefixOf(prefix: string, namespace: string | null): string {
-  if (!isByNamespace(prefix)) return prefix;
+  if (!hasNamespacePlaceholder(prefix)) return prefix;
   const common = prefix.slice(0, -BY_NAMESPACE.length);
   return namespace === null ? common : `${common}.${namespace}`;
 }
@@ -78,20 +78,20 @@ export function inboxPrefixOf(prefix: string, namespace: string | null): string 
  * everything that `encodeURIComponent` escapes, with upper-case hex digits as in RFC 3986, so that
  * `decodeURIComponent` reverses it.
  */
-export function subjectToken(text: string): string {
-  if (NAME_TOKEN.test(text)) return text;
+export function encodeSubjectToken(text: string): string {
+  if (NAME_PATTERN.test(text)) return text;
   const hexOf = (char: string): string => char.charCodeAt(0).toString(16).toUpperCase();
   return encodeURIComponent(text).replace(/[.*>!'()~]/g, (char) => `%${hexOf(char)}`);
 }
 
 /** Converts the `/`-separated parts of a record id to subject tokens. Most ids need no escaping. */
 const tokensOf = (id: string): string =>
-  /[^\w/-]/.test(id) ? id.split('/').map(subjectToken).join('.') : id.replaceAll('/', '.');
+  /[^\w/-]/.test(id) ? id.split('/').map(encodeSubjectToken).join('.') : id.replaceAll('/', '.');
 
 /**
  * Decodes a percent-encoded subject token. A token that cannot be decoded is returned unchanged.
  */
-export function subjectText(token: string): string {
+export function decodeSubjectToken(token: string): string {
   try {
     return decodeURIComponent(token);
   } catch {

@@ -42,7 +42,7 @@ export interface DomainEvent<Type extends string = string, Data extends Value = 
 }
 
 /** The union of event types for an interface that maps each event name to its data. */
-export type EventNamed<Events> = {
+export type DomainEventUnion<Events> = {
   [Type in keyof Events & string]: DomainEvent<Type, Events[Type] & Value>;
 }[keyof Events & string];
 
@@ -58,14 +58,14 @@ export interface Rejection {
 }
 
 /** Selects which lease a command renews: the record's own, or the lease on its ownership. */
-export type LeaseOf = 'record' | 'ownership';
+export type LeaseTarget = 'record' | 'ownership';
 
 /**
  * A decider's verdict on a command. Acceptance without events changes nothing (`noop`), unless
  * `renews` is set, which restarts a lease without creating a new version.
  */
 export type Decision<E extends DomainEvent = DomainEvent> =
-  | { readonly accepted: true; readonly events: readonly E[]; readonly renews: LeaseOf | null }
+  | { readonly accepted: true; readonly events: readonly E[]; readonly renews: LeaseTarget | null }
   | { readonly accepted: false; readonly rejection: Rejection };
 
 /**
@@ -86,7 +86,7 @@ export interface Decider<
 }
 
 /** The state of a record that does not exist. */
-export const ABSENT: RecordState<never> = {
+export const ABSENT_RECORD_STATE: RecordState<never> = {
   value: null,
   version: 0,
   ownership: null,
@@ -101,7 +101,7 @@ export const accept = <E extends DomainEvent>(...events: E[]): Decision<E> => ({
 });
 
 /** Accepts a command and restarts the time to live of the given lease, without any event. */
-export const renew = (lease: LeaseOf): Decision<never> => ({
+export const renew = (lease: LeaseTarget): Decision<never> => ({
   accepted: true,
   events: [],
   renews: lease,

@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { logAge, logTime } from '@metad/foundation';
-import { recordOf } from './testing/index.js';
+import { createTestRecord } from './testing/index.js';
 import { Digest, recordHash } from './digest.js';
 import type { StoredRecord } from './record.js';
 
 const record = (key: string, version = 1): StoredRecord =>
-  recordOf({ key, version, value: { tenantId: key, labels: { a: '1' } } });
+  createTestRecord({ key, version, value: { tenantId: key, labels: { a: '1' } } });
 const digestOf = (...records: StoredRecord[]): string => {
   const digest = new Digest();
   for (const one of records) digest.add(recordHash(one));

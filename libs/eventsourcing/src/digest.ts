@@ -14,7 +14,7 @@ export function recordHash(record: StoredRecord): ContentHash {
   return hashContent(about);
 }
 
-type Lanes = Pick<ContentHash, 'high' | 'low'>;
+type HashHalves = Pick<ContentHash, 'high' | 'low'>;
 
 /**
  * The order-independent sum of the hashes of a set of records. Adding or removing a record takes
@@ -25,12 +25,12 @@ export class Digest {
   private high = 0;
   private low = 0;
 
-  add(hash: Lanes): void {
+  add(hash: HashHalves): void {
     this.high = (this.high + hash.high) | 0;
     this.low = (this.low + hash.low) | 0;
   }
 
-  subtract(hash: Lanes): void {
+  subtract(hash: HashHalves): void {
     this.high = (this.high - hash.high) | 0;
     this.low = (this.low - hash.low) | 0;
   }

@@ -7,24 +7,24 @@
  * - Records and values are never mutated. The hash and JSON caches rely on this.
  */
 export type { Value, Lease, Ownership, StoredRecord, RecordChange } from './record.js';
-export { PROLONGED } from './record.js';
+export { LEASE_PROLONGED_EVENT } from './record.js';
 export type { AppliedEntry } from './applied-entry.js';
-export { accept, renew, reject, rejection, ABSENT } from './decider.js';
+export { accept, renew, reject, rejection, ABSENT_RECORD_STATE } from './decider.js';
 export type {
   Decider,
   Decision,
   DecideContext,
   DomainEvent,
-  EventNamed,
+  DomainEventUnion,
   KindCommand,
-  LeaseOf,
+  LeaseTarget,
   RecordState,
   Rejection,
 } from './decider.js';
 export { hashContent } from './content-hash.js';
 export type { ContentHash } from './content-hash.js';
-export { jsonText } from './json-text.js';
-export { sameContent } from './same-content.js';
+export { stringifyCached } from './json-text.js';
+export { hasSameContent } from './same-content.js';
 export { Digest, recordHash } from './digest.js';
 export { parseIsoTime, formatIsoTime } from './iso-time.js';
 export { CommittedEvent, createEvent, eventClassOf, KindEvent } from './committed-event.js';

@@ -70,4 +70,4 @@ export interface RecordChange {
 }
 
 /** The type of a change that only advances the lease expiry shown in tables (`Lease.shownEnd`). */
-export const PROLONGED = 'LeaseProlonged';
+export const LEASE_PROLONGED_EVENT = 'LeaseProlonged';

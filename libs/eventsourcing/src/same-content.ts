@@ -2,7 +2,7 @@
  * Compares two JSON values deeply, ignoring property order and treating null or undefined
  * properties as absent. Values that are equal by this test have the same `hashContent`.
  */
-export function sameContent(left: unknown, right: unknown): boolean {
+export function hasSameContent(left: unknown, right: unknown): boolean {
   if (left === right) return true;
   if (typeof left !== 'object' || typeof right !== 'object') return isAbsent(left, right);
   if (left === null || right === null) return isAbsent(left, right);
@@ -17,12 +17,12 @@ const isAbsent = (left: unknown, right: unknown): boolean =>
 
 function sameList(left: unknown, right: unknown): boolean {
   if (!Array.isArray(left) || !Array.isArray(right) || left.length !== right.length) return false;
-  return left.every((value, at) => sameContent(value, right[at]));
+  return left.every((value, at) => hasSameContent(value, right[at]));
 }
 
 function sameObject(left: Properties, right: Properties): boolean {
   for (const name in left) {
-    if (!sameContent(left[name], own(right, name))) return false;
+    if (!hasSameContent(left[name], own(right, name))) return false;
   }
   for (const name in right) {
     if (isPresent(right[name]) && !isPresent(own(left, name))) return false;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { byteSizeText, readByteSize } from './byte-size.js';
+import { formatByteSize, parseByteSize } from './byte-size.js';
 
 describe('a size in bytes', () => {
   it.each([
@@ -16,7 +16,7 @@ describe('a size in bytes', () => {
     ['', null],
     ['999999999999999TiB', null],
   ])('is parsed from "%s"', (text, bytes) => {
-    expect(readByteSize(text)).toBe(bytes);
+    expect(parseByteSize(text)).toBe(bytes);
   });
 
   it.each([
@@ -26,6 +26,6 @@ describe('a size in bytes', () => {
     [1.25 * 1_024 ** 3, '1.25GiB'],
     [123_456_789, '118MiB'],
   ])('is formatted from %d', (bytes, text) => {
-    expect(byteSizeText(bytes)).toBe(text);
+    expect(formatByteSize(bytes)).toBe(text);
   });
 });

@@ -46,7 +46,7 @@ export function parseLogLine(text: string): LogLine {
  * Formats a log message with its fields, such as `slow ms=7 partition=3`. The stack trace of an
  * error follows on separate lines.
  */
-export function sentenceOf({ message, fields }: LogLine): string {
+export function formatLogMessage({ message, fields }: LogLine): string {
   const shown = Object.entries(fields).filter(([key]) => !HIDDEN.has(key));
   const details = shown.map(([key, value]) => `${key}=${textOf(value)}`).join(' ');
   const sentence = printable(message + (details && `  ${details.slice(0, detailCharsMax)}`));
@@ -54,12 +54,12 @@ export function sentenceOf({ message, fields }: LogLine): string {
 }
 
 /** Formats a JSON log line for a terminal, such as `12:00:05.123  WARN slow  ms=7`. */
-export function readableLine(text: string, isColourful: boolean): string {
+export function formatLogLine(text: string, isColourful: boolean): string {
   const line = parseLogLine(text);
   const { time } = line.fields;
   const clock = typeof time === 'string' ? `${printable(time).slice(11, 23)} ` : '';
   const level = (NAMES.get(line.level) ?? String(line.level)).padStart(levelNameCharsMax);
-  return `${clock}${isColourful ? coloured(level, line.level) : level} ${sentenceOf(line)}\n`;
+  return `${clock}${isColourful ? coloured(level, line.level) : level} ${formatLogMessage(line)}\n`;
 }
 
 function coloured(text: string, level: number): string {

@@ -2,7 +2,7 @@
  * Wraps a function so that its result is computed once per argument object, and cached for as long
  * as that object lives.
  */
-export function madeOnce<Source extends object, Made extends object>(
+export function memoizeByObject<Source extends object, Made extends object>(
   make: (source: Source) => Made,
 ): (source: Source) => Made {
   const all = new WeakMap<Source, Made>();

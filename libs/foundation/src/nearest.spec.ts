@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { nearest } from './nearest.js';
+import { findClosestName } from './nearest.js';
 
 const known = ['node', 'type', 'tenantId', 'ListResources', 'GetResource', 'owner'];
 
@@ -14,5 +14,5 @@ it.each([
   ['', null],
   ['node'.repeat(10_000), null],
 ])('the known name that resembles %.20j is %j', (name, near) => {
-  expect(nearest(name, known)).toBe(near);
+  expect(findClosestName(name, known)).toBe(near);
 });

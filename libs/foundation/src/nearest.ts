@@ -5,13 +5,13 @@ const lettersPerEdit = 3;
 const lettersMax = 64;
 
 /** Returns the known name with the smallest edit distance to `name`, or null if none is close. */
-export function nearest(name: string, known: Iterable<string>): string | null {
+export function findClosestName(name: string, known: Iterable<string>): string | null {
   if (name.length > lettersMax) return null;
   const allowed = Math.min(editsMax, Math.max(1, Math.floor(name.length / lettersPerEdit)));
   let best: string | null = null;
   let fewest = allowed + 1;
   for (const candidate of known) {
-    const edits = editsBetween(name.toLowerCase(), candidate.toLowerCase(), fewest);
+    const edits = editDistance(name.toLowerCase(), candidate.toLowerCase(), fewest);
     if (edits >= fewest) continue;
     best = candidate;
     fewest = edits;
@@ -23,7 +23,7 @@ export function nearest(name: string, known: Iterable<string>): string | null {
  * Returns the Levenshtein distance, counting a swap of two adjacent letters as one edit. Returns
  * `tooMany` as soon as the distance is known to reach that limit.
  */
-function editsBetween(from: string, to: string, tooMany: number): number {
+function editDistance(from: string, to: string, tooMany: number): number {
   if (Math.abs(from.length - to.length) >= tooMany) return tooMany;
   let before: readonly number[] = [];
   let row = Array.from({ length: to.length + 1 }, (_, at) => at);

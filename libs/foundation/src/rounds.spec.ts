@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Rounds } from './rounds.js';
+import { PeriodicTask } from './rounds.js';
 
 /** A fake clock that the test advances manually. */
 class HandClock {
@@ -32,7 +32,7 @@ describe('a periodic task', () => {
       new Promise<void>((resolve, reject) => {
         ends.push((error) => (error ? reject(error) : resolve()));
       });
-    const rounds = new Rounds(clock, 100, round, (error) => troubles.push(error));
+    const rounds = new PeriodicTask(clock, 100, round, (error) => troubles.push(error));
     rounds.start(0);
     await clock.pass(0);
     await clock.pass(500);
@@ -49,7 +49,7 @@ describe('a periodic task', () => {
     const clock = new HandClock();
     let [begun, ended] = [0, 0];
     let end = (): void => undefined;
-    const rounds = new Rounds(clock, 100, () => {
+    const rounds = new PeriodicTask(clock, 100, () => {
       begun += 1;
       return new Promise<void>((resolve) => (end = resolve)).then(() => void (ended += 1));
     });
@@ -68,17 +68,17 @@ describe('a periodic task', () => {
     const round = (): void => {
       throw new Error('no');
     };
-    new Rounds(clock, 100, round, (error) => troubles.push(error)).start();
+    new PeriodicTask(clock, 100, round, (error) => troubles.push(error)).start();
     for (let nth = 0; nth < 3; nth += 1) await clock.pass(100);
     expect(troubles).toHaveLength(3);
-    new Rounds(clock, 100, round).start();
+    new PeriodicTask(clock, 100, round).start();
     await expect(clock.pass(100)).rejects.toThrow('no');
   });
 
   it('can stop itself', async () => {
     const clock = new HandClock();
     let count = 0;
-    const rounds: Rounds = new Rounds(clock, 100, () => {
+    const rounds: PeriodicTask = new PeriodicTask(clock, 100, () => {
       count += 1;
       if (count === 2) void rounds.stop();
     });

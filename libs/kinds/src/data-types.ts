@@ -82,7 +82,7 @@ type PatchDataOf<K extends KindDeclaration> = Flat<
 >;
 
 /** Optional TTL of an ownership. If omitted, the TTL is unchanged; null means it never expires. */
-interface MayEnd {
+interface OptionalTtl {
   readonly ttlMs?: number | null;
 }
 
@@ -91,8 +91,8 @@ interface Verbs<K extends KindDeclaration> {
   patch: PatchDataOf<K>;
   put: PutDataOf<K>;
   delete: KeyOf<K>;
-  claim: KeyOf<K> & { readonly owner: string } & MayEnd;
-  transfer: KeyOf<K> & { readonly from: string; readonly to: string } & MayEnd;
+  claim: KeyOf<K> & { readonly owner: string } & OptionalTtl;
+  transfer: KeyOf<K> & { readonly from: string; readonly to: string } & OptionalTtl;
   release: KeyOf<K> & { readonly owner: string };
   rule: never;
 }

@@ -3,7 +3,7 @@
  * filter by the field. `about` is an optional description.
  */
 export type FieldDeclaration = { readonly index?: true; readonly about?: string } & (
-  | ((MayLack | OneOf | Within) & { readonly optional?: true })
+  | ((SimpleField | EnumField | NumericField) & { readonly optional?: true })
   /** A map of label names to values. Always present in a record, and empty by default. */
   | { readonly type: 'labels' }
   /** A list of up to `max` distinct values. Always present in a record, and empty by default. */
@@ -11,17 +11,17 @@ export type FieldDeclaration = { readonly index?: true; readonly about?: string 
 );
 
 /** Field types without options. An `id` has no slashes; a `time` is `2026-12-21T05:00:00.000Z`. */
-interface MayLack {
+interface SimpleField {
   readonly type: 'text' | 'id' | 'boolean' | 'time' | 'json';
 }
 
-interface Within {
+interface NumericField {
   readonly type: 'integer' | 'number';
   readonly min?: number;
   readonly max?: number;
 }
 
-interface OneOf {
+interface EnumField {
   readonly type: 'enum';
   readonly values: readonly [string, ...string[]];
   /** Enum values that a new record may have. By default, all values are allowed. */
@@ -33,7 +33,7 @@ interface OneOf {
 export type FieldType = FieldDeclaration['type'];
 
 /** Declaration of a key field that is an integer. */
-export interface NumberedField {
+export interface IntegerKeyField {
   readonly type: 'integer';
   readonly min: number;
   readonly max?: number;
@@ -74,7 +74,7 @@ export interface KindDeclaration {
   /** Names of the fields that make up the record's key, joined by slashes. */
   readonly key: readonly [string, ...string[]];
   /** The key fields that are non-negative integers. All other key fields are ids. */
-  readonly numbered?: Readonly<Record<string, NumberedField>>;
+  readonly numbered?: Readonly<Record<string, IntegerKeyField>>;
   /**
    * Template that is hashed to pick the partition. `{namespace}` and `{field}` are placeholders.
    */
@@ -107,18 +107,18 @@ export interface KindDeclaration {
 export const defineKind = <const K extends KindDeclaration>(kind: K): K => kind;
 
 /** Returns the empty default value of a labels or list field, or null for other field types. */
-export const defaultOf = (field: FieldDeclaration): object | null => {
+export const fieldDefaultValue = (field: FieldDeclaration): object | null => {
   if (field.type === 'labels') return {};
   return field.type === 'list' ? [] : null;
 };
 
 export const isOptional = (field: FieldDeclaration): boolean =>
-  defaultOf(field) !== null || ('optional' in field && field.optional === true);
+  fieldDefaultValue(field) !== null || ('optional' in field && field.optional === true);
 
 const ID: FieldDeclaration = { type: 'id' };
 
 /** Returns the declaration of a key field, which is either an integer or an id. */
-export const keyFieldOf = (
+export const keyFieldDeclaration = (
   { numbered }: Pick<KindDeclaration, 'numbered'>,
   name: string,
 ): FieldDeclaration => numbered?.[name] ?? ID;

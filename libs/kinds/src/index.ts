@@ -10,10 +10,10 @@ import { SHARD_COLUMNS, shardMap } from './shard-map.js';
 import { tenant } from './tenant.js';
 
 /** Declarations of the built-in kinds, which every cluster has by default. */
-export const DECLARATIONS = [tenant, resource, instance, shardMap, routingTable] as const;
+export const BUILT_IN_DECLARATIONS = [tenant, resource, instance, shardMap, routingTable] as const;
 
 export { tenant, resource, instance, shardMap, routingTable, SHARD_COLUMNS, ROUTE_COLUMNS };
-export { defaultOf, defineKind, isOptional, keyFieldOf } from './declaration.js';
+export { fieldDefaultValue, defineKind, isOptional, keyFieldDeclaration } from './declaration.js';
 export type {
   CommandVerb,
   EventEffect,
@@ -30,13 +30,13 @@ export type {
   RecordDataOf,
 } from './data-types.js';
 export {
-  filteredFields,
+  filterableFields,
   filterNameOf,
   indexedFields,
   keyFieldsOf,
-  orderedFields,
+  sortableFields,
   partitionKeyOf,
-  pascal,
+  toPascalCase,
   queryNames,
   recordKeyOf,
 } from './names.js';
@@ -52,12 +52,21 @@ export {
 export type { FieldColumn, ViewColumn } from './presentation/columns.js';
 export { dataSchema, recordSchema } from './presentation/record-schema.js';
 export type { JsonSchema } from './presentation/record-schema.js';
-export { dataFieldsOf, dataToMake, makerOf } from './presentation/record-command.js';
-export { commandLine } from './presentation/command-line.js';
-export { formOf, inWords, saidOf, textOf } from './presentation/command-form.js';
+export {
+  dataFieldsOf,
+  createCommandData,
+  createCommandName,
+} from './presentation/record-command.js';
+export { formatMetactlCommand } from './presentation/command-line.js';
+export {
+  formFieldsFromSchema,
+  commandLabel,
+  fieldValueToSend,
+  formatFieldValue,
+} from './presentation/command-form.js';
 export type { FormField } from './presentation/command-form.js';
-export { filterTest, wantedLabels } from './record-filter.js';
-export type { RecordTest } from './record-filter.js';
+export { buildRecordPredicate, parseLabelFilter } from './record-filter.js';
+export type { RecordPredicate } from './record-filter.js';
 export type { Shard, ShardMapData, ShardMapEvents } from './shard-map.js';
 export type {
   Route,

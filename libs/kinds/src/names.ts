@@ -3,7 +3,7 @@ import type { KindDeclaration } from './declaration.js';
 type Data = Readonly<Record<string, unknown>>;
 
 /** Converts a kind name to PascalCase: `gpu-pool` becomes `GpuPool`. */
-export const pascal = (kind: string): string =>
+export const toPascalCase = (kind: string): string =>
   kind.replace(/(^|-)([a-z])/g, (_all, _dash, letter: string) => letter.toUpperCase());
 
 interface Named {
@@ -16,8 +16,8 @@ export const queryNames = ({
   kind,
   plural = `${kind}s`,
 }: Named): { get: string; list: string } => ({
-  get: `Get${pascal(kind)}`,
-  list: `List${pascal(plural)}`,
+  get: `Get${toPascalCase(kind)}`,
+  list: `List${toPascalCase(plural)}`,
 });
 
 /**
@@ -75,13 +75,13 @@ export const indexedFields = ({ key, fields, owner }: KindDeclaration): readonly
 ];
 
 /** Returns the fields that lists can be sorted by, which are those with an ordered index. */
-export const orderedFields = (kind: KindDeclaration): readonly string[] =>
+export const sortableFields = (kind: KindDeclaration): readonly string[] =>
   indexedFields(kind).filter((name) => {
     const type = kind.fields[name]?.type ?? 'id';
     return ['id', 'text', 'enum', 'integer'].includes(type);
   });
 
 /** Returns the fields that lists can be filtered by, including those in multi-column indexes. */
-export const filteredFields = (kind: KindDeclaration): readonly string[] => [
+export const filterableFields = (kind: KindDeclaration): readonly string[] => [
   ...new Set([...indexedFields(kind), ...(kind.indexes ?? []).flat()]),
 ];

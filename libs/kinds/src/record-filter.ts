@@ -8,13 +8,13 @@ interface TestedRecord {
   readonly value: Data;
   readonly ownership: { readonly owner: string } | null;
 }
-export type RecordTest = (record: TestedRecord) => boolean;
+export type RecordPredicate = (record: TestedRecord) => boolean;
 
 /**
  * Builds a predicate for records from a filter whose names are the kind's list parameters. Scalar
  * fields must equal the given value, and labels and lists must contain it.
  */
-export function filterTest(kind: KindDeclaration, filter: Data): RecordTest {
+export function buildRecordPredicate(kind: KindDeclaration, filter: Data): RecordPredicate {
   const tests = Object.entries(filter).map(([name, wanted]) => fieldTest(kind, name, wanted));
   return ({ value, ownership }) => {
     const data = { ...value, owner: ownership?.owner };
@@ -26,19 +26,19 @@ function fieldTest(kind: KindDeclaration, name: string, wanted: unknown): (data:
   const field = Object.keys(kind.fields).find((one) => filterNameOf(kind, one) === name) ?? name;
   switch (kind.fields[field]?.type) {
     case 'labels': {
-      const labels = Object.entries(wantedLabels(wanted as string | Data));
+      const labels = Object.entries(parseLabelFilter(wanted as string | Data));
       return (data) => labels.every((label) => holdsLabel((data[field] ?? {}) as Data, label));
     }
     case 'list':
       return (data) =>
-        ((data[field] ?? []) as readonly unknown[]).some((one) => isMeant(one, wanted));
+        ((data[field] ?? []) as readonly unknown[]).some((one) => matchesValue(one, wanted));
     default:
-      return (data) => isMeant(data[field], wanted);
+      return (data) => matchesValue(data[field], wanted);
   }
 }
 
 /** Compares a field with a filter value, which may give a number or a boolean as a string. */
-const isMeant = (value: unknown, wanted: unknown): boolean =>
+const matchesValue = (value: unknown, wanted: unknown): boolean =>
   value === wanted ||
   (typeof value === 'number' && value === Number(wanted)) ||
   (typeof value === 'boolean' && String(value) === wanted);
@@ -46,7 +46,7 @@ const isMeant = (value: unknown, wanted: unknown): boolean =>
 /**
  * Parses a label filter: `"app=web"` gives `{app: 'web'}`; `"app"` (any value) gives `{app: null}`.
  */
-export function wantedLabels(wanted: string | Data): Data {
+export function parseLabelFilter(wanted: string | Data): Data {
   if (typeof wanted !== 'string') return wanted;
   const split = wanted.indexOf('=');
   return split < 0 ? { [wanted]: null } : { [wanted.slice(0, split)]: wanted.slice(split + 1) };

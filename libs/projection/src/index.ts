@@ -8,8 +8,8 @@
  * - Handlers are deterministic, so a rebuild produces the same rows and the same digest.
  * - A change whose handler throws is never skipped silently.
  */
-export { keyOf } from './table/table-shape.js';
-export { READ_ONLY } from './table/table-view.js';
+export { rowKeyOf } from './table/table-shape.js';
+export { READ_ONLY_VIEW_JOIN } from './table/table-view.js';
 export type { TableShape, Column, ColumnType, Cell, Row } from './table/table-shape.js';
 export type {
   ProjectionHandler,
@@ -21,48 +21,52 @@ export {
   handledEventsOf,
   isProjection,
   Projection,
-  projectionOf,
+  getProjectionDefinition,
 } from './handler/projection.decorator.js';
 export { directDispatch, ProjectionDispatch } from './handler/projection-dispatch.js';
 export type { ProjectionEventBus } from './handler/projection-dispatch.js';
 export { RecordProjection } from './handler/record-projection.js';
-export { ProjectionRegistry, orderDefinitions } from './handler/projection-registry.js';
+export { ProjectionRegistry, sortAndValidateProjections } from './handler/projection-registry.js';
 export type { EntrySource } from './processor/entry-source.js';
 export type { TableHint, TableHints } from './shared/table-hints.js';
 export { OrderedProcessor } from './processor/processor.js';
 export { ProjectionVersion } from './processor/projection-version.js';
-export { Successor } from './processor/successor.js';
-export type { Fault } from './processor/projection-version.js';
-export { backOffDelay, describe as describeFailure } from './processor/delivery.js';
-export { noteFreshness } from './checkpoint/freshness.js';
+export { PendingTableDeclaration } from './processor/successor.js';
+export type { ProjectionFault } from './processor/projection-version.js';
+export { backOffDelay, describeFailure } from './processor/delivery.js';
+export { startFreshnessReporting } from './checkpoint/freshness.js';
 export { DatabaseWentBack } from './checkpoint/checkpoint.js';
-export { tableFaultOf } from './processor/batch-writer.js';
-export { failureOf, sqlStateOf } from './postgres/sql-database.js';
+export { classifyTableError } from './processor/batch-writer.js';
+export { classifySqlError, sqlStateOf } from './postgres/sql-database.js';
 export type { SqlDatabase, SqlSession, SqlResult, Statement } from './postgres/sql-database.js';
 export { repositoryOf } from './postgres/repository.js';
-export { asNumber, databaseTime, readAs } from './postgres/columns.js';
-export { StatementNames } from './postgres/statement-names.js';
-export { PgDatabase, silenceLimits, urlOf } from './postgres/pg-database.js';
+export {
+  bigintToNumberTransformer,
+  databaseTime,
+  createReadTransformer,
+} from './postgres/columns.js';
+export { PreparedStatementNames } from './postgres/statement-names.js';
+export { PgDatabase, clientTimeoutOptions, resolveDatabaseUrl } from './postgres/pg-database.js';
 export type { PgDatabaseOptions } from './postgres/pg-database.js';
 export { RebuildRun, VerificationFailed } from './rebuild/rebuild-run.js';
 export type { RebuildSource, RebuildOptions } from './rebuild/rebuild-run.js';
 export { JobEntity } from './rebuild/job.entity.js';
 export type { JobKind, JobOptions, JobState } from './rebuild/job.entity.js';
 export { VersionEntity } from './rebuild/version.entity.js';
-export { Pace, RunCancelled, RunSuspended } from './rebuild/pace.js';
+export { JobThrottle, RunCancelled, RunSuspended } from './rebuild/pace.js';
 export { verifyVersion } from './rebuild/verification.js';
-export type { VerificationReport, RecordsAt } from './rebuild/verification.js';
+export type { VerificationReport, RecordsAtIndex } from './rebuild/verification.js';
 export {
-  cataloguedVersions,
+  listProjectionVersions,
   createVersion,
   dropVersion,
-  forgetKinds,
+  dropUnknownProjections,
   isWritable,
-  openVersions,
-  shapeOf,
+  openLiveVersions,
+  serializeTableShapes,
 } from './rebuild/version-catalog.js';
 export { DeadLetters } from './dead-letter/dead-letters.js';
-export type { StoredLetter } from './dead-letter/dead-letters.js';
-export { quoted, upsertStatement } from './table/statements.js';
-export { binaryArray } from './postgres/binary-array.js';
-export type { ElementType } from './postgres/binary-array.js';
+export type { StoredDeadLetter } from './dead-letter/dead-letters.js';
+export { quoteIdentifier, upsertStatement } from './table/statements.js';
+export { encodeBinaryArray } from './postgres/binary-array.js';
+export type { PgArrayElementType } from './postgres/binary-array.js';

@@ -9,40 +9,50 @@
  * - A replica that may have lost acknowledged data does not campaign until it has recovered.
  */
 export type { Entry, ConfState, SnapshotMeta, WantedReplicas } from './core/index.js';
-export { heardEntry, tellEntry } from './codec/told-entry.js';
-export type { ToldEntry } from './codec/told-entry.js';
-export type { StateMachine, StateImage } from './node/state-machine-port.js';
+export { entryFromJson, entryToJson } from './codec/told-entry.js';
+export type { JsonEntry } from './codec/told-entry.js';
+export type { StateMachine, StateSnapshot } from './node/state-machine-port.js';
 export type { ProposalObserver, DropReason } from './node/state-machine-port.js';
 export type { RaftNode, LeaderChange, PartitionStatus } from './node/raft-node-port.js';
 export type { NodeLog, LogStats } from './storage/log-port.js';
 export { openNodeLog } from './storage/wal/open-node-log.js';
-export { rejectFirstRelease } from './storage/wal/first-release.js';
+export { rejectFirstReleaseDirectory } from './storage/wal/first-release.js';
 export { UnknownLogFormat } from './storage/wal/recovery/segment-scan.js';
 export { DirectoryError } from './storage/disk/directory-stamp.js';
-export { FileIdentity } from './storage/disk/file-identity.js';
-export type { DiskIdentity, Disks } from './storage/identity-port.js';
-export { directoryFault } from './storage/disk/directory-fault.js';
-export { LockedError, readWhole, writeWhole } from './storage/file-system-port.js';
+export { FileDiskIdentity } from './storage/disk/file-identity.js';
+export type { DiskIdentity, DiskIdsByNode } from './storage/identity-port.js';
+export { toDirectoryError } from './storage/disk/directory-fault.js';
+export { LockedError, readWholeFile, writeFileAtomically } from './storage/file-system-port.js';
 export type { FileSystem } from './storage/file-system-port.js';
 export { realFileSystem } from './storage/disk/real-file-system.js';
 export type { SnapshotStore, StoredSnapshot } from './storage/snapshot-port.js';
 export { verifyDirectory } from './storage/wal/inspect/verify-directory.js';
-export type { DirectoryVerdict } from './storage/wal/inspect/verify-directory.js';
+export type { DirectoryVerificationResult } from './storage/wal/inspect/verify-directory.js';
 export { verifyArchive, verifySnapshots } from './storage/wal/inspect/verify-files.js';
 export { readPartition } from './storage/wal/inspect/read-partition.js';
 export type { StoredPartition } from './storage/wal/inspect/read-partition.js';
 export { dumpLog } from './storage/wal/inspect/dump-log.js';
 export type { DumpedRecord } from './storage/wal/inspect/dump-log.js';
 export { openSnapshotStore } from './storage/snapshots/file-snapshot-store.js';
-export { snapshotName, snapshotOf } from './storage/snapshots/snapshot-file.js';
+export { snapshotFileName, parseSnapshotFileName } from './storage/snapshots/snapshot-file.js';
 export { SnapshotCorruption } from './storage/snapshot-port.js';
 export { openArchive } from './storage/archive/file-archive.js';
-export { archivedIn } from './storage/archive/archive-file.js';
+export { parseArchiveFileName } from './storage/archive/archive-file.js';
 export { ArchiveGap, ArchiveCorruption } from './storage/archive-port.js';
 export type { Archive, ArchiveRange } from './storage/archive-port.js';
 export type { Membership, Transport, TransportStats } from './transport/transport-port.js';
-export { joinCluster, judge, newest, NotAdmitted, undated } from './node/joining/join.js';
-export type { Beginning, Hello, ToldMembers } from './node/joining/join.js';
+export {
+  joinCluster,
+  decideAdmission,
+  newestMembership,
+  NotAdmitted,
+  unversionedMemberList,
+} from './node/joining/join.js';
+export type {
+  InitialClusterConfig,
+  JoinHandshake,
+  ReportedMembership,
+} from './node/joining/join.js';
 export type { Replayer, ReplayTask } from './replay/replayer-port.js';
 export { ReplayThread } from './replay/replay-thread.js';
 export { serveReplays } from './replay/serve-replays.js';
@@ -50,8 +60,8 @@ export { createRaftNode } from './node/raft-driver.js';
 export { NoLeaderError } from './node/raft-node-port.js';
 export { DEFAULT_NODE_LIMITS } from './node/node-options.js';
 export type { NodeLimits } from './node/node-options.js';
-export { immediateTurns } from './node/turns.js';
-export type { Turns } from './node/turns.js';
+export { setImmediateScheduler } from './node/turns.js';
+export type { TurnScheduler } from './node/turns.js';
 export { NatsTransport } from './transport/nats-transport.js';
 export type { NatsTransportOptions } from './transport/nats-transport.js';
 export type { NatsConnectionPort, NatsMessage } from './transport/nats-connection-port.js';

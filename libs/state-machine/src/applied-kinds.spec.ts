@@ -1,6 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import { AppliedKinds, kindOf, KindRegistry, KINDS, readKind } from '@metad/kinds/rules';
-import { MachineLog } from './testing/machine-log.js';
+import {
+  ActiveKinds,
+  buildKindDefinition,
+  KindRegistry,
+  BUILT_IN_KINDS,
+  readKind,
+} from '@metad/kinds/rules';
+import { StateMachineHarness } from './testing/machine-log.js';
 import { errorOf, replyOf } from './testing/reply-of.js';
 
 const pool = {
@@ -17,7 +23,7 @@ const a100 = { region: 'eu-1', pool: 'a100' };
 const h100 = { region: 'eu-1', pool: 'h100' };
 
 function applied(written = {}) {
-  const log = new MachineLog(KINDS);
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   const apply = (changed: object): void =>
     log.kinds({ type: 'ApplyKind', written: { ...pool, ...changed } });
   apply(written);
@@ -37,7 +43,7 @@ const codeOf = (act: () => void): unknown => {
 
 describe('a dynamic kind', () => {
   it('is active from its entry on, also after a restore or a replay', async () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     expect(errorOf(log.send('PutGpuPool', { ...a100, size: 8 })).code).toBe('UNKNOWN_COMMAND');
     log.kinds({ type: 'ApplyKind', written: pool });
     const reply = replyOf(log.send('PutGpuPool', { ...a100, size: 8 }));
@@ -52,8 +58,8 @@ describe('a dynamic kind', () => {
   it('cannot be loaded by a binary that has a custom kind of the same name', () => {
     const { log } = applied();
     const [entry] = log.entries;
-    const brought = kindOf(readKind(pool, []));
-    const other = new MachineLog(new KindRegistry([...KINDS.kinds, brought]));
+    const brought = buildKindDefinition(readKind(pool, []));
+    const other = new StateMachineHarness(new KindRegistry([...BUILT_IN_KINDS.kinds, brought]));
     expect(() => other.commit((entry as { data: Uint8Array }).data)).toThrow(
       'this server has a custom kind gpu-pool, but the cluster already has a dynamic kind',
     );
@@ -132,7 +138,7 @@ describe('a dynamic kind', () => {
   it('is rejected if it has a unique constraint but each record has its own partition key', () => {
     const customer = { kind: 'customer', about: 'Customers', key: ['customer'] };
     const fields = { mail: { type: 'text' } };
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     const apply = (changed: object): void =>
       log.kinds({ type: 'ApplyKind', written: { ...customer, fields, ...changed } });
     expect(() => apply({ unique: [['mail']] })).toThrow('unique has no effect');
@@ -170,7 +176,7 @@ describe('a dynamic kind', () => {
         { kind: 'gpu-pool', written, ...since },
       ],
     };
-    const kinds = AppliedKinds.only(KINDS).following(state);
+    const kinds = ActiveKinds.only(BUILT_IN_KINDS).following(state);
     expect(kinds.registry.kind('gpu-pool')).not.toBeNull();
   });
 
@@ -182,7 +188,10 @@ describe('a dynamic kind', () => {
       { kind: 'rack', written: rack, since: 1, generation: 1 },
       { kind: 'site', written: site, since: 2, generation: 2 },
     ];
-    const before = AppliedKinds.only(KINDS).following({ generation: 2, applied: [first, second] });
+    const before = ActiveKinds.only(BUILT_IN_KINDS).following({
+      generation: 2,
+      applied: [first, second],
+    });
     const again = { kind: 'rack', written: { ...rack, parent }, since: 5, generation: 5 };
     const after = before.following({ generation: 5, applied: [second, again] });
     expect(after.registry.kind('rack')?.declaration.parent?.kind).toBe('site');

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
-import { MachineLog } from './testing/machine-log.js';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness } from './testing/machine-log.js';
 import { errorOf, replyOf } from './testing/reply-of.js';
 
 const db = (resourceId: string) => ({ tenantId: 'acme', resourceId });
@@ -17,7 +17,7 @@ const claim = (command: string) => ({ command, data: { ...db('r1'), owner: 'a' }
 
 describe('a batch', () => {
   it('applies all its commands in order at one position', () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     const reply = replyOf(
       log.send('Batch', {
         commands: [
@@ -40,7 +40,7 @@ describe('a batch', () => {
   });
 
   it('changes nothing when one command is rejected, and names that command', () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     log.send('AssignResource', { ...db('r0'), node: 'n1' });
     log.send('ClaimOwnership', { ...db('r0'), owner: 'a', ttlMs: 1_000 });
     const before = log.machine.digest();
@@ -70,7 +70,7 @@ describe('a batch', () => {
   });
 
   it('sees its own changes: a tenant is evicted after its last resource is released', () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     log.send('PlaceTenant', { tenantId: 'acme', cell: 'eu' });
     log.send('AssignResource', { ...db('r1'), node: 'n1' });
     const evict = { command: 'EvictTenant', data: { tenantId: 'acme' } };
@@ -84,7 +84,7 @@ describe('a batch', () => {
   });
 
   it('is a noop when it changes nothing, and a duplicate when repeated', () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     const commandId = log.freshId();
     const commands = [assign('r1'), assign('r2')];
     const first = replyOf(log.send('Batch', { commands }, { commandId }));
@@ -103,7 +103,7 @@ const told = ({ changes }: AppliedEntry) =>
 
 describe('a batch at feature level 2', () => {
   it('merges repeated writes of a record into one change at the position of the first', () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     log.send('PlaceTenant', { tenantId: 'acme', cell: 'eu' });
     const commands = [place('acme', 'us'), assign('r1'), place('acme', 'uk'), assign('r1', 'n2')];
     const reply = replyOf(log.send('Batch', { commands }, { level: 2 }));
@@ -117,7 +117,7 @@ describe('a batch at feature level 2', () => {
   });
 
   it('does not merge writes across another change to the same record', () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     const owned = [assign('r1'), claim('ClaimOwnership'), assign('r1', 'n2'), assign('r1', 'n3')];
     const gone = [claim('ReleaseOwnership'), { command: 'ReleaseResource', data: db('r1') }];
     log.send('Batch', { commands: [...owned, ...gone, assign('r1', 'n4')] }, { level: 2 });
@@ -143,7 +143,7 @@ describe('a batch at feature level 2', () => {
     fc.assert(
       fc.property(batches, (drawn) => {
         const logs = [1, 2].map((level) => {
-          const log = new MachineLog(KINDS);
+          const log = new StateMachineHarness(BUILT_IN_KINDS);
           for (const commands of drawn) log.send('Batch', { commands }, { level });
           return log;
         });

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { formatIsoTime } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
-import { MachineLog } from './testing/machine-log.js';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness } from './testing/machine-log.js';
 import { errorOf, replyOf } from './testing/reply-of.js';
 
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
 const YEAR_MS = 365 * 86_400_000;
-const wallOf = (log: MachineLog): number => log.now + log.wallOffset;
+const wallOf = (log: StateMachineHarness): number => log.now + log.wallOffset;
 
 /** Returns a UUIDv7 with the timestamp `at`. */
 function idOf(at: number, nth = 0): string {
@@ -15,7 +15,7 @@ function idOf(at: number, nth = 0): string {
 }
 
 function ownedLog(ttlMs = 60_000) {
-  const log = new MachineLog(KINDS);
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   log.wallOffset = 1_790_000_000_000;
   log.send('AssignResource', { ...db1, node: 'n1' });
   log.send('ClaimOwnership', { ...db1, owner: 'a', ttlMs });
@@ -63,7 +63,7 @@ describe('a lease', () => {
 
 describe('log time', () => {
   it("follows the leader's clock, regardless of earlier entries", () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     for (const now of [1_000_000, 1_000_000, 5, 1_000_500]) {
       log.now = now;
       log.send('PlaceTenant', { tenantId: 'acme', cell: `c${now}` });
@@ -84,7 +84,7 @@ describe('log time', () => {
 });
 
 describe('a command', () => {
-  const place = (log: MachineLog, cell: string, commandId: string, namespace = 'prod') =>
+  const place = (log: StateMachineHarness, cell: string, commandId: string, namespace = 'prod') =>
     log.send('PlaceTenant', { tenantId: 'acme', cell }, { commandId, namespace });
 
   it('is not run twice after a leader whose clock was a year ahead', () => {

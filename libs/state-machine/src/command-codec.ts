@@ -4,8 +4,8 @@ import type { KindsChange } from '@metad/kinds/rules';
 import type { ClockReading } from './log-clock.js';
 import {
   FEATURE_LEVELS,
-  mustKnow,
-  PROVED_COMMAND_LEVEL,
+  assertLevelSupported,
+  AUTHENTICATED_COMMAND_LEVEL,
   UnreadableEntry,
 } from './feature-level.js';
 import type { MachineSettings } from './machine-settings.js';
@@ -89,7 +89,7 @@ export interface RenewalsPayload {
  * that a majority had at an earlier digest entry, or null if that is unknown.
  */
 export interface DigestPayload {
-  readonly agreed: StateMark | null;
+  readonly agreed: DigestAtIndex | null;
 }
 
 /**
@@ -102,7 +102,7 @@ export interface IncarnationPayload {
 }
 
 /** The digest of a replica's state at one index. */
-export interface StateMark {
+export interface DigestAtIndex {
   readonly index: number;
   readonly digest: string;
 }
@@ -114,12 +114,15 @@ export interface EntryStamp extends ClockReading {
 
 export function encodeCommand(entry: CommandEntry): Uint8Array {
   const { namespace, command, body } = entry;
-  const provedBy = entry.level < PROVED_COMMAND_LEVEL ? null : (entry.provedBy ?? null);
+  const provedBy = entry.level < AUTHENTICATED_COMMAND_LEVEL ? null : (entry.provedBy ?? null);
   const proofBytes = provedBy === null ? 0 : 2 + Buffer.byteLength(provedBy);
   const names = HEADER_BYTES + proofBytes;
   const start = names + 2 + namespace.length + command.length;
-  invariant(namespace.length < 256 && command.length < 256, 'namespace and command names must be shorter than 256 bytes');
-  const bytes = entryBytes(start + body.length);
+  invariant(
+    namespace.length < 256 && command.length < 256,
+    'namespace and command names must be shorter than 256 bytes',
+  );
+  const bytes = allocateEntry(start + body.length);
   writeHeader(bytes, provedBy === null ? 'command' : 'provedCommand', entry);
   if (provedBy !== null) {
     bytes.writeUInt16LE(proofBytes - 2, HEADER_BYTES);
@@ -139,7 +142,7 @@ export function encodeEntry<Type extends keyof Payloads>(
   payload: Payloads[Type],
 ): Uint8Array {
   const text = JSON.stringify(payload);
-  const bytes = entryBytes(HEADER_BYTES + Buffer.byteLength(text));
+  const bytes = allocateEntry(HEADER_BYTES + Buffer.byteLength(text));
   writeHeader(bytes, type, stamp);
   bytes.write(text, HEADER_BYTES);
   return bytes;
@@ -154,7 +157,7 @@ let slabUsed = 0;
  * tail for a long time, so in Node's shared `Buffer` pool it would keep the whole pool alive, which
  * costs four times the entry's own size.
  */
-function entryBytes(length: number): Buffer {
+function allocateEntry(length: number): Buffer {
   if (length * 2 > SLAB_BYTES) return Buffer.allocUnsafeSlow(length);
   if (slabUsed + length > slab.length) {
     slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
@@ -202,7 +205,7 @@ export function decodeEntry(
     throw new UnreadableEntry(`entry format ${bytes[0]}, type ${bytes[1]}`);
   }
   const level = bytes.readUInt16LE(2);
-  mustKnow(level, levels);
+  assertLevelSupported(level, levels);
   const time = bytes.readDoubleLE(4) as LogTime;
   const monotonic = bytes.readDoubleLE(12);
   if (type !== 'command' && type !== 'provedCommand') {
@@ -226,8 +229,8 @@ export function decodeEntry(
 }
 
 /** Size of the cache of recently decoded names. A name's length and end bytes select its slot. */
-const NAME_PLACES = 64;
-const names = new Array<string>(NAME_PLACES).fill('');
+const NAME_CACHE_SLOTS = 64;
+const names = new Array<string>(NAME_CACHE_SLOTS).fill('');
 
 /**
  * Decodes a namespace or command name, reusing a cached string if possible. The same few names
@@ -235,15 +238,16 @@ const names = new Array<string>(NAME_PLACES).fill('');
  */
 function nameAt(bytes: Buffer, from: number, to: number): string {
   if (from >= to || to > bytes.length) return bytes.toString('latin1', from, to);
-  const place = (to - from + (bytes[from] as number) * 3 + (bytes[to - 1] as number)) % NAME_PLACES;
+  const place =
+    (to - from + (bytes[from] as number) * 3 + (bytes[to - 1] as number)) % NAME_CACHE_SLOTS;
   const known = names[place] as string;
-  if (isAt(bytes, from, to, known)) return known;
+  if (bytesEqualName(bytes, from, to, known)) return known;
   const name = bytes.toString('latin1', from, to);
   names[place] = name;
   return name;
 }
 
-function isAt(bytes: Buffer, from: number, to: number, name: string): boolean {
+function bytesEqualName(bytes: Buffer, from: number, to: number, name: string): boolean {
   if (name.length !== to - from) return false;
   for (let at = from; at < to; at += 1) {
     if (bytes[at] !== name.charCodeAt(at - from)) return false;

@@ -1,11 +1,11 @@
 import { invariant } from '@metad/foundation';
 import {
-  PROLONGED,
+  LEASE_PROLONGED_EVENT,
   recordHash,
   rejection,
   type Decision,
   type DomainEvent,
-  type LeaseOf,
+  type LeaseTarget,
   type RecordChange,
   type Rejection,
   type StoredRecord,
@@ -14,11 +14,11 @@ import {
 import { keyFieldsOf, type KindDeclaration } from '@metad/kinds';
 import { BATCH, SET_RECORD, type KindRegistry, type RegisteredCommand } from '@metad/kinds/rules';
 import { checkExpectation } from './checks/expectation.js';
-import { JOINED_CHANGES_LEVEL, SET_RECORD_LEVEL } from './feature-level.js';
-import { nextRecord, renewedLease, type RecordAddress } from './next-record.js';
-import type { Accepted, Outcome, Refused } from './outcome.js';
+import { MERGED_BATCH_CHANGES_LEVEL, SET_RECORD_LEVEL } from './feature-level.js';
+import { recordAfterEvent, renewedLease, type RecordAddress } from './next-record.js';
+import type { AcceptedOutcome, CommandOutcome, RejectedOutcome } from './outcome.js';
 import type { MachineSettings } from './machine-settings.js';
-import type { Execution } from './state/execution.js';
+import type { EntryExecution } from './state/execution.js';
 import type { RecordStore } from './records/record-store.js';
 
 /** A command that is ready to run: its id and deadline have already been checked. */
@@ -41,9 +41,9 @@ export class CommandRunner {
   ) {}
 
   /** Runs one command or batch. A rejected command changes nothing. */
-  run(command: RunnableCommand, execution: Execution): Outcome {
+  run(command: RunnableCommand, execution: EntryExecution): CommandOutcome {
     if (command.command === BATCH) {
-      return this.store.inOneGo(() => this.runBatch(command, execution));
+      return this.store.withDeferredWrites(() => this.runBatch(command, execution));
     }
     const registered = this.registered(command.command, command.data, execution.context.level);
     if (registered === null) return refused(unknown(command, execution), null, execution);
@@ -67,27 +67,34 @@ export class CommandRunner {
   }
 
   /** Rolls back every change that the execution made. */
-  undo(execution: Execution): void {
-    this.store.inOneGo(() => this.undoTo(execution, 0, 0));
+  undo(execution: EntryExecution): void {
+    this.store.withDeferredWrites(() => this.undoTo(execution, 0, 0));
     execution.prolonged.length = 0;
   }
 
   /** Expires a record's lease. The caller has already checked that the lease has run out. */
-  expire(address: RecordAddress, lease: LeaseOf, record: StoredRecord, execution: Execution): void {
+  expire(
+    address: RecordAddress,
+    lease: LeaseTarget,
+    record: StoredRecord,
+    execution: EntryExecution,
+  ): void {
     const event = address.kind.expiryOf(lease, record);
     const refusal = this.applyEvents(address, record, [event], execution);
     invariant(refusal === null, 'a lease expiry must never be rejected');
   }
 
   private registered(command: string, data: Value, level: number): RegisteredCommand | null {
-    return isSetting(command, level) ? this.registry.setting(data) : this.registry.command(command);
+    return isSetRecordCommand(command, level)
+      ? this.registry.setRecordCommand(data)
+      : this.registry.command(command);
   }
 
   private runOne(
     { kind, definition }: RegisteredCommand,
     command: RunnableCommand,
-    execution: Execution,
-  ): Outcome {
+    execution: EntryExecution,
+  ): CommandOutcome {
     const key = definition.recordKeys(command.data)[0] as string;
     const address = { kind, namespace: command.namespace, key };
     const before = this.store.get(kind.kind, command.namespace, key);
@@ -95,7 +102,7 @@ export class CommandRunner {
     if (unmet !== null) return this.refusedAt(unmet, before, execution);
     const decision = this.decide(address, before, command, execution);
     if (!decision.accepted) return this.refusedAt(decision.rejection, before, execution);
-    const refusal = this.follow(address, before, decision, execution);
+    const refusal = this.applyDecision(address, before, decision, execution);
     if (refusal !== null) return this.refusedAt(refusal, before, execution);
     const changed = decision.events.length > 0 || decision.renews !== null;
     const after = changed ? this.store.get(kind.kind, command.namespace, key) : before;
@@ -107,8 +114,8 @@ export class CommandRunner {
   private runMany(
     { kind, definition }: RegisteredCommand,
     command: RunnableCommand,
-    execution: Execution,
-  ): Outcome {
+    execution: EntryExecution,
+  ): CommandOutcome {
     if (command.expect !== null) {
       const message = `${command.command} is about many records; expect cannot be about one`;
       const fault = rejection('INVALID_ARGUMENT', 'expect-one-record', message);
@@ -121,17 +128,17 @@ export class CommandRunner {
       const before = this.store.get(kind.kind, command.namespace, key);
       const decision = this.decide(address, before, command, execution);
       if (!decision.accepted) unknown.add(key);
-      else this.follow(address, before, decision, execution);
+      else this.applyDecision(address, before, decision, execution);
     }
     const report = definition.report?.(command.data, unknown);
     const events = report === undefined ? [] : [report];
     return accepted(execution, unknown.size < keys.size, events, null);
   }
 
-  private runBatch(command: RunnableCommand, execution: Execution): Outcome {
+  private runBatch(command: RunnableCommand, execution: EntryExecution): CommandOutcome {
     const commands = command.data['commands'] as readonly Omit<RunnableCommand, 'namespace'>[];
     const events: DomainEvent[] = [];
-    let last: Accepted | null = null;
+    let last: AcceptedOutcome | null = null;
     for (const [at, { command: name, data, expect }] of commands.entries()) {
       const { namespace } = command;
       invariant(name !== BATCH, 'a validated batch must not contain another batch');
@@ -150,7 +157,7 @@ export class CommandRunner {
     const changed = execution.steps.length > 0;
     if (last === null) return accepted(execution, changed, events, null);
     const { version, record } = last;
-    if (execution.context.level < JOINED_CHANGES_LEVEL) {
+    if (execution.context.level < MERGED_BATCH_CHANGES_LEVEL) {
       return accepted(execution, changed, events, record, version);
     }
     execution.join(this.isWhole);
@@ -165,7 +172,7 @@ export class CommandRunner {
     { kind, namespace, key }: RecordAddress,
     before: StoredRecord | null,
     command: RunnableCommand,
-    { context, age }: Execution,
+    { context, age }: EntryExecution,
   ): Decision {
     const state = {
       value: before === null ? null : before.value,
@@ -187,11 +194,11 @@ export class CommandRunner {
   }
 
   /** Applies an accepted decision: renews the lease if requested, then applies the events. */
-  private follow(
+  private applyDecision(
     address: RecordAddress,
     before: StoredRecord | null,
     decision: Decision & { accepted: true },
-    execution: Execution,
+    execution: EntryExecution,
   ): Rejection | null {
     if (decision.renews !== null && before !== null) {
       this.renew(address, decision.renews, before, execution);
@@ -202,9 +209,9 @@ export class CommandRunner {
 
   private renew(
     { kind, namespace, key }: RecordAddress,
-    of: LeaseOf,
+    of: LeaseTarget,
     before: StoredRecord,
-    execution: Execution,
+    execution: EntryExecution,
   ): void {
     const { ownership } = before;
     const lease = of === 'record' ? before.lease : (ownership?.lease ?? null);
@@ -218,7 +225,7 @@ export class CommandRunner {
     execution.steps.push(before, after);
     if (renewed.shownEnd === lease.shownEnd) return;
     const about = { kind: kind.kind, namespace, key, version: before.version };
-    execution.prolonged.push({ type: PROLONGED, ...about, data: {}, before, after });
+    execution.prolonged.push({ type: LEASE_PROLONGED_EVENT, ...about, data: {}, before, after });
   }
 
   /**
@@ -229,7 +236,7 @@ export class CommandRunner {
     { kind, namespace, key }: RecordAddress,
     before: StoredRecord | null,
     events: readonly DomainEvent[],
-    execution: Execution,
+    execution: EntryExecution,
   ): Rejection | null {
     const { changes, steps, recordBytes } = execution;
     const changesBefore = changes.length;
@@ -238,13 +245,13 @@ export class CommandRunner {
     let from = before;
     for (const event of events) {
       const version = execution.version + 1;
-      const after = nextRecord({ kind, namespace, key }, from, event, version, execution);
+      const after = recordAfterEvent({ kind, namespace, key }, from, event, version, execution);
       const hash = after === null ? undefined : recordHash(after);
       const refusal =
         hash !== undefined && hash.bytes > bytesMax
           ? tooLarge(hash.bytes, bytesMax)
-          : after !== null && brings(from, after)
-            ? this.store.refusalOf(after, from === null)
+          : after !== null && needsConstraintCheck(from, after)
+            ? this.store.checkConstraints(after, from === null)
             : null;
       if (refusal !== null) {
         this.undoTo(execution, changesBefore, stepsBefore);
@@ -263,7 +270,7 @@ export class CommandRunner {
   /**
    * Rolls an execution back to the point at which it had the given numbers of changes and steps.
    */
-  private undoTo({ changes, steps }: Execution, changesMax: number, stepsMax: number): void {
+  private undoTo({ changes, steps }: EntryExecution, changesMax: number, stepsMax: number): void {
     for (let at = steps.length - 2; at >= stepsMax; at -= 2) {
       this.store.replace(steps[at + 1] as StoredRecord | null, steps[at] as StoredRecord | null);
     }
@@ -271,18 +278,22 @@ export class CommandRunner {
     changes.length = changesMax;
   }
 
-  private refusedAt(cause: Rejection, record: StoredRecord | null, execution: Execution): Refused {
+  private refusedAt(
+    cause: Rejection,
+    record: StoredRecord | null,
+    execution: EntryExecution,
+  ): RejectedOutcome {
     if (record !== null) execution.recordBytes += recordHash(record).bytes;
     return refused(cause, record, execution);
   }
 }
 
-const isSetting = (command: string, level: number): boolean =>
+const isSetRecordCommand = (command: string, level: number): boolean =>
   command === SET_RECORD && level >= SET_RECORD_LEVEL;
 
-function unknown({ command, data }: RunnableCommand, { context }: Execution): Rejection {
+function unknown({ command, data }: RunnableCommand, { context }: EntryExecution): Rejection {
   const rules = "this cluster's rules know no";
-  return isSetting(command, context.level)
+  return isSetRecordCommand(command, context.level)
     ? rejection('UNKNOWN_KIND', 'known-kind', `${rules} kind ${String(data['kind'])}`)
     : rejection('UNKNOWN_COMMAND', 'known-command', `${rules} command ${command}`);
 }
@@ -291,22 +302,26 @@ function unknown({ command, data }: RunnableCommand, { context }: Execution): Re
  * Returns true if a change creates a record, changes its value or gives it an owner. Only these
  * changes are checked against constraints, so a lease expiry is never rejected.
  */
-const brings = (before: StoredRecord | null, after: StoredRecord): boolean =>
+const needsConstraintCheck = (before: StoredRecord | null, after: StoredRecord): boolean =>
   before === null ||
   before.value !== after.value ||
   (before.ownership === null && after.ownership !== null);
 
-function refused(cause: Rejection, record: StoredRecord | null, { context }: Execution): Refused {
+function refused(
+  cause: Rejection,
+  record: StoredRecord | null,
+  { context }: EntryExecution,
+): RejectedOutcome {
   return { accepted: false, index: context.index, time: context.now, rejection: cause, record };
 }
 
 function accepted(
-  { context }: Execution,
+  { context }: EntryExecution,
   changed: boolean,
   events: readonly DomainEvent[],
   record: StoredRecord | null,
   version = 0,
-): Accepted {
+): AcceptedOutcome {
   const fence = record?.ownership?.fence ?? null;
   const { index, now: time } = context;
   return { accepted: true, changed, version, fence, index, time, events, record };

@@ -1,10 +1,10 @@
 import type { LogIndex } from '@metad/foundation';
-import type { DigestPayload, StateMark } from './command-codec.js';
+import type { DigestPayload, DigestAtIndex } from './command-codec.js';
 
 /** Base class for state machines whose replicas compare state digests at `digest` entries. */
-export abstract class ComparedMachine {
+export abstract class DigestCheckedStateMachine {
   /** This replica's digest at the latest `digest` entry. Null after a snapshot is restored. */
-  mark: StateMark | null = null;
+  mark: DigestAtIndex | null = null;
   /** True if this replica has stopped because its state differs from the majority's. */
   differs = false;
 
@@ -29,7 +29,7 @@ export abstract class ComparedMachine {
 class StateDiffers extends Error {
   override readonly name = 'StateDiffers';
 
-  constructor(own: StateMark, agreed: StateMark) {
+  constructor(own: DigestAtIndex, agreed: DigestAtIndex) {
     super(
       `the state of this replica differs from that of the majority at index ${own.index} ` +
         `(digest ${own.digest}, expected ${agreed.digest}), so the replica has stopped; ` +

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { DECLARATIONS } from '@metad/kinds';
-import { kindOf, KindRegistry, KINDS, readKind } from '@metad/kinds/rules';
-import { MachineLog } from './testing/machine-log.js';
+import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
+import { buildKindDefinition, KindRegistry, BUILT_IN_KINDS, readKind } from '@metad/kinds/rules';
+import { StateMachineHarness } from './testing/machine-log.js';
 import { errorOf, replyOf } from './testing/reply-of.js';
 
 const acme = { tenantId: 'acme' };
@@ -12,8 +12,8 @@ const serving = { ...api1, address: '10.0.0.1', port: 8080, ttlMs: 5_000 };
 type Data = Readonly<Record<string, unknown>>;
 
 /** Sends commands and returns each reply, or the error with its rule id. */
-function service(registry = KINDS) {
-  const log = new MachineLog(registry);
+function service(registry = BUILT_IN_KINDS) {
+  const log = new StateMachineHarness(registry);
   const send = (command: string, data: Data, expected?: Data) =>
     log.send(command, data, expected === undefined ? {} : { expect: expected });
   const done = (...sent: Parameters<typeof send>) => replyOf(send(...sent));
@@ -251,7 +251,12 @@ describe('a dynamic kind', () => {
     ttl: 'optional',
   };
   const started = () =>
-    service(new KindRegistry([...KINDS.kinds, kindOf(readKind(written, DECLARATIONS))]));
+    service(
+      new KindRegistry([
+        ...BUILT_IN_KINDS.kinds,
+        buildKindDefinition(readKind(written, BUILT_IN_DECLARATIONS)),
+      ]),
+    );
 
   it('has a patch command that changes the given fields and never creates a record', () => {
     const { log, done, refused } = started();

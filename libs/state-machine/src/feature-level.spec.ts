@@ -1,16 +1,20 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { CommandRequest } from '@metad/contract';
-import { MachineLog, NO_MEMBERS } from './testing/index.js';
-import { LAST_LEVELS, NEXT_KINDS, NEXT_LEVELS } from './testing/index.js';
+import { StateMachineHarness, NO_MEMBERS } from './testing/index.js';
+import {
+  PREVIOUS_RELEASE_LEVELS,
+  NEXT_RELEASE_KINDS,
+  NEXT_RELEASE_LEVELS,
+} from './testing/index.js';
 
 const long = { id: 'too-long' };
 const isLongRefused = 'RULE_VIOLATED';
 
-let log: MachineLog;
+let log: StateMachineHarness;
 const rejected = (): (string | null)[] => log.applied.map((entry) => entry.rejected);
 
 beforeEach(() => {
-  log = new MachineLog(NEXT_KINDS, NEXT_LEVELS);
+  log = new StateMachineHarness(NEXT_RELEASE_KINDS, NEXT_RELEASE_LEVELS);
 });
 
 describe('a rule that a feature level changed', () => {
@@ -41,12 +45,15 @@ describe('a rule that a feature level changed', () => {
 });
 
 describe('a release that does not support the feature level', () => {
-  const tooOld = /cannot read feature level 2 \(it supports levels up to 1\).*: upgrade this node to/;
+  const tooOld =
+    /cannot read feature level 2 \(it supports levels up to 1\).*: upgrade this node to/;
 
   it('rejects an entry of that level, and applies entries of earlier levels', () => {
     log.send('TakeNote', { id: 'old' }, { level: 1 });
     log.send('TakeNote', { id: 'new' }, { level: 2 });
-    const older = new MachineLog(NEXT_KINDS, LAST_LEVELS).newMachine(() => undefined);
+    const older = new StateMachineHarness(NEXT_RELEASE_KINDS, PREVIOUS_RELEASE_LEVELS).newMachine(
+      () => undefined,
+    );
     const [first, second] = log.entries;
     older.apply(first as never, undefined);
     expect(() => older.apply(second as never, undefined)).toThrow(tooOld);
@@ -55,7 +62,9 @@ describe('a release that does not support the feature level', () => {
 
   it('reads snapshots from a newer release until the level is raised', async () => {
     const restoredByOlder = async (): Promise<string> => {
-      const older = new MachineLog(NEXT_KINDS, LAST_LEVELS).newMachine(() => undefined);
+      const older = new StateMachineHarness(NEXT_RELEASE_KINDS, PREVIOUS_RELEASE_LEVELS).newMachine(
+        () => undefined,
+      );
       const image = log.machine.capture();
       const meta = { index: image.index, term: log.term, conf: NO_MEMBERS };
       await older.restore(meta, image.chunks());

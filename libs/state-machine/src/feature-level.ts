@@ -26,13 +26,13 @@ export const SET_RECORD_LEVEL = 2;
  * First feature level at which each namespace has its own command ids and is assigned a
  * deduplication queue, so that one namespace cannot use up the ids or the capacity of another.
  */
-export const OWN_IDS_LEVEL = 2;
+export const PER_NAMESPACE_COMMAND_IDS_LEVEL = 2;
 
 /** First feature level at which a batch merges repeated writes of one record into one change. */
-export const JOINED_CHANGES_LEVEL = 2;
+export const MERGED_BATCH_CHANGES_LEVEL = 2;
 
 /** First feature level at which a log entry may record the authenticated sender of its command. */
-export const PROVED_COMMAND_LEVEL = 2;
+export const AUTHENTICATED_COMMAND_LEVEL = 2;
 
 /** First feature level at which a partition keeps fewer bytes of full command outcomes. */
 export const SMALLER_OUTCOMES_LEVEL = 2;
@@ -45,7 +45,10 @@ export class UnreadableEntry extends Error {
   override readonly name: string = 'UnreadableEntry';
 
   /** `program` is the version of a release that can read the data, if one is known. */
-  constructor(what: string, program = 'the release that the other nodes run (see metactl cluster level)') {
+  constructor(
+    what: string,
+    program = 'the release that the other nodes run (see metactl cluster level)',
+  ) {
     super(
       `this release cannot read ${what}, which a newer release wrote: upgrade this node to ${program}`,
     );
@@ -58,7 +61,7 @@ export class UnknownLevel extends UnreadableEntry {
 }
 
 /** Throws `UnknownLevel` if this binary does not support the feature level. */
-export function mustKnow(level: number, levels: FeatureLevels, program?: string): void {
+export function assertLevelSupported(level: number, levels: FeatureLevels, program?: string): void {
   if (level <= levels.length) return;
   const what = `feature level ${level} (it supports levels up to ${levels.length})`;
   throw new UnknownLevel(what, program);

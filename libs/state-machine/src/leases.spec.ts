@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { encodeEntry } from './command-codec.js';
-import { MachineLog } from './testing/machine-log.js';
+import { StateMachineHarness } from './testing/machine-log.js';
 import { errorOf, replyOf } from './testing/reply-of.js';
 
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
@@ -9,7 +9,7 @@ const api1 = { service: 'api', instanceId: 'i-1' };
 const address = { address: '10.0.0.1', port: 80 };
 
 function claimedLog(ttlMs = 5_000) {
-  const log = new MachineLog(KINDS);
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   log.send('AssignResource', { ...db1, node: 'n1' });
   const claim = (owner: string) => log.send('ClaimOwnership', { ...db1, owner, ttlMs });
   const record = () => log.machine.lookup('resource', 'prod', 'acme/db-1');
@@ -158,7 +158,7 @@ describe('a TTL', () => {
 
 describe('RenewInstances', () => {
   const registered = () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     for (const instanceId of ['i-1', 'i-2', 'i-3']) {
       log.send('RegisterInstance', { ...api1, instanceId, ...address, ttlMs: 1_000 });
     }

@@ -39,7 +39,7 @@ export const DEFAULT_SETTINGS: MachineSettings = {
 const OUTCOME_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Moves a partition to `level` and adopts that level's defaults. Customised settings are kept. */
-export function raiseLevel(
+export function raisePartitionFeatureLevel(
   state: { level: number; settings: MachineSettings },
   level: number,
 ): void {

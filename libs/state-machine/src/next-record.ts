@@ -17,13 +17,13 @@ export interface RecordAddress {
 }
 
 /** The point at which an entry is applied: its index, log time and partition age (for leases). */
-export interface Moment {
+export interface ApplyTime {
   readonly context: Pick<DecideContext, 'now' | 'index'>;
   readonly age: LogAge;
 }
 
 /** Returns a lease of `ttlMs` that starts now, or null if there is no TTL. */
-function leaseFrom({ context, age }: Moment, ttlMs: number | null): Lease | null {
+function leaseFrom({ context, age }: ApplyTime, ttlMs: number | null): Lease | null {
   if (ttlMs === null) return null;
   const endsAt = (context.now + ttlMs) as LogTime;
   return { ttlMs, end: (age + ttlMs) as LogAge, endsAt, shownEnd: endsAt };
@@ -33,7 +33,7 @@ function leaseFrom({ context, age }: Moment, ttlMs: number | null): Lease | null
  * Returns the lease restarted from now. `shownEnd`, the expiry that projections show, moves only
  * once half of the TTL has passed.
  */
-export function renewedLease({ ttlMs, shownEnd }: Lease, moment: Moment): Lease {
+export function renewedLease({ ttlMs, shownEnd }: Lease, moment: ApplyTime): Lease {
   const lease = leaseFrom(moment, ttlMs) as Lease;
   const gained = lease.endsAt - shownEnd;
   return gained >= 0 && gained * 2 < ttlMs ? { ...lease, shownEnd } : lease;
@@ -43,12 +43,12 @@ export function renewedLease({ ttlMs, shownEnd }: Lease, moment: Moment): Lease 
  * Returns the record that results from applying `event` according to the kind's declaration, or
  * null if the event removes the record.
  */
-export function nextRecord(
+export function recordAfterEvent(
   { kind, namespace, key }: RecordAddress,
   before: StoredRecord | null,
   event: DomainEvent,
   version: number,
-  moment: Moment,
+  moment: ApplyTime,
 ): StoredRecord | null {
   const value = valueAfter(kind, before, event);
   if (value === null) return null;
@@ -96,7 +96,7 @@ function ownershipAfter(
   before: StoredRecord | null,
   { type, data }: DomainEvent,
   version: number,
-  moment: Moment,
+  moment: ApplyTime,
 ): Ownership | null {
   const ownership = before === null ? null : before.ownership;
   switch (declaration.events[type]) {
@@ -114,7 +114,7 @@ function ownershipAfter(
   }
 }
 
-const leaseOf = (data: Value, moment: Moment): Lease | null =>
+const leaseOf = (data: Value, moment: ApplyTime): Lease | null =>
   leaseFrom(moment, (data['ttlMs'] as number | undefined) ?? null);
 
 const ttlOf = ({ declaration }: KindDefinition, value: Value): number | null =>

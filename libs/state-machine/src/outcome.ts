@@ -5,9 +5,9 @@ import { formatIsoTime } from '@metad/eventsourcing';
 import type { RecordChange, Rejection, StoredRecord } from '@metad/eventsourcing';
 
 /** The result of applying a command, which is the same on every replica. */
-export type Outcome = Accepted | Refused;
+export type CommandOutcome = AcceptedOutcome | RejectedOutcome;
 
-export interface Accepted {
+export interface AcceptedOutcome {
   readonly accepted: true;
   /** False if the command was accepted but changed nothing (`noop`). */
   readonly changed: boolean;
@@ -25,7 +25,7 @@ export interface Accepted {
   readonly brief?: true;
 }
 
-export interface Refused {
+export interface RejectedOutcome {
   readonly accepted: false;
   readonly index: LogIndex;
   readonly time: LogTime;
@@ -39,7 +39,7 @@ export interface Refused {
 /** Result that `apply` returns to the proposer. `duplicate` marks an earlier entry's outcome. */
 export interface ApplyResult {
   readonly duplicate: boolean;
-  readonly outcome: Outcome;
+  readonly outcome: CommandOutcome;
 }
 
 /** The outcome and changes that a command would have if it were applied now. */
@@ -56,16 +56,18 @@ export interface PositionScope {
 }
 
 /** Returns the `outcome` field of the reply to an accepted command. */
-export const replyName = ({ changed }: Accepted, duplicate: boolean): CommandReply['outcome'] =>
-  duplicate ? 'duplicate' : changed ? 'applied' : 'noop';
+export const replyOutcomeName = (
+  { changed }: AcceptedOutcome,
+  duplicate: boolean,
+): CommandReply['outcome'] => (duplicate ? 'duplicate' : changed ? 'applied' : 'noop');
 
 /** Converts a rejection to a `MetadError` with the rule id and, for conflicts, the record. */
-export function toError(refused: Refused, scope: PositionScope): MetadError {
+export function rejectionToError(refused: RejectedOutcome, scope: PositionScope): MetadError {
   const { code, rule, message, details } = refused.rejection;
   return new MetadError(code, message, {
     ...details,
     rule,
-    ...standing(refused),
+    ...conflictDetails(refused),
     position: formatPosition(scope.incarnation, scope.partition, refused.index),
   });
 }
@@ -74,7 +76,7 @@ export function toError(refused: Refused, scope: PositionScope): MetadError {
  * Returns the error details that describe the conflicting record. If the record is unknown, the
  * fields are omitted, because null would claim that the record does not exist.
  */
-function standing({ record, brief }: Refused): object {
+function conflictDetails({ record, brief }: RejectedOutcome): object {
   if (brief === true) return { brief };
   if (record === undefined) return {};
   const version = record?.version ?? 0;

@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex } from '@metad/foundation';
 import type { Value } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
-import { MachineLog } from './testing/machine-log.js';
-import { errorOf, replyOf, textOf } from './testing/reply-of.js';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness } from './testing/machine-log.js';
+import { errorOf, replyOf, replyJsonOf } from './testing/reply-of.js';
 
-const newLog = () => new MachineLog(KINDS);
+const newLog = () => new StateMachineHarness(BUILT_IN_KINDS);
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
 
 describe('a command that is accepted', () => {
@@ -104,7 +104,7 @@ describe('a repeated command', () => {
 });
 
 describe('expect', () => {
-  const assign = (log: MachineLog, node: string, expect?: Record<string, unknown>) =>
+  const assign = (log: StateMachineHarness, node: string, expect?: Record<string, unknown>) =>
     log.send('AssignResource', { ...db1, node }, expect === undefined ? {} : { expect });
 
   it('holds for version, absence, existence and named fields', () => {
@@ -229,7 +229,7 @@ describe('a brief outcome', () => {
     const brief = { ...first, outcome: 'duplicate', brief: true, events: [], record: null };
     const again = claim();
     expect(replyOf(again)).toEqual(brief);
-    expect(JSON.parse(textOf(again))).toEqual(brief);
+    expect(JSON.parse(replyJsonOf(again))).toEqual(brief);
     const copy = await log.restored();
     expect(copy.outcomeOf('prod', commandId)).toEqual(log.machine.outcomeOf('prod', commandId));
     const other = log.send('AssignResource', { ...db1, node: 'n9' }, { commandId });

@@ -8,8 +8,8 @@ import {
 } from '@metad/foundation';
 import type { CommandRequest } from '@metad/contract';
 import type { AppliedEntry, RecordChange, StoredRecord, Value } from '@metad/eventsourcing';
-import type { Entry, SnapshotMeta, StateImage, StateMachine } from '@metad/raft';
-import { AppliedKinds, wholeRecord, type KindRegistry } from '@metad/kinds/rules';
+import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/raft';
+import { ActiveKinds, withFieldDefaults, type KindRegistry } from '@metad/kinds/rules';
 import {
   decodeEntry,
   type DecodedEntry,
@@ -19,30 +19,34 @@ import {
   type IncarnationPayload,
   type RenewalsPayload,
 } from './command-codec.js';
-import { ComparedMachine } from './compared-machine.js';
+import { DigestCheckedStateMachine } from './compared-machine.js';
 import { CommandRunner } from './command-runner.js';
 import { checkDeadline } from './checks/deadline.js';
 import {
   FEATURE_LEVELS,
-  OWN_IDS_LEVEL,
+  PER_NAMESPACE_COMMAND_IDS_LEVEL,
   UnreadableEntry,
   type FeatureLevels,
 } from './feature-level.js';
 import { LogClock } from './log-clock.js';
-import { DEFAULT_SETTINGS, raiseLevel, type MachineSettings } from './machine-settings.js';
-import type { ApplyResult, DryRunResult, Outcome } from './outcome.js';
-import { Execution } from './state/execution.js';
 import {
-  checkForgotten,
-  remember,
-  repeat,
-  type AddressedRequest,
+  DEFAULT_SETTINGS,
+  raisePartitionFeatureLevel,
+  type MachineSettings,
+} from './machine-settings.js';
+import type { ApplyResult, DryRunResult, CommandOutcome } from './outcome.js';
+import { EntryExecution } from './state/execution.js';
+import {
+  checkEvictedCommandId,
+  createDeduplicationEntry,
+  answerRepeatedCommand,
+  type NamespacedCommandRequest,
 } from './deduplication/repeated-command.js';
 import { captureState, restoreState, stateDigest } from './state/machine-image.js';
-import { takeUp, type MachineState } from './state/machine-state.js';
+import { applyKindsChange, type MachineState } from './state/machine-state.js';
 import { RecordStore } from './records/record-store.js';
-import type { RememberedCommand } from './deduplication/command-rows.js';
-import { RememberedCommands } from './deduplication/remembered-commands.js';
+import type { DeduplicationEntry } from './deduplication/command-rows.js';
+import { DeduplicationTable } from './deduplication/remembered-commands.js';
 
 interface PartitionMachineOptions {
   readonly partition: PartitionId;
@@ -76,7 +80,7 @@ interface CommandAttachment {
  *
  * Moving records between partitions (split and merge) is not implemented.
  */
-export class PartitionMachine extends ComparedMachine implements StateMachine {
+export class PartitionMachine extends DigestCheckedStateMachine implements StateMachine {
   private state: MachineState;
   private runner: CommandRunner;
   private readonly levels: FeatureLevels;
@@ -113,7 +117,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
   }
 
   /** The kinds that are active in this partition. */
-  get kinds(): AppliedKinds {
+  get kinds(): ActiveKinds {
     return this.state.kinds;
   }
 
@@ -124,7 +128,10 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
   /** Applies an entry. Returns a result for a command, a list for renewals, and else undefined. */
   apply(entry: Entry, attachment: unknown): ApplyResult | readonly ApplyResult[] | undefined {
     const { state } = this;
-    invariant(entry.index === state.index + 1, 'log entries must be applied in order, exactly once');
+    invariant(
+      entry.index === state.index + 1,
+      'log entries must be applied in order, exactly once',
+    );
     const decoded =
       entry.kind === 'command'
         ? decodeEntry(entry.data, attachment === undefined, this.levels)
@@ -136,10 +143,10 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
       return undefined;
     }
     // Never lower the level: an entry's leader may not know that an earlier leader raised it.
-    if (decoded.level > state.level) raiseLevel(state, decoded.level);
+    if (decoded.level > state.level) raisePartitionFeatureLevel(state, decoded.level);
     const { clock } = state;
     if (clock.observe(entry.term, decoded)) state.records.leases.grantAll(clock);
-    state.remembered.forget(clock.age, state.settings, this.isApart());
+    state.remembered.evict(clock.age, state.settings, this.hasIdsPerNamespace());
     return this.applyDecoded(decoded, attachment);
   }
 
@@ -147,14 +154,14 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
   lookup(kind: string, namespace: string, key: string): StoredRecord | null {
     const { records, kinds } = this.state;
     const record = records.get(kind, namespace, key);
-    return record && wholeRecord(records.leases.shown(record), kinds.registry);
+    return record && withFieldDefaults(records.leases.shown(record), kinds.registry);
   }
 
   /**
    * Returns the outcome of a command that was sent to `namespace`, or null if the command is
    * unknown or was evicted from the deduplication table.
    */
-  outcomeOf(namespace: string, commandId: string): Outcome | null {
+  outcomeOf(namespace: string, commandId: string): CommandOutcome | null {
     return this.state.remembered.find(commandId, namespace)?.outcome ?? null;
   }
 
@@ -173,14 +180,18 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     const addressed = { namespace, command, request };
     const known = this.known(addressed);
     if (known !== null) {
-      return { ...repeat(known, addressed, this.recordOf), changes: [], grownBytes: 0 };
+      return {
+        ...answerRepeatedCommand(known, addressed, this.recordOf),
+        changes: [],
+        grownBytes: 0,
+      };
     }
     const [index, term] = [(state.index + 1) as LogIndex, state.term];
     const level = Math.max(state.level, now.level);
     const context = { now: now.time, index, term, level };
     const age = state.clock.term === term ? state.clock.ageAt(now.monotonic) : state.clock.age;
-    const execution = new Execution(context, age, state.version);
-    const forgotten = checkForgotten(addressed, state.remembered.forgotten, execution);
+    const execution = new EntryExecution(context, age, state.version);
+    const forgotten = checkEvictedCommandId(addressed, state.remembered.forgotten, execution);
     const { bytes } = state.records.shareOf(namespace);
     try {
       const outcome = forgotten?.outcome ?? this.decide(addressed, execution);
@@ -217,7 +228,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     return (kind === null ? records.digest() : records.digestOf(kind)).toString();
   }
 
-  capture(): StateImage {
+  capture(): StateSnapshot {
     return captureState(this.state);
   }
 
@@ -246,7 +257,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
         this.dispatch(NOTHING_DONE);
         return undefined;
       case 'kinds':
-        takeUp(this.state, decoded.body);
+        applyKindsChange(this.state, decoded.body);
         this.runner = this.runnerOf(this.state);
         this.dispatch(NOTHING_DONE);
         return undefined;
@@ -270,7 +281,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
         ? (JSON.parse(decoded.body) as CommandRequest)
         : (attachment as CommandAttachment).request;
     const execution = this.execution();
-    const result = this.once({ namespace, command, request }, execution);
+    const result = this.executeOnce({ namespace, command, request }, execution);
     const { outcome, duplicate } = result;
     this.dispatch({
       commandId: request.commandId,
@@ -292,7 +303,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     const results = requests.map(({ namespace, body }) => {
       const request = JSON.parse(body) as CommandRequest;
       const execution = this.execution();
-      const result = this.once({ namespace, command, request }, execution);
+      const result = this.executeOnce({ namespace, command, request }, execution);
       changes.push(...execution.changes);
       prolonged.push(...execution.prolonged);
       return result;
@@ -315,7 +326,7 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
    * Expires one lease after checking it again, because the record may have been renewed or changed
    * since the leader proposed the expiry.
    */
-  private expireOne(expiring: ExpiryPayload['records'][number], execution: Execution): void {
+  private expireOne(expiring: ExpiryPayload['records'][number], execution: EntryExecution): void {
     const { kind, namespace, key, version } = expiring;
     const { records } = this.state;
     const record = records.get(kind, namespace, key);
@@ -332,32 +343,38 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
   }
 
   /** Executes a command unless the deduplication table shows that it was, or may have been, run. */
-  private once(addressed: AddressedRequest, execution: Execution): ApplyResult {
+  private executeOnce(addressed: NamespacedCommandRequest, execution: EntryExecution): ApplyResult {
     const { remembered } = this.state;
     const known = this.known(addressed);
-    if (known !== null) return repeat(known, addressed, this.recordOf);
-    const forgotten = checkForgotten(addressed, remembered.forgotten, execution);
+    if (known !== null) return answerRepeatedCommand(known, addressed, this.recordOf);
+    const forgotten = checkEvictedCommandId(addressed, remembered.forgotten, execution);
     if (forgotten !== null) return forgotten;
     const outcome = this.decide(addressed, execution);
     this.state.version = execution.version;
-    const command = remember(addressed, outcome, execution);
-    remembered.add(command, addressed.namespace, execution.age, this.isApart());
+    const command = createDeduplicationEntry(addressed, outcome, execution);
+    remembered.add(command, addressed.namespace, execution.age, this.hasIdsPerNamespace());
     return { duplicate: false, outcome };
   }
 
-  private known({ namespace, request }: AddressedRequest): RememberedCommand | null {
-    return this.state.remembered.find(request.commandId, this.isApart() ? namespace : null);
+  private known({ namespace, request }: NamespacedCommandRequest): DeduplicationEntry | null {
+    return this.state.remembered.find(
+      request.commandId,
+      this.hasIdsPerNamespace() ? namespace : null,
+    );
   }
 
   /** Returns true if command ids are scoped per namespace at the current feature level. */
-  private isApart(): boolean {
-    return this.state.level >= OWN_IDS_LEVEL;
+  private hasIdsPerNamespace(): boolean {
+    return this.state.level >= PER_NAMESPACE_COMMAND_IDS_LEVEL;
   }
 
-  private readonly recordOf = ({ namespace, command, request }: AddressedRequest) =>
+  private readonly recordOf = ({ namespace, command, request }: NamespacedCommandRequest) =>
     this.runner.recordOf({ namespace, command, data: request.data }, this.state.level);
 
-  private decide({ namespace, command, request }: AddressedRequest, execution: Execution): Outcome {
+  private decide(
+    { namespace, command, request }: NamespacedCommandRequest,
+    execution: EntryExecution,
+  ): CommandOutcome {
     const { index, now } = execution.context;
     if (request.deadline !== undefined) {
       const windowMs = this.state.settings.deduplicationWindowMs;
@@ -369,9 +386,9 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
     return this.runner.run({ namespace, command, data: request.data, expect }, execution);
   }
 
-  private execution(): Execution {
+  private execution(): EntryExecution {
     const { clock, index, term, version, level } = this.state;
-    return new Execution({ now: clock.time, index, term, level }, clock.age, version);
+    return new EntryExecution({ now: clock.time, index, term, level }, clock.age, version);
   }
 
   private dispatch(done: EntryEffect): void {
@@ -404,9 +421,9 @@ export class PartitionMachine extends ComparedMachine implements StateMachine {
       version: 0,
       clock: new LogClock(),
       settings: DEFAULT_SETTINGS,
-      kinds: AppliedKinds.only(registry),
+      kinds: ActiveKinds.only(registry),
       records: new RecordStore(registry, hashSeed),
-      remembered: new RememberedCommands(hashSeed),
+      remembered: new DeduplicationTable(hashSeed),
     };
   }
 

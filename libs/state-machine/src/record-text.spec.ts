@@ -2,16 +2,16 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { partitionId } from '@metad/foundation';
 import { toRecordBody } from './outcome.js';
-import { recordText, toCommandReply } from './record-text.js';
-import { outcomes, records } from './testing/arbitrary-outcome.js';
+import { recordToJson, toCommandReply } from './record-text.js';
+import { arbitraryOutcome, arbitraryRecord } from './testing/arbitrary-outcome.js';
 
 const asJson = (body: unknown): unknown => JSON.parse(JSON.stringify(body));
 
 describe('JSON built by concatenation', () => {
   it('is the JSON of the record as clients see it', () => {
     fc.assert(
-      fc.property(records, (drawn) => {
-        const text = recordText(drawn);
+      fc.property(arbitraryRecord, (drawn) => {
+        const text = recordToJson(drawn);
         expect(JSON.parse(text)).toEqual(asJson(toRecordBody(drawn)));
         expect(namesIn(text).length).toBe(new Set(namesIn(text)).size);
       }),
@@ -21,7 +21,7 @@ describe('JSON built by concatenation', () => {
   it('is the JSON of the reply', () => {
     const scope = { incarnation: 'c7f3', partition: partitionId(3) };
     fc.assert(
-      fc.property(outcomes, fc.boolean(), (drawn, duplicate) => {
+      fc.property(arbitraryOutcome, fc.boolean(), (drawn, duplicate) => {
         const { version, fence, events, record, index, changed, brief } = drawn;
         const expected = {
           outcome: duplicate ? 'duplicate' : changed ? 'applied' : 'noop',

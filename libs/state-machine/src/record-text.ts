@@ -1,8 +1,8 @@
 import { formatPosition, type CommandReply } from '@metad/contract';
-import { formatIsoTime, jsonText } from '@metad/eventsourcing';
+import { formatIsoTime, stringifyCached } from '@metad/eventsourcing';
 import type { DomainEvent, StoredRecord } from '@metad/eventsourcing';
-import { replyName, toError, toRecordBody } from './outcome.js';
-import type { Accepted, ApplyResult, DryRunResult, PositionScope } from './outcome.js';
+import { replyOutcomeName, rejectionToError, toRecordBody } from './outcome.js';
+import type { AcceptedOutcome, ApplyResult, DryRunResult, PositionScope } from './outcome.js';
 
 /* Builds the JSON that every command produces: the reply, the event for watchers, and the
    outcome stored for retries. All three contain the event data and the record. They are
@@ -15,10 +15,10 @@ let lastRecord: StoredRecord | null = null;
 let lastText = '';
 
 /** Returns a record's API form (see `toRecordBody`) as JSON text. */
-export function recordText(record: StoredRecord): string {
+export function recordToJson(record: StoredRecord): string {
   if (record === lastRecord) return lastText;
   // `join` builds a flat string, whereas `+` builds a rope that every reader must traverse again.
-  lastText = [headText(record), jsonText(record.value), '}'].join('');
+  lastText = [headText(record), stringifyCached(record.value), '}'].join('');
   lastRecord = record;
   return lastText;
 }
@@ -37,19 +37,19 @@ function headText(record: StoredRecord): string {
 }
 
 /** Returns the reply to an accepted command as JSON text. */
-export function replyText(
-  outcome: Accepted,
+export function replyToJson(
+  outcome: AcceptedOutcome,
   duplicate: boolean,
   { incarnation, partition }: PositionScope,
 ): string {
   const { version, fence, index, events, record, brief } = outcome;
-  const name = replyName(outcome, duplicate);
+  const name = replyOutcomeName(outcome, duplicate);
   const fenced = fence === null ? '' : `,"fence":${fence}`;
   const position = formatPosition(incarnation, partition, index);
   const shortened = brief === true ? ',"brief":true' : '';
   const what = `"version":${version}${fenced},"position":"${position}"${shortened}`;
-  const after = record === null ? 'null' : recordText(record);
-  return `{"outcome":"${name}",${what},"events":${eventsText(events)},"record":${after}}`;
+  const after = record === null ? 'null' : recordToJson(record);
+  return `{"outcome":"${name}",${what},"events":${eventsToJson(events)},"record":${after}}`;
 }
 
 /** Returns the reply to a command. Throws a `MetadError` if the command was rejected. */
@@ -57,8 +57,8 @@ export function toCommandReply(
   { outcome, duplicate }: ApplyResult,
   scope: PositionScope,
 ): CommandReply {
-  if (!outcome.accepted) throw toError(outcome, scope);
-  return JSON.parse(replyText(outcome, duplicate, scope)) as CommandReply;
+  if (!outcome.accepted) throw rejectionToError(outcome, scope);
+  return JSON.parse(replyToJson(outcome, duplicate, scope)) as CommandReply;
 }
 
 /**
@@ -81,11 +81,11 @@ export function dryRunReply(result: DryRunResult, scope: PositionScope): Command
 }
 
 /** Returns a list of events as JSON text. */
-export function eventsText(events: readonly DomainEvent[]): string {
+export function eventsToJson(events: readonly DomainEvent[]): string {
   let text = '[';
   for (const { type, data } of events) {
     if (text !== '[') text += ',';
-    text += `{"type":"${type}","data":${jsonText(data)}}`;
+    text += `{"type":"${type}","data":${stringifyCached(data)}}`;
   }
   return `${text}]`;
 }

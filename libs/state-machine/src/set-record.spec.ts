@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
-import { checkSetRecord, KINDS } from '@metad/kinds/rules';
-import { programKinds, type RuledKind } from '@metad/kinds/custom';
+import { checkSetRecord, BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { compileKinds, type CustomKindWithRules } from '@metad/kinds/custom';
 import { DEFAULT_QUOTA } from './checks/namespace-quota.js';
 import { checkQuota } from './checks/quota.js';
 import type { ApplyResult } from './outcome.js';
-import { MachineLog } from './testing/index.js';
+import { StateMachineHarness } from './testing/index.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
@@ -16,7 +16,7 @@ const web = { service: 'api', instanceId: 'i-1', address: 'h', port: 1, ttlMs: 1
 const blue = [{ backend: 'blue', weight: 1 }];
 const whole = { shardId: 's', start: 0, end: 2 ** 32, node: 'n1', replicas: [] };
 
-let log: MachineLog;
+let log: StateMachineHarness;
 const set = (kind: string, id: string, data: Data | null, sent: object = {}): ApplyResult =>
   log.send('SetRecord', { kind, id, data }, { level, ...sent });
 const verdictOf = ({ outcome }: ApplyResult): unknown => {
@@ -26,7 +26,7 @@ const verdictOf = ({ outcome }: ApplyResult): unknown => {
 const valueOf = (kind: string, id: string): unknown => log.machine.lookup(kind, 'prod', id)?.value;
 
 beforeEach(() => {
-  log = new MachineLog(KINDS);
+  log = new StateMachineHarness(BUILT_IN_KINDS);
   log.elect();
 });
 
@@ -98,7 +98,7 @@ describe('SetRecord', () => {
     const quota = { ...DEFAULT_QUOTA, records: 1 };
     const check = (id: string, data: Data | null) => {
       const checked = checkSetRecord(
-        KINDS,
+        BUILT_IN_KINDS,
         'prod',
         { data: { kind: 'tenant', id, data } },
         () => 1,
@@ -192,7 +192,7 @@ describe('SetRecord of a dynamic kind', () => {
 
 describe('SetRecord of a kind with rules', () => {
   it('calls only the record check of the rules', () => {
-    const even: RuledKind = {
+    const even: CustomKindWithRules = {
       kind: 'pair',
       about: 'Pairs',
       key: ['name'],
@@ -208,7 +208,7 @@ describe('SetRecord of a kind with rules', () => {
             : { code: 'RULE_VIOLATED', rule: 'even', message: 'must be even' },
       },
     };
-    log = new MachineLog(programKinds([even]).registry);
+    log = new StateMachineHarness(compileKinds([even]).registry);
     expect(verdictOf(set('pair', 'a', { name: 'a', size: 3 }))).toBe('even');
     expect(verdictOf(set('pair', 'a', { name: 'a', size: 4 }))).toEqual(['PairChanged']);
     expect(verdictOf(set('pair', 'a', null))).toEqual(['PairDeleted']);
@@ -217,7 +217,7 @@ describe('SetRecord of a kind with rules', () => {
 
 describe('validation of SetRecord', () => {
   const check = (data: Data, expected?: Data) => () =>
-    checkSetRecord(KINDS, 'prod', { data, expect: expected }, ({ key }) => key.length);
+    checkSetRecord(BUILT_IN_KINDS, 'prod', { data, expect: expected }, ({ key }) => key.length);
   const faultsIn = (data: Data, expected?: Data): unknown => {
     try {
       return check(data, expected)();
@@ -244,7 +244,10 @@ describe('validation of SetRecord', () => {
     [{ kind: 'tenent', id: 'a', data: null }, /no kind tenent; did you mean tenant\?/],
     [{ kind: 'tenant', id: 'a/b', data: null }, /data\.id must have the form <tenantId>/],
     [{ kind: 'tenant', id: 'a' }, /data\.data is required/],
-    [{ kind: 'tenant', id: 'a', data: acme }, /data\.data must have key fields that match the id a/],
+    [
+      { kind: 'tenant', id: 'a', data: acme },
+      /data\.data must have key fields that match the id a/,
+    ],
     [{ kind: 'tenant', id: 'acme', data: { ...acme, cell: null } }, /data\.data\.cell/],
     [{ kind: 'tenant', id: 'acme', data: { ...acme, colour: 1 } }, /data\.data\.colour is not/],
     [{ kind: 'routing-table', id: 'w', data: { table: 'w', routes: [] } }, /data\.data\.routes/],

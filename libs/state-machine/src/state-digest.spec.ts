@@ -1,20 +1,20 @@
 import { describe, expect, it } from '@jest/globals';
 import type { StoredRecord } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
-import { encodeEntry, type StateMark } from './command-codec.js';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { encodeEntry, type DigestAtIndex } from './command-codec.js';
 import type { PartitionMachine } from './partition-machine.js';
-import { MachineLog } from './testing/machine-log.js';
+import { StateMachineHarness } from './testing/machine-log.js';
 
-const note = (log: MachineLog, agreed: StateMark | null): void =>
+const note = (log: StateMachineHarness, agreed: DigestAtIndex | null): void =>
   void log.commit(encodeEntry('digest', log.stamp(), { agreed }));
 
 /** Returns a log that contains a digest entry, and a replica that has applied the whole log. */
 function markedLog() {
-  const log = new MachineLog(KINDS);
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   const place = (cell: string) => log.send('PlaceTenant', { tenantId: 'acme', cell });
   place('eu');
   note(log, null);
-  const mark = log.machine.mark as StateMark;
+  const mark = log.machine.mark as DigestAtIndex;
   return { log, place, mark };
 }
 

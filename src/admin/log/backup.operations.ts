@@ -1,20 +1,20 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { logIndex, partitionId, type Clock } from '@metad/foundation';
-import { disksOf, newestBackup } from '@metad/state-machine';
+import { memberDisks, newestBackupTime } from '@metad/state-machine';
 import { PartitionMap } from '@metad/contract';
 import { Consensus } from '../../consensus/consensus.js';
-import { entryStamp } from '../../consensus/entry-stamp.js';
-import { LevelRaises } from '../../consensus/membership/level-raises.js';
+import { createEntryStamp } from '../../consensus/entry-stamp.js';
+import { FeatureLevelRaiser } from '../../consensus/membership/level-raises.js';
 import { OpenedRaft } from '../../consensus/opened-raft.js';
 import { PartitionDirectory, type ClusterState } from '../../consensus/partition-directory.js';
-import { PartitionMachines } from '../../consensus/partition-machines.js';
+import { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
-import { NodeFacts } from '../../common/node-facts.js';
+import { LocalNodeInfo } from '../../common/node-facts.js';
 import { CLOCK } from '../../common/tokens.js';
 import { ReadOperation } from '../admin-operation.js';
 import { partition } from '../schemas.js';
-import { SystemLeader } from '../system-leader.js';
+import { SystemPartitionLeader } from '../system-leader.js';
 
 const count = z.int().min(0);
 /**
@@ -58,30 +58,32 @@ export class BackupOperations {
     private readonly raft: OpenedRaft,
     private readonly consensus: Consensus,
     private readonly directory: PartitionDirectory,
-    private readonly machines: PartitionMachines,
-    private readonly levels: LevelRaises,
-    private readonly leader: SystemLeader,
-    private readonly facts: NodeFacts,
+    private readonly machines: PartitionStateMachines,
+    private readonly levels: FeatureLevelRaiser,
+    private readonly leader: SystemPartitionLeader,
+    private readonly facts: LocalNodeInfo,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
   /** Records that a backup covers everything up to the given time. */
   @ReadOperation('backup.note', noteBody, { isPrivate: true })
   note(body: NoteBody): Promise<object> {
-    return this.leader.do(['backup', 'note-here', body], noteMs, () => this.noteHere(body));
+    return this.leader.runOnLeader(['backup', 'note-here', body], noteMs, () =>
+      this.noteHere(body),
+    );
   }
 
   /** Carries out a `backup.note` on the leader of partition 0. */
   @ReadOperation('backup.note-here', noteBody, { isPrivate: true })
   noteHere(body: NoteBody): Promise<object> {
-    return this.leader.here(async () => {
+    return this.leader.runIfLeader(async () => {
       // A time in the future would suppress the alert for a missing backup.
       const until = Math.min(body.until, Math.floor(this.clock.now()));
       this.levels.noteBackup(until);
       const state = this.machines.system.state();
-      const newest = newestBackup(state);
+      const newest = newestBackupTime(state);
       if (state === null || newest === null || until - newest < noteEveryMs) return {};
-      const stamp = entryStamp(this.clock, state.featureLevel);
+      const stamp = createEntryStamp(this.clock, state.featureLevel);
       await this.consensus.proposeSystem(stamp, { type: 'NoteBackup', until });
       return {};
     });
@@ -93,11 +95,11 @@ export class BackupOperations {
     const state = body.unconfirmed ? this.unconfirmedState() : this.directory.cluster();
     const { clusterId, incarnation, featureLevel, began } = state;
     const { node, cluster, version: program } = this.facts;
-    const users = PartitionMap.ofEqualShares(began.partitions).partitions();
+    const users = PartitionMap.withEqualRanges(began.partitions).partitions();
     const partitions = [SYSTEM_PARTITION, ...users].map((id) => {
       return { partition: id, last: this.raft.node.status(id)?.commit ?? 0 };
     });
-    const members = Object.keys(disksOf(state)).sort();
+    const members = Object.keys(memberDisks(state)).sort();
     return { cluster, clusterId, incarnation, featureLevel, program, node, members, partitions };
   }
 

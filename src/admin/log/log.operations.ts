@@ -2,7 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { formatPosition, MetadError } from '@metad/contract';
 import { logIndex, partitionId } from '@metad/foundation';
-import { tellEntry, type Entry } from '@metad/raft';
+import { entryToJson, type Entry } from '@metad/raft';
 import { OpenedRaft } from '../../consensus/opened-raft.js';
 import { decodeEntry } from '@metad/state-machine';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
@@ -61,15 +61,19 @@ export class LogOperations {
     // The entry is not lost: this replica is starting, or does not yet know that it is committed.
     if (node.status(id) === null || kept?.length === 0) throw notYet(partition, from);
     const found = kept ?? (await readArchived(id, first)) ?? [];
-    return { entries: withinReply(found).map(tellEntry) };
+    return { entries: withinReply(found).map(entryToJson) };
   }
 }
 
 const notYet = (partition: number, from: number): MetadError =>
-  new MetadError('NO_LEADER', `entry ${from} of partition ${partition} is not available on this node yet`, {
-    partition,
-    retryAfterMs: 250,
-  });
+  new MetadError(
+    'NO_LEADER',
+    `entry ${from} of partition ${partition} is not available on this node yet`,
+    {
+      partition,
+      retryAfterMs: 250,
+    },
+  );
 
 /** Returns as many leading entries as fit into one reply, and at least one. */
 function withinReply(entries: readonly Entry[]): readonly Entry[] {

@@ -1,12 +1,12 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import {
-  decideSystem,
+  decideSystemCommand,
   describeMember,
-  disksOf,
+  memberDisks,
   lacksMajority,
-  standingIn,
-  wantedReplicas,
+  replicaRolesOf,
+  desiredReplicas,
   type Member,
   type SystemCommand,
   type SystemState,
@@ -16,8 +16,8 @@ import type { RaftNode } from '@metad/raft';
 import { Membership } from '../../consensus/membership/membership.js';
 import { PeerHandshake } from '../../consensus/membership/peer-handshake.js';
 import { RAFT_NODE } from '../../consensus/opened-raft.js';
-import { PartitionMachines } from '../../consensus/partition-machines.js';
-import { SystemLeader } from '../system-leader.js';
+import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { SystemPartitionLeader } from '../system-leader.js';
 
 const changeMs = 5_000;
 /** Maximum number of partitions that an error message lists. */
@@ -33,9 +33,9 @@ type MemberChange = Extract<
 export class MemberAdministration {
   constructor(
     @Inject(RAFT_NODE) private readonly node: RaftNode,
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly membership: Membership,
-    private readonly leader: SystemLeader,
+    private readonly leader: SystemPartitionLeader,
     private readonly handshake: PeerHandshake,
   ) {}
 
@@ -43,7 +43,7 @@ export class MemberAdministration {
     await this.leader.caughtUp();
     const state = this.state();
     const known = new Set(state.members.map(({ node }) => node));
-    const asking = this.membership.asking().filter(({ node }) => !known.has(node));
+    const asking = this.membership.joiningNodes().filter(({ node }) => !known.has(node));
     return {
       items: [
         ...this.describe(state.members),
@@ -61,7 +61,7 @@ export class MemberAdministration {
     }
     const { voters, votersOutgoing, learners } = status.conf;
     const state = this.state();
-    const wanted = wantedReplicas(state, partition);
+    const wanted = desiredReplicas(state, partition);
     const pinned = state.pinned?.[partition] !== undefined;
     const changing = votersOutgoing.length > 0;
     return { partition, voters, learners, wanted: wanted.voters, pinned, changing };
@@ -73,7 +73,9 @@ export class MemberAdministration {
    */
   async change(command: MemberChange): Promise<object> {
     const { leader } = this;
-    await leader.do(['member', 'change', command], changeMs, () => this.lead(command));
+    await leader.runOnLeader(['member', 'change', command], changeMs, () =>
+      this.changeAsLeader(command),
+    );
     await leader.caughtUp();
     if (command.type === 'PinVoters') return this.replicas(command.partition as PartitionId);
     const { node } = command;
@@ -85,9 +87,9 @@ export class MemberAdministration {
    * Commits a membership change on this node, which must lead partition 0. Throws RULE_VIOLATED if
    * it is not allowed.
    */
-  async lead(command: MemberChange): Promise<object> {
-    return this.leader.here(async () => {
-      if (command.type === 'DismissMember') await this.mayGo(command);
+  async changeAsLeader(command: MemberChange): Promise<object> {
+    return this.leader.runIfLeader(async () => {
+      if (command.type === 'DismissMember') await this.checkRemovable(command);
       const result = await this.membership.propose(command);
       if (result.accepted) return {};
       if (result.rule === 'member-exists') throw new MetadError('NOT_FOUND', result.message);
@@ -99,13 +101,13 @@ export class MemberAdministration {
    * Throws if removing the node would cost a partition its majority, or if a node to be replaced is
    * still running with its disk.
    */
-  private async mayGo(command: MemberChange & { type: 'DismissMember' }): Promise<void> {
+  private async checkRemovable(command: MemberChange & { type: 'DismissMember' }): Promise<void> {
     const state = this.state();
-    const { state: after } = decideSystem(state, command);
+    const { state: after } = decideSystemCommand(state, command);
     if (after === null) return; // The state machine rejects it with its own message.
     const { node } = command;
     const alive = [this.handshake.hello(), ...(await this.handshake.greetAll())];
-    const disks = disksOf(state);
+    const disks = memberDisks(state);
     const isAlive = (name: string): boolean =>
       alive.some((one) => one.node === name && one.identity === disks[name]);
     if (command.returns && isAlive(node)) {
@@ -127,12 +129,12 @@ export class MemberAdministration {
 
   private describe(members: readonly Member[]): object[] {
     const { node, membership } = this;
-    const standings = node
+    const statuses = node
       .partitions()
-      .map((id) => standingIn(this.state(), id, node.status(id)?.conf ?? null));
+      .map((id) => replicaRolesOf(this.state(), id, node.status(id)?.conf ?? null));
     const waitedFor = new Set<string>([...membership.waiting.values()].flat());
     return members.map((member) => ({
-      ...describeMember(member, standings),
+      ...describeMember(member, statuses),
       ...(waitedFor.has(member.node) && { waitedFor: true }),
     }));
   }

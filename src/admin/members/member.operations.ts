@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { ChangeOperation, EMPTY_BODY, ReadOperation } from '../admin-operation.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from '../admin-operation.js';
 import { memberName, partition, voters } from '../schemas.js';
 import { MemberAdministration } from './member-administration.js';
 
@@ -16,7 +16,7 @@ const changeBody = z.discriminatedUnion('type', [
 export class MemberOperations {
   constructor(private readonly members: MemberAdministration) {}
 
-  @ReadOperation('member.list', EMPTY_BODY)
+  @ReadOperation('member.list', EMPTY_BODY_SCHEMA)
   list(): Promise<object> {
     return this.members.list();
   }
@@ -39,6 +39,6 @@ export class MemberOperations {
   /** Handles a change that another node forwarded to the leader of partition 0. */
   @ChangeOperation('member.change', changeBody)
   change(body: z.infer<typeof changeBody>): Promise<object> {
-    return this.members.lead(body);
+    return this.members.changeAsLeader(body);
   }
 }

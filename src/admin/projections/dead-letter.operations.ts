@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { MetadError } from '@metad/contract';
-import type { DeadLetters, StoredLetter } from '@metad/projection';
+import type { DeadLetters, StoredDeadLetter } from '@metad/projection';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { ChangeOperation, ReadOperation } from '../admin-operation.js';
 import { requireProjections } from './require-projections.js';
@@ -24,7 +24,7 @@ export class DeadLetterOperations {
   }
 
   @ReadOperation('dead-letter.show', showBody)
-  show(body: z.infer<typeof showBody>): Promise<StoredLetter> {
+  show(body: z.infer<typeof showBody>): Promise<StoredDeadLetter> {
     return found(requireProjections(this.projections).letters, body.id);
   }
 
@@ -39,18 +39,19 @@ export class DeadLetterOperations {
     const { letters } = requireProjections(this.projections);
     if (await letters.skip(await waiting(letters, body.id), body.actor)) return { skipped: 1 };
     await waiting(letters, body.id); // Another node may have retried or skipped it meanwhile.
-    const message = 'earlier changes of the same record are still waiting; retry or skip them first';
+    const message =
+      'earlier changes of the same record are still waiting; retry or skip them first';
     throw new MetadError('RULE_VIOLATED', message, { rule: 'dead-letters-in-order' });
   }
 }
 
-async function found(letters: DeadLetters, letter: number): Promise<StoredLetter> {
+async function found(letters: DeadLetters, letter: number): Promise<StoredDeadLetter> {
   const stored = await letters.show(letter);
   if (stored) return stored;
   throw new MetadError('NOT_FOUND', `no dead letter ${letter} on this node`);
 }
 
-async function waiting(letters: DeadLetters, letter: number): Promise<StoredLetter> {
+async function waiting(letters: DeadLetters, letter: number): Promise<StoredDeadLetter> {
   const stored = await found(letters, letter);
   if (stored.state === 'waiting') return stored;
   const message = `dead letter ${letter} was ${stored.state} already`;

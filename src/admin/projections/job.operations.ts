@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Job } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
-import { ChangeOperation, EMPTY_BODY, ReadOperation } from '../admin-operation.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from '../admin-operation.js';
 import { requireProjections } from './require-projections.js';
 
 const jobBody = z.strictObject({ jobId: z.uuid() });
@@ -33,7 +33,7 @@ export class JobOperations {
     return this.control(jobId, 'cancel');
   }
 
-  @ReadOperation('job.list', EMPTY_BODY)
+  @ReadOperation('job.list', EMPTY_BODY_SCHEMA)
   async list(): Promise<object> {
     const jobs = await requireProjections(this.projections).jobs.list();
     return { items: jobs.map(describeJob) };

@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { JobOptions } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
-import { ChangeOperation, EMPTY_BODY, ReadOperation } from '../admin-operation.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from '../admin-operation.js';
 import { requireProjections } from './require-projections.js';
 
 const name = z.string().min(1).max(64);
@@ -22,7 +22,7 @@ const rebuildBody = z.strictObject({
 export class ProjectionOperations {
   constructor(@Inject(ProjectionService) private readonly projections: ProjectionService | null) {}
 
-  @ReadOperation('projection.list', EMPTY_BODY)
+  @ReadOperation('projection.list', EMPTY_BODY_SCHEMA)
   list(): object {
     return { items: this.projections?.list() ?? [] };
   }

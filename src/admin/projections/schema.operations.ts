@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { ProjectionService } from '../../projection/projection.service.js';
-import { ChangeOperation, EMPTY_BODY, ReadOperation } from '../admin-operation.js';
+import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from '../admin-operation.js';
 import { requireProjections } from './require-projections.js';
 
 const printBody = z.strictObject({ role: z.string().min(1).max(63).optional() });
@@ -11,7 +11,7 @@ const printBody = z.strictObject({ role: z.string().min(1).max(63).optional() })
 export class SchemaOperations {
   constructor(@Inject(ProjectionService) private readonly projections: ProjectionService | null) {}
 
-  @ReadOperation('schema.show', EMPTY_BODY)
+  @ReadOperation('schema.show', EMPTY_BODY_SCHEMA)
   show(): object {
     return requireProjections(this.projections).schema();
   }
@@ -21,7 +21,7 @@ export class SchemaOperations {
     return { script: await requireProjections(this.projections).script(role ?? null) };
   }
 
-  @ChangeOperation('schema.adopt', EMPTY_BODY)
+  @ChangeOperation('schema.adopt', EMPTY_BODY_SCHEMA)
   async adopt(): Promise<object> {
     const projections = requireProjections(this.projections);
     await projections.adopt();

@@ -5,7 +5,7 @@ const nameCharsMax = 128;
  * verified the email address, anyone could have claimed it or a username derived from it, so the
  * `sub` claim is used instead.
  */
-export function personName(claims: Readonly<Record<string, unknown>>): string {
+export function userDisplayName(claims: Readonly<Record<string, unknown>>): string {
   const { email, email_verified: verified, preferred_username: username, sub } = claims;
   const known = String(verified) === 'false' ? [] : [email, username];
   const name = [...known, sub].find((each) => typeof each === 'string' && each !== '') as string;
@@ -13,13 +13,13 @@ export function personName(claims: Readonly<Record<string, unknown>>): string {
 }
 
 /** Returns the user name in a JWT without verifying it, or null if the token is not a JWT. */
-export function nameInToken(token: string): string | null {
+export function readUserNameFromToken(token: string): string | null {
   const [, payload, signature] = token.split('.');
   if (payload === undefined || signature === undefined) return null;
   try {
     const text = atob(payload.replaceAll('-', '+').replaceAll('_', '/'));
     const bytes = Uint8Array.from(text, (char) => char.charCodeAt(0));
-    return personName(JSON.parse(new TextDecoder().decode(bytes)) as Record<string, unknown>);
+    return userDisplayName(JSON.parse(new TextDecoder().decode(bytes)) as Record<string, unknown>);
   } catch {
     return null;
   }

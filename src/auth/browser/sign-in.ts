@@ -1,5 +1,5 @@
 /** The OpenID provider settings that the dashboard needs for sign-in. None of them is secret. */
-export interface SignInFacts {
+export interface SignInSettings {
   readonly clientId: string;
   /** The URL of the provider's authorization endpoint. `token` is that of its token endpoint. */
   readonly authorize: string;
@@ -8,14 +8,14 @@ export interface SignInFacts {
 }
 
 /** The sign-in options that a node sends to the dashboard. */
-export interface SignInOffer {
+export interface SignInOptions {
   /** Null if no OpenID provider is configured or the provider has never responded. */
-  readonly signIn: SignInFacts | null;
+  readonly signIn: SignInSettings | null;
   readonly isAway: boolean;
 }
 
 /** The parts of `window.location` that sign-in uses, so that tests can replace them. */
-interface PagePlace {
+interface PageLocation {
   readonly origin: string;
   readonly search: string;
   readonly hash: string;
@@ -28,7 +28,7 @@ interface TabStore {
   removeItem(key: string): void;
 }
 
-interface Departure {
+interface PendingSignIn {
   readonly state: string;
   readonly verifier: string;
   readonly hash: string;
@@ -37,39 +37,40 @@ interface Departure {
 const KEY = 'metad-sign-in';
 const timeoutMs = 15_000;
 
-const encoded = (bytes: Uint8Array): string =>
+const toBase64Url = (bytes: Uint8Array): string =>
   btoa(String.fromCharCode(...bytes))
     .replaceAll('+', '-')
     .replaceAll('/', '_')
     .replaceAll('=', '');
 
-const chance = (): string => encoded(crypto.getRandomValues(new Uint8Array(32)));
+const randomToken = (): string => toBase64Url(crypto.getRandomValues(new Uint8Array(32)));
 
 /** Returns the redirect URI. It is just the origin, because providers require an exact match. */
-const returnTo = ({ origin }: PagePlace): string => `${origin}/`;
+const returnTo = ({ origin }: PageLocation): string => `${origin}/`;
 
 /**
  * Starts the authorization code flow with PKCE (RFC 7636) as a public client. Resolves with the URL
  * to send the browser to. When the browser returns, call `completeSignIn`.
  */
-export async function leave(facts: SignInFacts, page: PagePlace, tab: TabStore): Promise<string> {
+export async function beginSignIn(
+  facts: SignInSettings,
+  page: PageLocation,
+  tab: TabStore,
+): Promise<string> {
   // Browsers provide `crypto.subtle` only to pages loaded over HTTPS or from localhost.
   if ((crypto as { subtle?: unknown }).subtle === undefined)
     throw new Error('signing in requires HTTPS');
-  const departure: Departure = { state: chance(), verifier: chance(), hash: page.hash };
-  tab.setItem(KEY, JSON.stringify(departure));
-  const digest = await crypto.subtle.digest(
-    'SHA-256',
-    new TextEncoder().encode(departure.verifier),
-  );
+  const pending: PendingSignIn = { state: randomToken(), verifier: randomToken(), hash: page.hash };
+  tab.setItem(KEY, JSON.stringify(pending));
+  const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(pending.verifier));
   const url = new URL(facts.authorize);
   const asked = {
     response_type: 'code',
     client_id: facts.clientId,
     scope: facts.scope,
     redirect_uri: returnTo(page),
-    state: departure.state,
-    code_challenge: encoded(new Uint8Array(digest)),
+    state: pending.state,
+    code_challenge: toBase64Url(new Uint8Array(digest)),
     code_challenge_method: 'S256',
   };
   for (const [name, value] of Object.entries(asked)) url.searchParams.set(name, value);
@@ -80,19 +81,22 @@ export async function leave(facts: SignInFacts, page: PagePlace, tab: TabStore):
  * Exchanges the authorization code in the page's URL for an ID token. Resolves with the token and
  * the URL fragment from before sign-in. Rejects if this tab did not start the sign-in.
  */
-export async function arrive(
-  facts: SignInFacts,
-  page: PagePlace,
+export async function completeSignIn(
+  facts: SignInSettings,
+  page: PageLocation,
   tab: TabStore,
 ): Promise<{ readonly token: string; readonly hash: string }> {
   const answer = new URLSearchParams(page.search);
-  const { state, verifier, hash } = JSON.parse(tab.getItem(KEY) ?? '{}') as Partial<Departure>;
+  const { state, verifier, hash } = JSON.parse(tab.getItem(KEY) ?? '{}') as Partial<PendingSignIn>;
   tab.removeItem(KEY);
   if (verifier === undefined || state !== answer.get('state')) {
     throw new Error('this sign-in was not started in this tab; sign in again');
   }
   const code = answer.get('code');
-  if (code === null) throw new Error(`the OpenID provider rejected the sign-in: ${answer.get('error') ?? 'no reason'}`);
+  if (code === null)
+    throw new Error(
+      `the OpenID provider rejected the sign-in: ${answer.get('error') ?? 'no reason'}`,
+    );
   const body = new URLSearchParams({
     grant_type: 'authorization_code',
     client_id: facts.clientId,
@@ -103,6 +107,7 @@ export async function arrive(
   const signal = AbortSignal.timeout(timeoutMs);
   const response = await fetch(facts.token, { method: 'POST', body, signal });
   const { id_token: token } = (await response.json()) as { id_token?: unknown };
-  if (typeof token !== 'string') throw new Error(`the OpenID provider returned no ID token (HTTP ${response.status})`);
+  if (typeof token !== 'string')
+    throw new Error(`the OpenID provider returned no ID token (HTTP ${response.status})`);
   return { token, hash: hash ?? '' };
 }

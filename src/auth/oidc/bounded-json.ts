@@ -2,11 +2,12 @@ const timeoutMs = 5_000;
 const bytesMax = 256 * 1024;
 
 /** Fetches JSON from `url`. Rejects on a timeout, a redirect, or an oversized or invalid body. */
-export async function boundedJson(url: string): Promise<unknown> {
+export async function fetchJsonWithLimits(url: string): Promise<unknown> {
   const headers = { accept: 'application/json' };
   const signal = AbortSignal.timeout(timeoutMs);
   const response = await fetch(url, { headers, signal, redirect: 'error' });
-  if (!response.ok || response.body === null) throw new Error(`the server returned HTTP ${response.status}`);
+  if (!response.ok || response.body === null)
+    throw new Error(`the server returned HTTP ${response.status}`);
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of response.body as AsyncIterable<Uint8Array>) {

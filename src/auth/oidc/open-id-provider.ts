@@ -1,16 +1,16 @@
-import type { SignInFacts } from '../browser/sign-in.js';
+import type { SignInSettings } from '../browser/sign-in.js';
 import { createLocalJWKSet, errors, type JWTVerifyGetKey } from 'jose';
 import { z } from 'zod';
-import { isSafeUrl } from '../../config/loopback.js';
-import { boundedJson } from './bounded-json.js';
+import { isHttpsOrLoopbackUrl } from '../../config/loopback.js';
+import { fetchJsonWithLimits } from './bounded-json.js';
 
 /** Minimum interval between requests to the provider, however many unknown keys are presented. */
-const askEveryMs = 10_000;
+const refreshIntervalMsMin = 10_000;
 /** Age at which cached signing keys are refreshed, so that withdrawn keys stop being accepted. */
 const keysAgeMsMax = 600_000;
 const SCOPES = ['openid', 'profile', 'email', 'groups'];
 
-const endpoint = z.string().max(2_048).refine(isSafeUrl, 'must be an https URL');
+const endpoint = z.string().max(2_048).refine(isHttpsOrLoopbackUrl, 'must be an https URL');
 const descriptionSchema = z.object({
   issuer: z.string(),
   authorization_endpoint: endpoint,
@@ -28,8 +28,8 @@ interface OpenIdSettings {
   readonly groupsClaim: string;
 }
 
-interface Known {
-  readonly signIn: SignInFacts;
+interface DiscoveryResult {
+  readonly signIn: SignInSettings;
   readonly keyOf: JWTVerifyGetKey;
   readonly at: number;
 }
@@ -40,7 +40,7 @@ interface Known {
  * keys remain valid.
  */
 export class OpenIdProvider {
-  private known: Known | null = null;
+  private known: DiscoveryResult | null = null;
   private asking: Promise<void> | null = null;
   private askedAt = -Infinity;
   private trouble: string | null = null;
@@ -53,45 +53,48 @@ export class OpenIdProvider {
   ) {}
 
   /** The provider's sign-in settings, or null until discovery has succeeded once. */
-  get signIn(): SignInFacts | null {
+  get signIn(): SignInSettings | null {
     return this.known?.signIn ?? null;
   }
 
   /** Returns the signing key for a token. An unknown key may be new, so it triggers a refresh. */
   readonly keyOf: JWTVerifyGetKey = async (header, token) => {
-    if (this.known === null) await this.ask();
-    else if (this.now() - this.known.at > keysAgeMsMax) void this.ask();
+    if (this.known === null) await this.refresh();
+    else if (this.now() - this.known.at > keysAgeMsMax) void this.refresh();
     const { known } = this;
-    if (known === null) throw new Error('the signing keys of the OpenID provider have not been fetched yet');
+    if (known === null)
+      throw new Error('the signing keys of the OpenID provider have not been fetched yet');
     try {
       return await known.keyOf(header, token);
     } catch (error) {
       if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
-      await this.ask();
+      await this.refresh();
       return (this.known ?? known).keyOf(header, token);
     }
   };
 
   /** Refreshes the discovery document and keys, at most once per 10 s. Resolves even on failure. */
-  ask(): Promise<void> {
+  refresh(): Promise<void> {
     if (this.asking !== null) return this.asking;
-    if (this.now() - this.askedAt < askEveryMs) return Promise.resolve();
+    if (this.now() - this.askedAt < refreshIntervalMsMin) return Promise.resolve();
     this.askedAt = this.now();
-    this.asking = this.learn()
+    this.asking = this.discover()
       .then(
-        () => this.tell(null),
-        (error: Error) => this.tell(String((error.cause as Error | undefined) ?? error.message)),
+        () => this.reportStatus(null),
+        (error: Error) =>
+          this.reportStatus(String((error.cause as Error | undefined) ?? error.message)),
       )
       .finally(() => (this.asking = null));
     return this.asking;
   }
 
-  private async learn(): Promise<void> {
+  private async discover(): Promise<void> {
     const { issuer, clientId } = this.settings;
     const place = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
-    const found = descriptionSchema.parse(await boundedJson(place));
-    if (found.issuer !== issuer) throw new Error(`the provider reports a different issuer: ${found.issuer.slice(0, 200)}`);
-    const keys = keysSchema.parse(await boundedJson(found.jwks_uri));
+    const found = descriptionSchema.parse(await fetchJsonWithLimits(place));
+    if (found.issuer !== issuer)
+      throw new Error(`the provider reports a different issuer: ${found.issuer.slice(0, 200)}`);
+    const keys = keysSchema.parse(await fetchJsonWithLimits(found.jwks_uri));
     const signIn = {
       clientId,
       authorize: found.authorization_endpoint,
@@ -101,7 +104,7 @@ export class OpenIdProvider {
     this.known = { signIn, keyOf: createLocalJWKSet(keys), at: this.now() };
   }
 
-  private tell(trouble: string | null): void {
+  private reportStatus(trouble: string | null): void {
     if (trouble !== this.trouble) this.onTrouble(trouble);
     this.trouble = trouble;
   }

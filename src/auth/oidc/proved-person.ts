@@ -1,4 +1,4 @@
-import { personName } from '../browser/person-name.js';
+import { userDisplayName } from '../browser/person-name.js';
 import { jwtVerify } from 'jose';
 import type { OpenIdProvider } from './open-id-provider.js';
 
@@ -23,7 +23,7 @@ const tokenCharsMax = 12 * 1024;
 const groupsMax = 1_000;
 
 /** A user whose ID token has been verified. */
-interface ProvedPerson {
+interface AuthenticatedUser {
   readonly name: string;
   readonly groups: readonly string[];
   /** When the token expires, in milliseconds since the epoch. */
@@ -34,12 +34,13 @@ interface ProvedPerson {
  * Verifies an ID token and returns its user. The reason for a rejection must only be logged,
  * because it would help an attacker to forge tokens.
  */
-export async function provePerson(
+export async function verifyIdToken(
   token: string,
   provider: OpenIdProvider,
   now: number,
-): Promise<ProvedPerson> {
-  if (token.length > tokenCharsMax) throw new Error(`the token is longer than ${tokenCharsMax} characters`);
+): Promise<AuthenticatedUser> {
+  if (token.length > tokenCharsMax)
+    throw new Error(`the token is longer than ${tokenCharsMax} characters`);
   const { issuer, clientId, groupsClaim } = provider.settings;
   const { payload } = await jwtVerify(token, provider.keyOf, {
     issuer,
@@ -51,7 +52,7 @@ export async function provePerson(
   });
   const groups = [payload[groupsClaim]].flat().filter((group) => typeof group === 'string');
   return {
-    name: personName(payload),
+    name: userDisplayName(payload),
     groups: groups.slice(0, groupsMax),
     expiresAt: ((payload.exp ?? 0) + clockToleranceSeconds) * 1_000,
   };

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import { stringify } from 'yaml';
-import { hashOf, newToken, parseTokensFile } from './tokens-file.js';
+import { hashToken, newToken, parseTokensFile } from './tokens-file.js';
 
 export const TOKEN_USAGE = `metad token create --name <name> --role reader|writer|operator
                    [--namespace <namespace>]… [--expires <duration, 90d>]
@@ -28,7 +28,7 @@ export function createToken(
     name: name ?? `${role}-${new Date(now).toISOString().slice(0, 10)}`,
     role,
     ...(namespace !== undefined && { namespaces: namespace.flatMap((each) => each.split(',')) }),
-    sha256: hashOf(token).toString('hex'),
+    sha256: hashToken(token).toString('hex'),
     ...(expires !== undefined && { expires: expiry(expires, now) }),
   };
   const entry = stringify({ tokens: [raw] });
@@ -56,6 +56,7 @@ function flagsOf(args: readonly string[]) {
 
 function expiry(text: string, now: number): string {
   const [, count] = days.exec(text) ?? [];
-  if (count === undefined) throw new TokenUsageError('--expires must be a number of days, such as 90d');
+  if (count === undefined)
+    throw new TokenUsageError('--expires must be a number of days, such as 90d');
   return new Date(now + Number(count) * dayMs).toISOString();
 }

@@ -1,17 +1,17 @@
 import { timingSafeEqual } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { followFile } from '../../config/followed-file.js';
+import { pollFileForChanges } from '../../config/followed-file.js';
 import {
-  hashOf,
+  hashToken,
   parseTokensFile,
-  type Right,
+  type AccessRight,
   type TokenEntry,
   type TokensFile,
 } from './tokens-file.js';
 
 const tokenCharsMax = 256;
 
-interface TokenBookEvents {
+interface TokenStoreEvents {
   /** Called after the tokens file has been reloaded. */
   readonly onReload: (tokens: number, groups: number) => void;
   /** Called when a reload fails. The previously loaded tokens remain valid. */
@@ -19,14 +19,14 @@ interface TokenBookEvents {
 }
 
 /** The tokens and groups from the tokens file, reloaded when the file changes. */
-export class TokenBook {
+export class TokenStore {
   private known: TokensFile;
   /** Stops watching the tokens file. */
   close = (): void => undefined;
 
   constructor(
     private readonly file: string,
-    private readonly events: TokenBookEvents,
+    private readonly events: TokenStoreEvents,
     private readonly now: () => number = Date.now,
   ) {
     this.known = parseTokensFile(readFileSync(file, 'utf8'));
@@ -44,7 +44,7 @@ export class TokenBook {
    */
   find(given: string): TokenEntry | null {
     if (given.length > tokenCharsMax) return null;
-    const hash = hashOf(given);
+    const hash = hashToken(given);
     let found: TokenEntry | null = null;
     for (const entry of this.known.entries) {
       if (timingSafeEqual(entry.hash, hash)) found = entry;
@@ -54,7 +54,7 @@ export class TokenBook {
   }
 
   /** Returns the combined rights of the given groups. */
-  rightsOf(groups: readonly string[]): readonly Right[] {
+  rightsOf(groups: readonly string[]): readonly AccessRight[] {
     const among = new Set(groups);
     return this.known.groups.filter(({ group }) => among.has(group));
   }
@@ -78,6 +78,6 @@ export class TokenBook {
   }
 
   watch(): void {
-    this.close = followFile(this.file, () => this.reload());
+    this.close = pollFileForChanges(this.file, () => this.reload());
   }
 }

@@ -1,18 +1,18 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { NAME_RULE, NAME_TOKEN } from '@metad/contract';
+import { INVALID_NAME_MESSAGE, NAME_PATTERN } from '@metad/contract';
 
 export type Role = 'reader' | 'writer' | 'operator';
 
-export interface Right {
+export interface AccessRight {
   readonly role: Role;
   /** The namespaces that the role applies to. Null means all namespaces, including `_all`. */
   readonly namespaces: readonly string[] | null;
 }
 
 /** An API token's name, hash, expiry and rights. */
-export interface TokenEntry extends Right {
+export interface TokenEntry extends AccessRight {
   readonly name: string;
   /** SHA-256 of the token. */
   readonly hash: Buffer;
@@ -21,7 +21,7 @@ export interface TokenEntry extends Right {
 }
 
 /** The rights of all users in one group of the OpenID provider. */
-interface GroupEntry extends Right {
+interface GroupEntry extends AccessRight {
   readonly group: string;
 }
 
@@ -35,7 +35,7 @@ export interface TokensFile {
 const entriesMax = 10_000;
 const fileCharsMax = 4 * 1024 * 1024;
 const PREFIX = 'metad_';
-const token = z.string().regex(NAME_TOKEN, NAME_RULE);
+const token = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 
 const right = {
   role: z.enum(['reader', 'writer', 'operator']),
@@ -78,21 +78,22 @@ const fileSchema = z
  * `groups: [{group, role, namespaces?}]`. Reports all errors at once, without quoting the file.
  */
 export function parseTokensFile(text: string): TokensFile {
-  if (text.length > fileCharsMax) return faulty(['is too large']);
+  if (text.length > fileCharsMax) return invalidFile(['is too large']);
   let value: unknown;
   try {
     value = parse(text, { maxAliasCount: 0, logLevel: 'error' });
   } catch {
-    return faulty(['is neither YAML nor JSON']);
+    return invalidFile(['is neither YAML nor JSON']);
   }
   const parsed = fileSchema.safeParse(value);
   if (!parsed.success) {
-    return faulty(parsed.error.issues.map((i) => `${i.path.join('.')}: ${i.message}`));
+    return invalidFile(parsed.error.issues.map((i) => `${i.path.join('.')}: ${i.message}`));
   }
   const { tokens = [], groups = [] } = parsed.data;
   const seen = new Set<string>();
   const twice = tokens.filter(({ name }) => seen.size === seen.add(name).size);
-  if (twice.length > 0) return faulty(twice.map(({ name }) => `tokens: duplicate name ${name}`));
+  if (twice.length > 0)
+    return invalidFile(twice.map(({ name }) => `tokens: duplicate name ${name}`));
   return {
     entries: tokens.map(({ name, sha256, expires, ...raw }) => ({
       name,
@@ -105,9 +106,13 @@ export function parseTokensFile(text: string): TokensFile {
   };
 }
 
-const faulty = (faults: readonly string[]): TokensFile => ({ entries: [], groups: [], faults });
+const invalidFile = (faults: readonly string[]): TokensFile => ({
+  entries: [],
+  groups: [],
+  faults,
+});
 
-const toRight = ({ role, namespaces }: RawRight): Right => ({
+const toRight = ({ role, namespaces }: RawRight): AccessRight => ({
   role,
   namespaces: namespaces ?? null,
 });
@@ -118,4 +123,4 @@ const toRight = ({ role, namespaces }: RawRight): Right => ({
  */
 export const newToken = (): string => `${PREFIX}${randomBytes(32).toString('base64url')}`;
 
-export const hashOf = (given: string): Buffer => createHash('sha256').update(given).digest();
+export const hashToken = (given: string): Buffer => createHash('sha256').update(given).digest();

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { logIndex, partitionId, type Clock } from '@metad/foundation';
-import { AskedCluster, type AskNode } from './asked-cluster.js';
+import { AdminApiBackupSource, type SendAdminRequest } from './asked-cluster.js';
 
 const one = partitionId(1);
 const entry = { index: 5, term: 1, kind: 'command', data: 'AAE=', change: null };
@@ -19,7 +19,7 @@ const about = {
 let nodes: Record<string, (act: string) => object | null>;
 let asked: string[];
 let now: number;
-let cluster: AskedCluster;
+let cluster: AdminApiBackupSource;
 
 const clock: Clock = {
   now: () => now,
@@ -30,7 +30,7 @@ const clock: Clock = {
     return () => undefined;
   },
 };
-const ask: AskNode = async (node, act, body) => {
+const ask: SendAdminRequest = async (node, act, body) => {
   asked.push(`${node} ${act}${'unconfirmed' in body ? ' unconfirmed' : ''}`);
   return (nodes[node === '_any' ? 'n1' : node] ?? (() => null))(act);
 };
@@ -44,7 +44,7 @@ const holding =
 beforeEach(async () => {
   [asked, now] = [[], 0];
   nodes = { n1: holding('n1'), n2: holding('n2', entry), n3: holding('n3') };
-  cluster = new AskedCluster({ ask, clock });
+  cluster = new AdminApiBackupSource({ ask, clock });
   await cluster.cluster();
 });
 
@@ -81,7 +81,7 @@ describe('reading a cluster through the admin API', () => {
       [0, 'n1'],
       [1, 'n3'],
     ]);
-    cluster = new AskedCluster({ ask, clock, survivors });
+    cluster = new AdminApiBackupSource({ ask, clock, survivors });
     await cluster.cluster();
     asked = [];
     nodes['n1'] = () => null; // Its log ends earlier, and no node can confirm later entries.

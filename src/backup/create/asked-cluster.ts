@@ -1,19 +1,19 @@
 import { ERROR_CODES, MetadError } from '@metad/contract';
 import { delay, logIndex, nodeName, partitionId, term } from '@metad/foundation';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import { heardEntry, type Entry } from '@metad/raft';
+import { entryFromJson, type Entry } from '@metad/raft';
 import { z } from 'zod';
-import type { BackedUpCluster, BackupSource, PartitionMark } from './backup-source.js';
+import type { BackedUpCluster, BackupSource, PartitionBackupPosition } from './backup-source.js';
 import { BackupFault } from '../manifest.js';
 
 /**
  * Sends one admin request to a node, or to `_any`. Returns null if the node does not respond, and
  * throws a `MetadError` if it replies with an error.
  */
-export type AskNode = (node: string, act: string, body: object) => Promise<object | null>;
+export type SendAdminRequest = (node: string, act: string, body: object) => Promise<object | null>;
 
-interface AskedClusterOptions {
-  readonly ask: AskNode;
+interface AdminApiBackupSourceOptions {
+  readonly ask: SendAdminRequest;
   readonly clock: Clock;
   /** The node to read from. By default, any available node is used, with failover to the others. */
   readonly node?: string | undefined;
@@ -70,30 +70,35 @@ const patienceMs = 60_000;
 const againMs = 250;
 
 /** Backup source that reads a running cluster through the admin API of its nodes. */
-export class AskedCluster implements BackupSource {
+export class AdminApiBackupSource implements BackupSource {
   private node: string;
   private members: readonly string[] = [];
-  private silence = '';
+  private lastFailure = '';
 
-  constructor(private readonly options: AskedClusterOptions) {
+  constructor(private readonly options: AdminApiBackupSourceOptions) {
     this.node = options.node ?? '_any';
   }
 
   async cluster(): Promise<BackedUpCluster> {
-    const reply = await this.patiently(clusterReply, 'backup.cluster', this.taking);
+    const reply = await this.askWithRetry(clusterReply, 'backup.cluster', this.uncommittedOption);
     const { node, members, ...cluster } = reply;
     const { survivors } = this.options;
     [this.node, this.members] = [node, survivors ? [...survivors.values()] : members];
     return cluster;
   }
 
-  mark(partition: PartitionId): Promise<PartitionMark> {
-    return this.patiently(markReply, 'backup.mark', { partition, ...this.taking }, partition);
+  mark(partition: PartitionId): Promise<PartitionBackupPosition> {
+    return this.askWithRetry(
+      markReply,
+      'backup.mark',
+      { partition, ...this.uncommittedOption },
+      partition,
+    );
   }
 
   async chunks(partition: PartitionId, at: LogIndex, first: number): Promise<Uint8Array[]> {
     const body = { partition, index: at, first };
-    const { chunks } = await this.patiently(chunksReply, 'backup.chunks', body, partition);
+    const { chunks } = await this.askWithRetry(chunksReply, 'backup.chunks', body, partition);
     return chunks.map((bytes) => Buffer.from(bytes, 'base64'));
   }
 
@@ -106,16 +111,16 @@ export class AskedCluster implements BackupSource {
   async entries(partition: PartitionId, from: LogIndex): Promise<readonly Entry[]> {
     const { survivors } = this.options;
     const first = this.nodeOf(partition);
-    return this.again(async () => {
+    return this.retry(async () => {
       let isSilent = false;
       for (const node of new Set([first, ...this.members])) {
-        const body = { partition, from, ...(node === first && this.taking) };
+        const body = { partition, from, ...(node === first && this.uncommittedOption) };
         const reply = await this.ask(entriesReply, node, 'log.entries', body);
         if (reply === null) isSilent ||= node === first || survivors === undefined;
-        else if (reply.entries.length > 0) return reply.entries.map(heardEntry);
+        else if (reply.entries.length > 0) return reply.entries.map(entryFromJson);
       }
       if (!isSilent) return [];
-      this.silence += `, and no other node has partition ${partition} from entry ${from} on`;
+      this.lastFailure += `, and no other node has partition ${partition} from entry ${from} on`;
       return null;
     });
   }
@@ -134,17 +139,17 @@ export class AskedCluster implements BackupSource {
    * Request field that asks for uncommitted entries. It is sent only in a recovery, because older
    * releases do not know it.
    */
-  private get taking(): object {
+  private get uncommittedOption(): object {
     return this.options.survivors === undefined ? {} : { unconfirmed: true };
   }
 
-  private patiently<Reply>(
+  private askWithRetry<Reply>(
     schema: z.ZodType<Reply>,
     act: string,
     body: object,
     partition = SYSTEM,
   ): Promise<Reply> {
-    return this.again(() => this.ask(schema, this.nodeOf(partition), act, body));
+    return this.retry(() => this.ask(schema, this.nodeOf(partition), act, body));
   }
 
   /**
@@ -160,15 +165,15 @@ export class AskedCluster implements BackupSource {
     try {
       const reply = await this.options.ask(node, act, body);
       if (reply !== null) return schema.parse(reply);
-      this.silence = `node ${node} does not respond`;
+      this.lastFailure = `node ${node} does not respond`;
     } catch (error) {
-      if (!(error instanceof MetadError) || !isOfNode(error)) throw error;
-      this.silence = `${node}: ${error.message}`;
+      if (!(error instanceof MetadError) || !isNodeSpecificError(error)) throw error;
+      this.lastFailure = `${node}: ${error.message}`;
     }
     return null;
   }
 
-  private async again<Reply>(look: () => Promise<Reply | null>): Promise<Reply> {
+  private async retry<Reply>(look: () => Promise<Reply | null>): Promise<Reply> {
     const { clock, node, signal } = this.options;
     const giveUpAt = clock.monotonic() + patienceMs;
     for (;;) {
@@ -176,7 +181,7 @@ export class AskedCluster implements BackupSource {
       const found = await look();
       if (found !== null) return found;
       if (clock.monotonic() > giveUpAt)
-        throw new BackupFault(this.silence, { code: 'BACKUP_INCOMPLETE' });
+        throw new BackupFault(this.lastFailure, { code: 'BACKUP_INCOMPLETE' });
       if (node === undefined) this.node = this.after(this.node);
       await delay(clock, againMs);
     }
@@ -192,5 +197,5 @@ export class AskedCluster implements BackupSource {
  * True if another node, or the same one later, may succeed: for example, the node is starting or
  * runs an older release.
  */
-const isOfNode = ({ code }: MetadError): boolean =>
+const isNodeSpecificError = ({ code }: MetadError): boolean =>
   ERROR_CODES[code].retryable || code === 'UNKNOWN_COMMAND';

@@ -1,36 +1,36 @@
 import type { Clock, PartitionId } from '@metad/foundation';
 import {
-  archivedIn,
+  parseArchiveFileName,
   openArchive,
   openSnapshotStore,
-  readWhole,
+  readWholeFile,
   realFileSystem,
-  snapshotName,
-  snapshotOf,
-  writeWhole,
+  snapshotFileName,
+  parseSnapshotFileName,
+  writeFileAtomically,
   type Archive,
   type FileSystem,
   type SnapshotStore,
 } from '@metad/raft';
-import { hashFile, sizeOf } from '../file-hash.js';
+import { hashFile, fileSizeOrNull } from '../file-hash.js';
 import {
   BackupFault,
-  MANIFEST,
+  MANIFEST_FILE_NAME,
   openManifest,
   sealManifest,
   type BackupManifest,
 } from '../manifest.js';
-import type { S3Place } from '../s3/s3-place.js';
-import type { ClusterFacts } from './backup-source.js';
-import type { EntriesFile } from '../span.js';
+import type { S3BackupLocation } from '../s3/s3-place.js';
+import type { BackupClusterInfo } from './backup-source.js';
+import type { BackupArchiveFile } from '../span.js';
 
-export interface FolderOptions {
+export interface BackupFolderOptions {
   readonly directory: string;
   readonly clock: Clock;
   /** Secret that signs the backup manifest. */
   readonly secret?: string;
   readonly fileSystem?: FileSystem;
-  readonly remote?: Pick<S3Place, 'address' | 'fetch'> | null;
+  readonly remote?: Pick<S3BackupLocation, 'address' | 'fetch'> | null;
 }
 
 /**
@@ -53,7 +53,7 @@ export class BackupFolder {
   private readonly known = new Map<string, BackupManifest['files'][string]>();
 
   private constructor(
-    private readonly options: FolderOptions,
+    private readonly options: BackupFolderOptions,
     /** Manifest of the previous backup, or null if there is none. */
     readonly last: BackupManifest | null,
     private readonly release: () => void,
@@ -73,22 +73,25 @@ export class BackupFolder {
    * Locks the directory for this run. Throws `LockedError` if it is in use, or `BackupFault` if it
    * belongs to another cluster or contains other data.
    */
-  static async open(options: FolderOptions, cluster: ClusterFacts): Promise<BackupFolder> {
+  static async open(
+    options: BackupFolderOptions,
+    cluster: BackupClusterInfo,
+  ): Promise<BackupFolder> {
     const { directory, fileSystem = realFileSystem, secret, remote } = options;
     fileSystem.ensureDirectory(directory);
     mustBeFree(fileSystem, directory);
     const release = fileSystem.lock(directory);
     try {
       await remote?.fetch(directory);
-      const sealed = textOf(fileSystem, `${directory}/${MANIFEST}`);
+      const sealed = textOf(fileSystem, `${directory}/${MANIFEST_FILE_NAME}`);
       const last = sealed === null ? null : openManifest(sealed, secret);
       const said = textOf(fileSystem, `${directory}/${OWNER}`);
-      const owner = last ?? (said === null ? null : (JSON.parse(said) as ClusterFacts));
+      const owner = last ?? (said === null ? null : (JSON.parse(said) as BackupClusterInfo));
       if (owner !== null) mustBeOf(owner, cluster, remote?.address ?? directory);
       else {
         const { cluster: name, clusterId, incarnation } = cluster;
         const text = JSON.stringify({ cluster: name, clusterId, incarnation });
-        await writeWhole(fileSystem, directory, OWNER, Buffer.from(`${text}\n`));
+        await writeFileAtomically(fileSystem, directory, OWNER, Buffer.from(`${text}\n`));
       }
       return new BackupFolder(options, last, release);
     } catch (fault) {
@@ -109,12 +112,12 @@ export class BackupFolder {
   }
 
   private bytesOf(path: string): number | null {
-    return sizeOf(this.fileSystem, `${this.directory}/${path}`);
+    return fileSizeOrNull(this.fileSystem, `${this.directory}/${path}`);
   }
 
-  entriesOf(partition: PartitionId): readonly EntriesFile[] {
+  entriesOf(partition: PartitionId): readonly BackupArchiveFile[] {
     return this.fileSystem.list(`${this.directory}/archive`).flatMap((name) => {
-      const found = archivedIn(name);
+      const found = parseArchiveFileName(name);
       if (found?.partition !== partition) return [];
       const { first, last } = found;
       const path = `archive/${name}`;
@@ -126,7 +129,7 @@ export class BackupFolder {
   snapshotsOf(partition: PartitionId): readonly number[] {
     return this.fileSystem
       .list(`${this.directory}/snapshots`)
-      .map(snapshotOf)
+      .map(parseSnapshotFileName)
       .flatMap((found) => (found?.partition === partition ? [found.index] : []));
   }
 
@@ -150,7 +153,7 @@ export class BackupFolder {
     const whole = { ...manifest, files };
     const sealed = Buffer.from(sealManifest(whole, this.options.secret));
     for (const folder of FOLDERS) await fileSystem.syncDirectory(`${directory}/${folder}`);
-    await writeWhole(fileSystem, directory, MANIFEST, sealed);
+    await writeFileAtomically(fileSystem, directory, MANIFEST_FILE_NAME, sealed);
     for (const folder of FOLDERS) {
       for (const name of fileSystem.list(`${directory}/${folder}`)) {
         const isPart = Object.hasOwn(files, `${folder}/${name}`);
@@ -162,7 +165,7 @@ export class BackupFolder {
 }
 
 export const snapshotPath = (partition: PartitionId, index: number): string =>
-  `snapshots/${snapshotName(partition, index)}`;
+  `snapshots/${snapshotFileName(partition, index)}`;
 
 /**
  * Rejects a non-empty directory that is not a backup. Otherwise the cleanup could delete files
@@ -170,12 +173,12 @@ export const snapshotPath = (partition: PartitionId, index: number): string =>
  */
 function mustBeFree(fileSystem: FileSystem, directory: string): void {
   const names = fileSystem.list(directory).filter((name) => !name.startsWith('lock'));
-  if (names.length === 0 || names.includes(MANIFEST) || names.includes(OWNER)) return;
+  if (names.length === 0 || names.includes(MANIFEST_FILE_NAME) || names.includes(OWNER)) return;
   const message = `${directory} contains ${names[0]} and is not a backup: specify an empty directory`;
   throw new BackupFault(message, { code: 'BACKUP_FOREIGN' });
 }
 
-function mustBeOf(owner: ClusterFacts, cluster: ClusterFacts, directory: string): void {
+function mustBeOf(owner: BackupClusterInfo, cluster: BackupClusterInfo, directory: string): void {
   if (owner.clusterId !== cluster.clusterId) {
     const whose = `cluster ${owner.cluster} (${owner.clusterId})`;
     const asked = `${cluster.cluster} (${cluster.clusterId})`;
@@ -190,6 +193,6 @@ function mustBeOf(owner: ClusterFacts, cluster: ClusterFacts, directory: string)
 }
 
 function textOf(fileSystem: FileSystem, path: string): string | null {
-  const bytes = readWhole(fileSystem, path);
+  const bytes = readWholeFile(fileSystem, path);
   return bytes === null ? null : Buffer.from(bytes).toString('utf8');
 }

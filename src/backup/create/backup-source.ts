@@ -3,12 +3,12 @@ import type { Entry, StoredSnapshot } from '@metad/raft';
 import type { BackupManifest } from '../manifest.js';
 
 /** Identity and version of a cluster, as recorded in a backup manifest. */
-export type ClusterFacts = Pick<
+export type BackupClusterInfo = Pick<
   BackupManifest,
   'cluster' | 'clusterId' | 'incarnation' | 'featureLevel' | 'program'
 >;
 
-export interface BackedUpCluster extends ClusterFacts {
+export interface BackedUpCluster extends BackupClusterInfo {
   /**
    * Every partition, including partition 0, with the approximate index of its last committed entry.
    */
@@ -16,7 +16,7 @@ export interface BackedUpCluster extends ClusterFacts {
 }
 
 /** Position of a partition's log at the time of a backup request. */
-export interface PartitionMark {
+export interface PartitionBackupPosition {
   /** Log index that covers every command acknowledged before the request. */
   readonly index: LogIndex;
   /** Time of the request, in milliseconds since the epoch. */
@@ -31,7 +31,7 @@ export interface PartitionMark {
  */
 export interface BackupSource {
   cluster(): Promise<BackedUpCluster>;
-  mark(partition: PartitionId): Promise<PartitionMark>;
+  mark(partition: PartitionId): Promise<PartitionBackupPosition>;
   /**
    * Returns some chunks of a snapshot, starting at `first`, or none if the snapshot has been
    * deleted.

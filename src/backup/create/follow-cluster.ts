@@ -1,7 +1,7 @@
-import { BackupFault, type BackupFaultCode, type BackupManifest } from '../manifest.js';
-import { makeBackup, type MakingOptions } from './make-backup.js';
+import { BackupFault, type BackupErrorCode, type BackupManifest } from '../manifest.js';
+import { makeBackup, type MakeBackupOptions } from './make-backup.js';
 
-interface FollowOptions extends MakingOptions {
+interface FollowOptions extends MakeBackupOptions {
   readonly everyMs: number;
   /** Stops the continuous backup, at the latest before its next request to the cluster. */
   readonly signal: AbortSignal;
@@ -10,13 +10,13 @@ interface FollowOptions extends MakingOptions {
   readonly onTrouble: (fault: Error) => void;
 }
 
-const FOR_GOOD: readonly BackupFaultCode[] = ['BACKUP_DAMAGED', 'BACKUP_FOREIGN'];
+const PERMANENT_ERROR_CODES: readonly BackupErrorCode[] = ['BACKUP_DAMAGED', 'BACKUP_FOREIGN'];
 
 /**
  * Updates a backup periodically until `signal` aborts. Throws `BackupFault` if the directory is
  * permanently unusable.
  */
-export async function followCluster(options: FollowOptions): Promise<void> {
+export async function backUpContinuously(options: FollowOptions): Promise<void> {
   const { clock, everyMs, signal, onMade, onTrouble } = options;
   while (!signal.aborted) {
     const beganAt = clock.monotonic();
@@ -24,7 +24,7 @@ export async function followCluster(options: FollowOptions): Promise<void> {
       await onMade(await makeBackup(options));
     } catch (fault) {
       if (signal.aborted) return;
-      if (fault instanceof BackupFault && FOR_GOOD.includes(fault.code)) throw fault;
+      if (fault instanceof BackupFault && PERMANENT_ERROR_CODES.includes(fault.code)) throw fault;
       onTrouble(fault as Error);
     }
     const leftMs = Math.max(0, beganAt + everyMs - clock.monotonic());

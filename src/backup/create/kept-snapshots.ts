@@ -8,7 +8,10 @@ const snapshotsMax = 6;
  * Selects the snapshots to keep: the one at the start of the history, the latest, and those in
  * between that leave the smallest gaps. `indexes` must be in ascending order.
  */
-export function keptSnapshots(indexes: readonly number[], after: number): readonly number[] {
+export function selectSnapshotsToKeep(
+  indexes: readonly number[],
+  after: number,
+): readonly number[] {
   const kept = indexes.filter((index) => index >= after);
   while (kept.length > snapshotsMax) {
     const gapWithout = (at: number): number => (kept[at + 1] as number) - (kept[at - 1] as number);

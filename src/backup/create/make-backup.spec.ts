@@ -3,7 +3,7 @@ import { SimulatedDisk } from '@metad/raft/testing';
 import { openBackup } from '../read/open-backup.js';
 import { verifyBackup } from '../read/verify-backup.js';
 import { MemoryCluster } from '../testing/memory-cluster.js';
-import { makeBackup, type MakingOptions } from './make-backup.js';
+import { makeBackup, type MakeBackupOptions } from './make-backup.js';
 
 const directory = '/backups/prod';
 let cluster: MemoryCluster;
@@ -14,7 +14,7 @@ beforeEach(() => {
   disk = new SimulatedDisk({ clock: cluster.clock, seed: 1 });
 });
 
-const make = (options: Partial<MakingOptions> = {}) =>
+const make = (options: Partial<MakeBackupOptions> = {}) =>
   makeBackup({ directory, source: cluster, clock: cluster.clock, fileSystem: disk, ...options });
 const verify = () =>
   verifyBackup(directory, { fileSystem: disk, clock: cluster.clock, withReplay: true });

@@ -1,17 +1,22 @@
 import {
   BackupFault,
-  momentsOf,
+  restorableTimeRange,
   type BackedUpPartition,
   type BackupManifest,
 } from '../manifest.js';
-import type { S3Place } from '../s3/s3-place.js';
-import type { PartitionMark } from './backup-source.js';
-import { BackupFolder, type FolderOptions } from './backup-folder.js';
-import { PartitionPull, type PulledPartition, type PullOptions } from './partition-pull.js';
+import type { S3BackupLocation } from '../s3/s3-place.js';
+import type { PartitionBackupPosition } from './backup-source.js';
+import { BackupFolder, type BackupFolderOptions } from './backup-folder.js';
+import {
+  PartitionCopier,
+  type CopiedPartition,
+  type PartitionCopyOptions,
+} from './partition-pull.js';
 
-export interface MakingOptions extends FolderOptions, Omit<PullOptions, 'onEntries'> {
+export interface MakeBackupOptions
+  extends BackupFolderOptions, Omit<PartitionCopyOptions, 'onEntries'> {
   /** S3 destination of the backup. If it is set, the local directory is only used for staging. */
-  readonly remote?: S3Place | null;
+  readonly remote?: S3BackupLocation | null;
   /** Reports the number of entries copied, out of those that were missing at the start. */
   readonly onProgress?: (done: number, total: number) => void;
 }
@@ -24,7 +29,7 @@ export interface MakingOptions extends FolderOptions, Omit<PullOptions, 'onEntri
  * run continues from the data already copied. Throws `BackupFault`, `LockedError`, or errors from
  * the disk and the source.
  */
-export async function makeBackup(options: MakingOptions): Promise<BackupManifest> {
+export async function makeBackup(options: MakeBackupOptions): Promise<BackupManifest> {
   const { source, clock, remote, onProgress } = options;
   const cluster = await source.cluster();
   const folder = await BackupFolder.open(options, cluster);
@@ -34,14 +39,14 @@ export async function makeBackup(options: MakingOptions): Promise<BackupManifest
     const total = missing.reduce((sum, count) => sum + Math.max(0, count), 0);
     let done = 0;
     const onEntries = (count: number): void => onProgress?.((done += count), Math.max(done, total));
-    const pull = new PartitionPull(folder, { ...options, onEntries });
+    const pull = new PartitionCopier(folder, { ...options, onEntries });
     // Fix the end of every partition first. Otherwise later partitions would grow while earlier
     // ones are copied.
-    const marks: PartitionMark[] = [];
+    const marks: PartitionBackupPosition[] = [];
     for (const { partition } of cluster.partitions) marks.push(await source.mark(partition));
-    const pulled: PulledPartition[] = [];
+    const pulled: CopiedPartition[] = [];
     for (const [at, { partition }] of cluster.partitions.entries())
-      pulled.push(await pull.run(partition, marks[at] as PartitionMark));
+      pulled.push(await pull.run(partition, marks[at] as PartitionBackupPosition));
     const { partitions: _all, ...facts } = await source.cluster();
     if (facts.incarnation !== cluster.incarnation) {
       const message = `cluster ${facts.cluster} was restored while this backup was being created`;
@@ -52,7 +57,7 @@ export async function makeBackup(options: MakingOptions): Promise<BackupManifest
     const files = pulled.flatMap((each) => each.files);
     const made = await folder.publish({ format: 1, ...facts, madeAt, partitions }, files);
     await remote?.send(options.directory);
-    await source.note(Date.parse(momentsOf(made).until));
+    await source.note(Date.parse(restorableTimeRange(made).until));
     return made;
   } finally {
     folder.close();
@@ -63,7 +68,7 @@ export async function makeBackup(options: MakingOptions): Promise<BackupManifest
  * Builds the manifest's partition list. A partition with its complete history is restorable from
  * the cluster's start, even if it was empty then.
  */
-function partitionsOf(pulled: readonly PulledPartition[]): BackedUpPartition[] {
+function partitionsOf(pulled: readonly CopiedPartition[]): BackedUpPartition[] {
   const began = pulled.find(({ about }) => about.partition === 0)?.about.from ?? '';
   return pulled
     .map(({ about, isWhole }) =>

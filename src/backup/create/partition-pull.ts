@@ -3,11 +3,17 @@ import { decodeEntry } from '@metad/state-machine';
 import { SnapshotCorruption, type Entry, type StoredSnapshot } from '@metad/raft';
 import { BackupFault, type BackedUpPartition } from '../manifest.js';
 import { snapshotPath, type BackupFolder } from './backup-folder.js';
-import type { BackupSource, PartitionMark } from './backup-source.js';
-import { keptSnapshots } from './kept-snapshots.js';
-import { fileBytesMax, filesToJoin, spanAfter, spansOf, type Span } from '../span.js';
+import type { BackupSource, PartitionBackupPosition } from './backup-source.js';
+import { selectSnapshotsToKeep } from './kept-snapshots.js';
+import {
+  archiveFileBytesMax,
+  selectFilesToMerge,
+  longestSpanAfter,
+  findRestorableSpans,
+  type ContiguousLogSpan,
+} from '../span.js';
 
-export interface PulledPartition {
+export interface CopiedPartition {
   readonly about: BackedUpPartition;
   /** True if the backup has the partition's history from its first entry. */
   readonly isWhole: boolean;
@@ -15,7 +21,7 @@ export interface PulledPartition {
   readonly files: readonly string[];
 }
 
-export interface PullOptions {
+export interface PartitionCopyOptions {
   readonly source: BackupSource;
   readonly clock: Clock;
   /**
@@ -56,36 +62,36 @@ const snapshotEntriesUsual = 200_000;
 const snapshotBytesPerEntry = 512;
 
 /** The entries or snapshot being read have been deleted from the cluster. */
-class Moved extends Error {}
+class SourceDataDeleted extends Error {}
 
-const isMoved = (fault: unknown): boolean =>
-  fault instanceof Moved || fault instanceof SnapshotCorruption;
+const isSourceDataDeleted = (fault: unknown): boolean =>
+  fault instanceof SourceDataDeleted || fault instanceof SnapshotCorruption;
 
-function unlessMoved(fault: unknown): void {
-  if (!isMoved(fault)) throw fault;
+function rethrowUnlessDeleted(fault: unknown): void {
+  if (!isSourceDataDeleted(fault)) throw fault;
 }
 
 /** Copies a partition's new entries and snapshots from the cluster into the backup directory. */
-export class PartitionPull {
+export class PartitionCopier {
   private owedMs = 0;
 
   constructor(
     private readonly folder: BackupFolder,
-    private readonly options: PullOptions,
+    private readonly options: PartitionCopyOptions,
   ) {}
 
   /**
    * Copies a partition up to the mark `first`, or up to a later mark if that data has been deleted
    * in the meantime. Throws `BackupFault` if the cluster deletes entries faster than they are read.
    */
-  async run(partition: PartitionId, first: PartitionMark): Promise<PulledPartition> {
+  async run(partition: PartitionId, first: PartitionBackupPosition): Promise<CopiedPartition> {
     for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
       try {
         const mark = attempt === 1 ? first : await this.options.source.mark(partition);
         const span = await this.join(partition, await this.reach(partition, mark));
         return await this.describe(partition, mark, span);
       } catch (fault) {
-        unlessMoved(fault);
+        rethrowUnlessDeleted(fault);
       }
     }
     const message = `partition ${partition}: the cluster deleted log entries faster than the backup could read them`;
@@ -93,21 +99,24 @@ export class PartitionPull {
   }
 
   /** Fetches the missing data and returns the longest contiguous history that reaches the mark. */
-  private async reach(partition: PartitionId, mark: PartitionMark): Promise<Span> {
+  private async reach(
+    partition: PartitionId,
+    mark: PartitionBackupPosition,
+  ): Promise<ContiguousLogSpan> {
     const { snapshot } = mark;
     const isHeld = (): boolean =>
       snapshot === null || this.folder.snapshotsOf(partition).includes(snapshot.meta.index);
     if (snapshot !== null && !isHeld() && this.isWorthIt(partition, snapshot)) {
       // Ignore a snapshot that is pruned during the copy. It is needed only if the log does not
       // reach back far enough.
-      await this.takeSnapshot(partition, snapshot).catch(unlessMoved);
+      await this.takeSnapshot(partition, snapshot).catch(rethrowUnlessDeleted);
     }
-    const span = await this.goOn(partition, mark.index);
+    const span = await this.extendHistory(partition, mark.index);
     if (span !== null) return span;
     // No node has the entries that follow those in the backup, so start again from a snapshot.
     if (snapshot !== null && !isHeld()) await this.takeSnapshot(partition, snapshot);
-    const anew = await this.goOn(partition, mark.index);
-    if (anew === null) throw new Moved();
+    const anew = await this.extendHistory(partition, mark.index);
+    if (anew === null) throw new SourceDataDeleted();
     return anew;
   }
 
@@ -118,15 +127,18 @@ export class PartitionPull {
     return meta.index - newest >= Math.max(snapshotEntries, bytes / snapshotBytesPerEntry);
   }
 
-  private async goOn(partition: PartitionId, to: number): Promise<Span | null> {
+  private async extendHistory(
+    partition: PartitionId,
+    to: number,
+  ): Promise<ContiguousLogSpan | null> {
     const { folder, options } = this;
     const isNew = !(folder.last?.partitions ?? []).some((known) => known.partition === partition);
-    const spans = spansOf(folder.entriesOf(partition), folder.snapshotsOf(partition));
+    const spans = findRestorableSpans(folder.entriesOf(partition), folder.snapshotsOf(partition));
     for (const { after, last } of spans) {
       const isBegun = after > 0 || last > 0 || spans.length === 1;
       if (!isBegun && !(isNew && options.withHistory !== false)) continue;
       if (last < to && !(await this.takeEntries(partition, last + 1, to))) continue;
-      return spanAfter(folder.entriesOf(partition), after);
+      return longestSpanAfter(folder.entriesOf(partition), after);
     }
     return null;
   }
@@ -136,18 +148,18 @@ export class PartitionPull {
     const reading = { next: from, run: await this.read(partition, from, to) };
     if (reading.run.length === 0) return false;
     while (reading.run.length > 0) {
-      await this.folder.archive.write(partition, this.fileful(partition, reading, to));
+      await this.folder.archive.write(partition, this.readOneFile(partition, reading, to));
     }
-    if (reading.next <= to) throw new Moved();
+    if (reading.next <= to) throw new SourceDataDeleted();
     return true;
   }
 
-  private async *fileful(
+  private async *readOneFile(
     partition: PartitionId,
     reading: { next: number; run: readonly Entry[] },
     to: number,
   ): AsyncGenerator<readonly Entry[]> {
-    for (let bytes = 0; reading.run.length > 0 && bytes < fileBytesMax;) {
+    for (let bytes = 0; reading.run.length > 0 && bytes < archiveFileBytesMax;) {
       const { run } = reading;
       yield run;
       this.options.onEntries(run.length);
@@ -170,33 +182,33 @@ export class PartitionPull {
       for (let at = receipt.held; at < snapshot.chunks;) {
         const { index } = snapshot.meta;
         const chunks = await this.paced((source) => source.chunks(partition, index, at));
-        if (chunks.length === 0) throw new Moved();
+        if (chunks.length === 0) throw new SourceDataDeleted();
         for (const bytes of chunks) await receipt.put(at++, bytes);
       }
       await receipt.finish();
     } catch (fault) {
-      await receipt.abandon(!isMoved(fault));
+      await receipt.abandon(!isSourceDataDeleted(fault));
       throw fault;
     }
   }
 
-  private async join(partition: PartitionId, span: Span): Promise<Span> {
+  private async join(partition: PartitionId, span: ContiguousLogSpan): Promise<ContiguousLogSpan> {
     const { archive } = this.folder;
-    const files = filesToJoin(span);
+    const files = selectFilesToMerge(span);
     const [first, last] = [files[0], files.at(-1)];
     if (first === undefined || last === undefined) return span;
     await archive.write(partition, upTo(archive.read(partition, logIndex(first.first)), last.last));
-    return spanAfter(this.folder.entriesOf(partition), span.after);
+    return longestSpanAfter(this.folder.entriesOf(partition), span.after);
   }
 
   private async describe(
     partition: PartitionId,
-    { time }: PartitionMark,
-    { after, last, files }: Span,
-  ): Promise<PulledPartition> {
+    { time }: PartitionBackupPosition,
+    { after, last, files }: ContiguousLogSpan,
+  ): Promise<CopiedPartition> {
     const began = files.length === 0 ? null : await this.firstStamp(partition, logIndex(after + 1));
     const from = new Date(Math.min(began ?? time, time)).toISOString();
-    const snapshots = keptSnapshots(this.folder.snapshotsOf(partition), after);
+    const snapshots = selectSnapshotsToKeep(this.folder.snapshotsOf(partition), after);
     return {
       isWhole: after === 0,
       about: { partition, last, from, until: new Date(time).toISOString() },

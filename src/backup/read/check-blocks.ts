@@ -1,11 +1,11 @@
 import { realFileSystem, verifyArchive, verifySnapshots } from '@metad/raft';
-import type { OpenedBackup, ReadingOptions } from './open-backup.js';
+import type { OpenedBackup, ReadBackupOptions } from './open-backup.js';
 import { BackupFault } from '../manifest.js';
 
 /** Verifies the checksum of every block in an opened backup. Throws `BackupFault` on a mismatch. */
-export async function checkBlocks(
+export async function verifyBlockChecksums(
   { directory, manifest }: OpenedBackup,
-  { fileSystem = realFileSystem }: Pick<ReadingOptions, 'fileSystem'> = {},
+  { fileSystem = realFileSystem }: Pick<ReadBackupOptions, 'fileSystem'> = {},
 ): Promise<void> {
   const found = [
     ...verifySnapshots(fileSystem, directory).map((each) => ['snapshots', each] as const),

@@ -1,6 +1,6 @@
-import { archivedIn, snapshotOf } from '@metad/raft';
+import { parseArchiveFileName, parseSnapshotFileName } from '@metad/raft';
 import { BackupFault, type BackupManifest } from '../manifest.js';
-import { spansOf, type EntriesFile } from '../span.js';
+import { findRestorableSpans, type BackupArchiveFile } from '../span.js';
 
 /** The range of entries and the snapshots that a backup contains for one partition. */
 export interface BackedUpHistory {
@@ -15,18 +15,18 @@ export interface BackedUpHistory {
 }
 
 /** Returns the backed-up history of a partition. Throws `BackupFault` if entries are missing. */
-export function historyOf(manifest: BackupManifest, partition: number): BackedUpHistory {
+export function backedUpHistory(manifest: BackupManifest, partition: number): BackedUpHistory {
   const last = manifest.partitions.find((each) => each.partition === partition)?.last ?? 0;
-  const files: EntriesFile[] = [];
+  const files: BackupArchiveFile[] = [];
   const snapshots: number[] = [];
   for (const [path, { bytes }] of Object.entries(manifest.files)) {
     const name = path.slice(path.indexOf('/') + 1);
-    const entries = archivedIn(name);
+    const entries = parseArchiveFileName(name);
     if (entries?.partition === partition) files.push({ path, bytes, ...entries });
-    const snapshot = snapshotOf(name);
+    const snapshot = parseSnapshotFileName(name);
     if (snapshot?.partition === partition) snapshots.push(snapshot.index);
   }
-  const span = spansOf(files, snapshots).find((each) => each.last >= last);
+  const span = findRestorableSpans(files, snapshots).find((each) => each.last >= last);
   if (span === undefined) throw new BackupFault(`entries of partition ${partition} are missing`);
   const { after } = span;
   const from = snapshots.filter((index) => index >= after && index <= last);

@@ -1,10 +1,10 @@
 import { realFileSystem, type FileSystem } from '@metad/raft';
-import { hashFile, sizeOf, type HashedFile } from '../file-hash.js';
+import { hashFile, fileSizeOrNull, type HashedFile } from '../file-hash.js';
 import { BackupFault, openManifest, type BackupManifest } from '../manifest.js';
-import { historyOf } from './history.js';
-import { originOf, type Origin } from './origin.js';
+import { backedUpHistory } from './history.js';
+import { openBackupLocation, type BackupLocation } from './origin.js';
 
-export interface ReadingOptions {
+export interface ReadBackupOptions {
   /** Secret with which the manifest was sealed. */
   readonly secret?: string;
   readonly fileSystem?: FileSystem;
@@ -30,12 +30,12 @@ const attemptsMax = 5;
  * An S3 backup is downloaded to a temporary directory, which `close` removes. Throws `BackupFault`.
  */
 export async function openBackup(
-  place: string,
-  options: ReadingOptions = {},
+  location: string,
+  options: ReadBackupOptions = {},
 ): Promise<OpenedBackup> {
-  const origin = await originOf(place, options);
+  const origin = await openBackupLocation(location, options);
   try {
-    return await settled(origin, options, async (opened) => opened);
+    return await readConsistently(origin, options, async (opened) => opened);
   } catch (fault) {
     await origin.close();
     throw fault;
@@ -44,44 +44,47 @@ export async function openBackup(
 
 /** Opens and verifies a backup, runs `work` on it, and closes it. */
 export async function readBackup<Result>(
-  place: string,
-  options: ReadingOptions,
+  location: string,
+  options: ReadBackupOptions,
   work: (opened: OpenedBackup) => Promise<Result>,
 ): Promise<Result> {
-  const origin = await originOf(place, options);
-  return settled(origin, options, work).finally(() => origin.close());
+  const origin = await openBackupLocation(location, options);
+  return readConsistently(origin, options, work).finally(() => origin.close());
 }
 
 /** Reads only the manifest of a backup. Throws `BackupFault`. */
 export async function readManifest(
-  place: string,
-  options: ReadingOptions = {},
+  location: string,
+  options: ReadBackupOptions = {},
 ): Promise<BackupManifest> {
-  const origin = await originOf(place, options);
-  return openManifest(await origin.sealed().finally(() => origin.close()), options.secret);
+  const origin = await openBackupLocation(location, options);
+  return openManifest(
+    await origin.readManifestText().finally(() => origin.close()),
+    options.secret,
+  );
 }
 
 /**
  * Verifies the backup and runs `work`. Starts again after a failure if the manifest was replaced in
  * the meantime.
  */
-async function settled<Result>(
-  origin: Origin,
-  options: ReadingOptions,
+async function readConsistently<Result>(
+  origin: BackupLocation,
+  options: ReadBackupOptions,
   work: (opened: OpenedBackup) => Promise<Result>,
 ): Promise<Result> {
   const { directory } = origin;
   const sound = new Set<string>();
   for (let attempt = 1; ; attempt += 1) {
-    const sealed = await origin.sealed();
+    const sealed = await origin.readManifestText();
     const manifest = openManifest(sealed, options.secret);
-    for (const { partition } of manifest.partitions) historyOf(manifest, partition);
+    for (const { partition } of manifest.partitions) backedUpHistory(manifest, partition);
     try {
-      await origin.bring(manifest);
+      await origin.download(manifest);
       await checkFiles(directory, manifest, options, sound);
       return await work({ directory, manifest, close: () => origin.close() });
     } catch (fault) {
-      if (attempt === attemptsMax || (await origin.sealed()) === sealed) throw fault;
+      if (attempt === attemptsMax || (await origin.readManifestText()) === sealed) throw fault;
     }
   }
 }
@@ -89,7 +92,7 @@ async function settled<Result>(
 async function checkFiles(
   directory: string,
   { files }: BackupManifest,
-  { fileSystem = realFileSystem, onProgress }: ReadingOptions,
+  { fileSystem = realFileSystem, onProgress }: ReadBackupOptions,
   sound: Set<string>,
 ): Promise<void> {
   const total = Object.values(files).reduce((sum, { bytes }) => sum + bytes, 0);
@@ -111,7 +114,7 @@ function checkFile(
   path: string,
   { bytes, sha256 }: HashedFile,
 ): void {
-  const found = sizeOf(fileSystem, `${directory}/${path}`);
+  const found = fileSizeOrNull(fileSystem, `${directory}/${path}`);
   if (found === null) throw new BackupFault(`${path} is missing in ${directory}`);
   if (found !== bytes) {
     throw new BackupFault(`${path} in ${directory} has ${found} bytes instead of ${bytes}`);

@@ -1,19 +1,19 @@
 import { logIndex, partitionId, type Clock, type PartitionId } from '@metad/foundation';
 import { PartitionMachine, SystemMachine } from '@metad/state-machine';
-import { BUILT_IN, type ProgramKinds } from '@metad/kinds/custom';
+import { BUILT_IN_COMPILED_KINDS, type CompiledKinds } from '@metad/kinds/custom';
 import { loadHasher } from '@metad/contract';
 import type { Archive, SnapshotStore } from '@metad/raft';
 import { BackupFault } from '../manifest.js';
-import { historyOf, type BackedUpHistory } from './history.js';
-import type { OpenedBackup, ReadingOptions } from './open-backup.js';
-import { storesOf } from './stores.js';
+import { backedUpHistory, type BackedUpHistory } from './history.js';
+import type { OpenedBackup, ReadBackupOptions } from './open-backup.js';
+import { openBackupStores } from './stores.js';
 
 const SYSTEM = partitionId(0);
 
-export interface ReplayOptions extends Pick<ReadingOptions, 'fileSystem' | 'onProgress'> {
+export interface ReplayOptions extends Pick<ReadBackupOptions, 'fileSystem' | 'onProgress'> {
   readonly clock: Clock;
   /** Kinds of the application that wrote the log. Defaults to the built-in kinds. */
-  readonly program?: ProgramKinds;
+  readonly program?: CompiledKinds;
 }
 
 /**
@@ -23,12 +23,12 @@ export interface ReplayOptions extends Pick<ReadingOptions, 'fileSystem' | 'onPr
  */
 export async function replayBackup(
   { directory, manifest }: OpenedBackup,
-  { clock, program = BUILT_IN, fileSystem, onProgress }: ReplayOptions,
+  { clock, program = BUILT_IN_COMPILED_KINDS, fileSystem, onProgress }: ReplayOptions,
 ): Promise<void> {
   await loadHasher();
-  const { archive, snapshots } = storesOf({ directory, manifest }, clock, fileSystem);
+  const { archive, snapshots } = openBackupStores({ directory, manifest }, clock, fileSystem);
   const histories = manifest.partitions.map(
-    ({ partition }) => [partitionId(partition), historyOf(manifest, partition)] as const,
+    ({ partition }) => [partitionId(partition), backedUpHistory(manifest, partition)] as const,
   );
   const total = histories.reduce((sum, [, { after, last }]) => sum + last - after, 0);
   let done = 0;
@@ -41,7 +41,7 @@ export async function replayBackup(
 class Replay {
   constructor(
     private readonly partition: PartitionId,
-    private readonly program: ProgramKinds,
+    private readonly program: CompiledKinds,
     private readonly archive: Archive,
     private readonly snapshots: SnapshotStore,
   ) {}
@@ -76,7 +76,9 @@ class Replay {
       const unknown = decided.filter((kind) => program.fingerprint[kind] !== rules?.agreed[kind]);
       if (unknown.length === 0) return;
       const whose = `kind ${unknown.join(', ')} has custom rules that are built into an application`;
-      throw new BackupFault(`${whose}, so this binary cannot replay the backup`, { code: 'BACKUP_FOREIGN' });
+      throw new BackupFault(`${whose}, so this binary cannot replay the backup`, {
+        code: 'BACKUP_FOREIGN',
+      });
     });
   }
 

@@ -21,7 +21,7 @@ export interface PartitionStores {
  * Opens the archive and snapshots of a backup for reading. Files that the manifest does not list
  * are ignored.
  */
-export function storesOf(
+export function openBackupStores(
   { directory, manifest }: Pick<OpenedBackup, 'directory' | 'manifest'>,
   clock: Clock,
   fileSystem: FileSystem = realFileSystem,

@@ -1,9 +1,9 @@
 import type { BackupManifest } from '../manifest.js';
-import { checkBlocks } from './check-blocks.js';
-import { readBackup, type ReadingOptions } from './open-backup.js';
+import { verifyBlockChecksums } from './check-blocks.js';
+import { readBackup, type ReadBackupOptions } from './open-backup.js';
 import { replayBackup, type ReplayOptions } from './replay.js';
 
-interface VerifyOptions extends ReadingOptions, Pick<ReplayOptions, 'clock' | 'program'> {
+interface VerifyOptions extends ReadBackupOptions, Pick<ReplayOptions, 'clock' | 'program'> {
   /** True to also replay every entry and compare the resulting state with the snapshots. */
   readonly withReplay?: boolean;
   readonly onReplay?: (entries: number, total: number) => void;
@@ -13,7 +13,7 @@ interface VerifyOptions extends ReadingOptions, Pick<ReplayOptions, 'clock' | 'p
 export function verifyBackup(place: string, options: VerifyOptions): Promise<BackupManifest> {
   const { withReplay, onReplay } = options;
   return readBackup(place, options, async (opened) => {
-    await checkBlocks(opened, options);
+    await verifyBlockChecksums(opened, options);
     const replay = { ...options, ...(onReplay && { onProgress: onReplay }) };
     if (withReplay === true) await replayBackup(opened, replay);
     return opened.manifest;

@@ -1,5 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
-import { NoRecovery, planRecovery, stranded, unheard, type ReplicaReport } from './plan.js';
+import {
+  NoRecovery,
+  planRecovery,
+  partitionsWithoutMajority,
+  findUnresponsiveVoters,
+  type ReplicaReport,
+} from './plan.js';
 
 const voters = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const report = (node: string, partition: number, last: [term: number, index: number]) => ({
@@ -31,7 +37,7 @@ describe('a recovery plan', () => {
         { partition: 1, node: 'n1', lastTerm: 4, lastIndex: 9, commitIndex: 5 },
       ],
     });
-    expect(stranded(reports, dead)).toEqual([0, 1]);
+    expect(partitionsWithoutMajority(reports, dead)).toEqual([0, 1]);
   });
 
   it('is needed if too few voters report on a partition, regardless of other nodes', () => {
@@ -40,20 +46,24 @@ describe('a recovery plan', () => {
       voters: partition === 0 ? ['n1', 'n3'] : ['n1', 'n2'],
     });
     const reports = [of('n1', 0), of('n3', 0), of('n1', 1), of('n3', 1)];
-    expect(unheard(reports)).toEqual({ lost: [1], silent: ['n2'] });
-    expect(unheard([...reports, of('n2', 1)])).toEqual({ lost: [], silent: [] });
+    expect(findUnresponsiveVoters(reports)).toEqual({ lost: [1], silent: ['n2'] });
+    expect(findUnresponsiveVoters([...reports, of('n2', 1)])).toEqual({ lost: [], silent: [] });
   });
 
   it('never chooses a log that has lost data', () => {
     const damaged = { ...report('n2', 0, [9, 9]), state: 'corrupt' };
     const plan = planRecovery(about, [report('n1', 0, [3, 9]), damaged], dead);
     expect(plan.partitions[0]?.node).toBe('n1');
-    expect(() => planRecovery(about, [damaged], dead)).toThrow(/no surviving node has an intact log/);
+    expect(() => planRecovery(about, [damaged], dead)).toThrow(
+      /no surviving node has an intact log/,
+    );
   });
 
   it('is rejected if a majority survives or a node listed as dead responds', () => {
     const reports = [report('n1', 0, [3, 9]), report('n2', 0, [3, 9]), report('n3', 0, [3, 9])];
     expect(() => planRecovery(about, reports, ['n4', 'n5'])).toThrow(NoRecovery);
-    expect(() => planRecovery(about, reports, dead)).toThrow('n3 is listed as dead but still responds');
+    expect(() => planRecovery(about, reports, dead)).toThrow(
+      'n3 is listed as dead but still responds',
+    );
   });
 });

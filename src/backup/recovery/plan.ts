@@ -23,7 +23,7 @@ const name = z.string().min(1).max(64);
  * Schema of the plan that `metactl recover plan` writes for the operator to review before applying
  * it.
  */
-export const recoveryPlan = z.strictObject({
+export const recoveryPlanSchema = z.strictObject({
   cluster: z.string(),
   incarnation: z.string(),
   dead: z.array(name),
@@ -48,7 +48,7 @@ export const recoveryPlan = z.strictObject({
     .min(1),
 });
 
-export type RecoveryPlan = Readonly<z.infer<typeof recoveryPlan>>;
+export type RecoveryPlan = Readonly<z.infer<typeof recoveryPlanSchema>>;
 
 /** Recovery is unnecessary, or is impossible with the surviving nodes. */
 export class NoRecovery extends Error {
@@ -61,7 +61,10 @@ const idsOf = (reports: readonly ReplicaReport[]): number[] =>
   [...new Set(reports.map(({ partition }) => partition))].sort((a, b) => a - b);
 
 /** Returns the partitions that have no majority of voters without the `dead` nodes. */
-export function stranded(reports: readonly ReplicaReport[], dead: readonly string[]): number[] {
+export function partitionsWithoutMajority(
+  reports: readonly ReplicaReport[],
+  dead: readonly string[],
+): number[] {
   return idsOf(reports).filter((id) => {
     const { voters } = newestOf(reports.filter(({ partition }) => partition === id));
     return voters.filter((voter) => !dead.includes(voter)).length * 2 <= voters.length;
@@ -71,13 +74,13 @@ export function stranded(reports: readonly ReplicaReport[], dead: readonly strin
 /**
  * Returns the voters that sent no report, and the partitions that have no majority without them.
  */
-export function unheard(reports: readonly ReplicaReport[]) {
+export function findUnresponsiveVoters(reports: readonly ReplicaReport[]) {
   const silent = new Set<string>();
   const lost = idsOf(reports).filter((id) => {
     const own = reports.filter(({ partition }) => partition === id);
     const away = newestOf(own).voters.filter((voter) => own.every(({ node }) => node !== voter));
     for (const voter of away) silent.add(voter);
-    return stranded(own, away).length > 0;
+    return partitionsWithoutMajority(own, away).length > 0;
   });
   return { lost, silent: [...silent].sort() };
 }
@@ -92,8 +95,9 @@ export function planRecovery(
   dead: readonly string[],
 ): RecoveryPlan {
   const speaking = [...new Set(reports.map(({ node }) => node))].find((one) => dead.includes(one));
-  if (speaking !== undefined) throw new NoRecovery(`node ${speaking} is listed as dead but still responds`);
-  if (stranded(reports, dead).length === 0) {
+  if (speaking !== undefined)
+    throw new NoRecovery(`node ${speaking} is listed as dead but still responds`);
+  if (partitionsWithoutMajority(reports, dead).length === 0) {
     const without = dead.length === 0 ? 'all nodes' : `the nodes other than ${dead.join()}`;
     throw new NoRecovery(
       `every partition has a majority with ${without}: start them, and replace lost disks with ` +

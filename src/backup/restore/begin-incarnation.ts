@@ -3,12 +3,12 @@ import { logIndex, term, type LogTime, type PartitionId } from '@metad/foundatio
 import {
   encodeEntry,
   FEATURE_LEVELS,
-  firstReplicas,
+  bootstrapReplicas,
   type SystemCommand,
   type SystemState,
 } from '@metad/state-machine';
 import type { KindsState } from '@metad/kinds/rules';
-import type { Disks, Entry, NodeLog, SnapshotMeta, StateMachine } from '@metad/raft';
+import type { DiskIdsByNode, Entry, NodeLog, SnapshotMeta, StateMachine } from '@metad/raft';
 import type { PartitionStores } from '../read/stores.js';
 import type { LogEnd } from './replayed-partition.js';
 
@@ -23,7 +23,7 @@ const clocksOffMs = 86_400_000;
 /** Parameters of the incarnation that a restore starts. */
 interface NewIncarnation {
   readonly clusterId: string;
-  readonly disks: Disks;
+  readonly disks: DiskIdsByNode;
   readonly expected: readonly string[];
   /** The latest kind declarations that any partition has adopted. */
   readonly kinds: KindsState;
@@ -54,7 +54,7 @@ export function incarnationCommand(state: SystemState, after: NewIncarnation): I
  * Encodes the first log entries of a new incarnation, which may have lost everything after
  * `lostSince`.
  */
-export class FirstEntries {
+export class IncarnationEntryEncoder {
   constructor(
     private readonly lostSince: LogTime,
     private readonly now: LogTime,
@@ -77,11 +77,11 @@ export class FirstEntries {
   }
 }
 
-interface Begun {
+interface IncarnationTarget {
   readonly partition: PartitionId;
   readonly end: LogEnd;
   /** Disk identities of the nodes that may vote in the new incarnation. */
-  readonly disks: Disks;
+  readonly disks: DiskIdsByNode;
   readonly to: PartitionStores;
 }
 
@@ -90,17 +90,17 @@ interface Begun {
  * snapshot after it. A node that receives this snapshot never takes part in the old incarnation.
  * Returns the metadata of the snapshot, from which the log continues.
  */
-export async function beginHistory(
+export async function beginPartitionIncarnation(
   machine: StateMachine,
   data: Uint8Array,
-  { partition, end, disks, to }: Begun,
+  { partition, end, disks, to }: IncarnationTarget,
 ): Promise<SnapshotMeta> {
   const place = { index: logIndex(end.index + 1), term: term(end.term + 1) };
   const entry: Entry = { ...place, kind: 'command', data, change: null };
   await to.archive.write(partition, only([entry]));
   machine.apply(entry, undefined);
   const conf = { votersOutgoing: [], learnersNext: [], autoLeave: false };
-  const meta = { ...place, conf: { ...firstReplicas({ disks }, partition), ...conf } };
+  const meta = { ...place, conf: { ...bootstrapReplicas({ disks }, partition), ...conf } };
   const image = machine.capture();
   await to.snapshots.write(partition, meta, image.chunks());
   image.release();
@@ -112,7 +112,7 @@ async function* only<T>(item: T): AsyncGenerator<T> {
 }
 
 /** Initializes each partition of a new log to continue after its snapshot. */
-export async function beginLogs(
+export async function initializeRestoredLogs(
   log: NodeLog,
   begun: ReadonlyMap<PartitionId, SnapshotMeta>,
 ): Promise<void> {

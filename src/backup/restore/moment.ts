@@ -2,7 +2,7 @@ import type { LogIndex, LogTime } from '@metad/foundation';
 import { decodeEntry } from '@metad/state-machine';
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
-import { momentsOf, type BackupManifest } from '../manifest.js';
+import { restorableTimeRange, type BackupManifest } from '../manifest.js';
 
 /**
  * The requested restore is not possible with this backup or target directory. Nothing was changed.
@@ -15,29 +15,31 @@ export class RestoreRefused extends Error {
  * Limits of a restored history, which ends before the first entry that exceeds the index or the
  * time.
  */
-export interface Cut {
+export interface RestoreCutoff {
   readonly last: LogIndex;
   /** Latest entry timestamp to restore, or null for no time limit. */
   readonly moment: LogTime | null;
 }
 
 /** Returns the latest time to which all partitions can be restored. */
-export const newestMoment = (manifest: BackupManifest): LogTime =>
-  timeOf(momentsOf(manifest).until);
+export const latestRestorableTime = (manifest: BackupManifest): LogTime =>
+  timeOf(restorableTimeRange(manifest).until);
 
 /** Throws `RestoreRefused` if the backup does not cover the given time for every partition. */
-export function checkMoment(manifest: BackupManifest, moment: LogTime): void {
-  const { from, until } = momentsOf(manifest);
+export function checkRestoreTime(manifest: BackupManifest, moment: LogTime): void {
+  const { from, until } = restorableTimeRange(manifest);
   if (moment >= timeOf(from) && moment <= timeOf(until)) return;
   const asked = formatIsoTime(moment);
-  throw new RestoreRefused(`${asked} is outside the time range of this backup: ${from} to ${until}`);
+  throw new RestoreRefused(
+    `${asked} is outside the time range of this backup: ${from} to ${until}`,
+  );
 }
 
 const timeOf = (text: string): LogTime => (parseIsoTime(text) ?? 0) as LogTime;
 
 /** Yields the log entries that precede the restore cutoff. */
-export async function* entriesBefore(
-  { last, moment }: Cut,
+export async function* entriesBeforeCutoff(
+  { last, moment }: RestoreCutoff,
   runs: AsyncIterable<readonly Entry[]>,
 ): AsyncGenerator<readonly Entry[]> {
   const isBeyond = ({ index, kind, data }: Entry): boolean =>

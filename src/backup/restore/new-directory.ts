@@ -17,7 +17,7 @@ const isNothing = (name: string): boolean => /^(lost\+found|lock(\..*)?)$/.test(
  * Creates a data directory completely or not at all, after removing the remains of an interrupted
  * attempt. Throws `RestoreRefused` if the directory contains other data.
  */
-export async function makeDirectory<Result>(
+export async function createDataDirectory<Result>(
   directory: string,
   fill: (work: string) => Promise<Result>,
 ): Promise<Result> {
@@ -44,18 +44,20 @@ export async function makeDirectory<Result>(
 }
 
 /** Throws `RestoreRefused` unless the path can become a new data directory. Changes nothing. */
-export async function checkDirectory(directory: string): Promise<void> {
+export async function checkRestoreTarget(directory: string): Promise<void> {
   const found = existsSync(directory) ? await readdir(directory) : [];
   const held = found.filter((name) => !isNothing(name));
   // The stamp file is moved into place last. Without it, the other files are from an interrupted
   // attempt.
   if (held.length === 0 || (held.includes(WORK) && !held.includes(STAMP))) return;
   const what = held.slice(0, 3).join(', ');
-  throw new RestoreRefused(`${directory} is not empty (it contains ${what}): specify an empty directory`);
+  throw new RestoreRefused(
+    `${directory} is not empty (it contains ${what}): specify an empty directory`,
+  );
 }
 
 async function clear(directory: string): Promise<void> {
-  await checkDirectory(directory);
+  await checkRestoreTarget(directory);
   for (const name of await readdir(directory)) {
     if (!isNothing(name)) await rm(join(directory, name), { recursive: true });
   }

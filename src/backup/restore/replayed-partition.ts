@@ -2,7 +2,7 @@ import { logIndex, term, type LogTime, type PartitionId } from '@metad/foundatio
 import type { Entry, StateMachine } from '@metad/raft';
 import type { BackedUpHistory } from '../read/history.js';
 import type { PartitionStores } from '../read/stores.js';
-import { entriesBefore } from './moment.js';
+import { entriesBeforeCutoff } from './moment.js';
 
 /**
  * Entries per archive file, as on a running node. Files are kept small because each read starts at
@@ -54,7 +54,7 @@ async function copyEntries(options: ReplayOptions): Promise<LogEnd> {
   let end: LogEnd = { index: logIndex(after), term: term(0) };
   if (after === last) return end;
   const entries = from.archive.read(partition, logIndex(after + 1));
-  const runs = entriesBefore({ last: logIndex(last), moment }, entries);
+  const runs = entriesBeforeCutoff({ last: logIndex(last), moment }, entries);
   let next = await runs.next();
   const file = async function* (): AsyncGenerator<readonly Entry[]> {
     for (let count = 0; next.done !== true && count < fileEntriesMax;) {

@@ -1,13 +1,17 @@
 import { partitionId, type LogTime, type PartitionId } from '@metad/foundation';
-import { sameContent } from '@metad/eventsourcing';
+import { hasSameContent } from '@metad/eventsourcing';
 import { PartitionMachine, SystemMachine, type SystemState } from '@metad/state-machine';
 import type { KindRegistry, KindsState } from '@metad/kinds/rules';
-import type { Disks, SnapshotMeta, StateMachine } from '@metad/raft';
+import type { DiskIdsByNode, SnapshotMeta, StateMachine } from '@metad/raft';
 import { BackupFault, type BackupManifest } from '../manifest.js';
-import { historyOf, type BackedUpHistory } from '../read/history.js';
+import { backedUpHistory, type BackedUpHistory } from '../read/history.js';
 import type { PartitionStores } from '../read/stores.js';
-import { beginHistory, FirstEntries, incarnationCommand } from './begin-incarnation.js';
-import { newestMoment, RestoreRefused } from './moment.js';
+import {
+  beginPartitionIncarnation,
+  IncarnationEntryEncoder,
+  incarnationCommand,
+} from './begin-incarnation.js';
+import { latestRestorableTime, RestoreRefused } from './moment.js';
 import { replayPartition, type LogEnd } from './replayed-partition.js';
 
 const SYSTEM = partitionId(0);
@@ -42,7 +46,7 @@ export class Restoration {
   readonly begun = new Map<PartitionId, SnapshotMeta>();
   readonly moment: LogTime;
   records = 0;
-  private readonly first: FirstEntries;
+  private readonly first: IncarnationEntryEncoder;
   private readonly histories: ReadonlyMap<PartitionId, BackedUpHistory>;
   private readonly stepsMax: number;
   private steps = 0;
@@ -55,14 +59,14 @@ export class Restoration {
   constructor(
     private readonly manifest: BackupManifest,
     private readonly stores: Readonly<Record<'from' | 'to', PartitionStores>>,
-    private readonly disks: Disks,
+    private readonly disks: DiskIdsByNode,
     private readonly options: RestorationOptions,
     now: LogTime,
   ) {
-    this.moment = options.moment ?? newestMoment(manifest);
-    this.first = new FirstEntries(this.moment, now);
+    this.moment = options.moment ?? latestRestorableTime(manifest);
+    this.first = new IncarnationEntryEncoder(this.moment, now);
     const ids = manifest.partitions.map(({ partition }) => partitionId(partition));
-    this.histories = new Map(ids.map((id) => [id, historyOf(manifest, id)]));
+    this.histories = new Map(ids.map((id) => [id, backedUpHistory(manifest, id)]));
     this.stepsMax = [...this.histories.values()].reduce((sum, one) => sum + stepsOf(one), 0);
   }
 
@@ -75,7 +79,8 @@ export class Restoration {
     const system = new SystemMachine(() => undefined);
     const end = await this.replay(system, SYSTEM);
     const state = system.state();
-    if (state === null) throw new RestoreRefused('the cluster had not been initialized at the requested time');
+    if (state === null)
+      throw new RestoreRefused('the cluster had not been initialized at the requested time');
     const { expected, program } = options;
     checkCluster(state, manifest, program.fingerprint);
     for (const partition of this.histories.keys()) {
@@ -121,7 +126,10 @@ export class Restoration {
   ): Promise<void> {
     const { disks } = this;
     const { to } = this.stores;
-    this.begun.set(partition, await beginHistory(machine, data, { partition, end, disks, to }));
+    this.begun.set(
+      partition,
+      await beginPartitionIncarnation(machine, data, { partition, end, disks, to }),
+    );
   }
 }
 
@@ -148,9 +156,11 @@ function checkCluster(
   const isWhole = partitions.every(({ partition }, at) => partition === at);
   if (!isWhole || partitions.length !== began.partitions + 1) {
     const what = `${partitions.length - 1} of ${began.partitions} partitions`;
-    throw new BackupFault(`the backup contains only ${what}, so the cluster cannot be restored from it`);
+    throw new BackupFault(
+      `the backup contains only ${what}, so the cluster cannot be restored from it`,
+    );
   }
-  if (sameContent(rules?.agreed ?? {}, own)) return;
+  if (hasSameContent(rules?.agreed ?? {}, own)) return;
   const message = 'the cluster uses different custom kind rules than this binary';
   throw new RestoreRefused(`${message}: restore with the binary that its nodes run`);
 }

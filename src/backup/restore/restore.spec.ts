@@ -14,12 +14,12 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { logTime, type LogTime } from '@metad/foundation';
 import { formatIsoTime } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { loadHasher } from '@metad/contract';
 import { dueRuns } from '../../../test/fixtures/share.js';
 import { makeBackup } from '../create/make-backup.js';
-import { BackupFault, MANIFEST, openManifest, sealManifest } from '../manifest.js';
-import { beginNode } from '../testing/begun-node.js';
+import { BackupFault, MANIFEST_FILE_NAME, openManifest, sealManifest } from '../manifest.js';
+import { loadRestoredNode } from '../testing/begun-node.js';
 import { MemoryCluster } from '../testing/memory-cluster.js';
 import { restore, type RestoreOptions } from './restore.js';
 
@@ -47,7 +47,7 @@ async function backedUp(cluster: MemoryCluster, withHistory = true): Promise<Res
     clock,
     expected: ['n2', 'n3'],
     cluster: null,
-    program: { registry: KINDS, fingerprint: {} },
+    program: { registry: BUILT_IN_KINDS, fingerprint: {} },
     onChecked: () => undefined,
     onReplayed: () => undefined,
   };
@@ -56,7 +56,7 @@ async function backedUp(cluster: MemoryCluster, withHistory = true): Promise<Res
 /** Restores the backup and loads the resulting data directory. */
 async function restored(options: RestoreOptions) {
   const result = await restore(options);
-  return { result, ...(await beginNode(options.directory, options.clock)) };
+  return { result, ...(await loadRestoredNode(options.directory, options.clock)) };
 }
 
 describe('a restored partition', () => {
@@ -164,7 +164,7 @@ describe('a restored cluster', () => {
   it('becomes a copy under another name, and does not own the tables of the original', async () => {
     const options = { ...(await backedUp(new MemoryCluster())), cluster: 'drill' };
     await restore(options);
-    const { system } = await beginNode(options.directory, options.clock, 'drill');
+    const { system } = await loadRestoredNode(options.directory, options.clock, 'drill');
     expect(system.state()).toMatchObject({ clusterId: 'drill' });
     expect(system.state()?.former).toBeUndefined();
   });
@@ -209,7 +209,7 @@ describe('a restore', () => {
     const cluster = new MemoryCluster();
     cluster.write(20);
     const options = await backedUp(cluster);
-    const sealed = join(options.backup, MANIFEST);
+    const sealed = join(options.backup, MANIFEST_FILE_NAME);
     const manifest = openManifest(readFileSync(sealed, 'utf8'));
     const [name = ''] = Object.keys(manifest.files).filter((path) => path.includes('/p1.'));
     const bytes = readFileSync(join(options.backup, name)).fill(0, 200, 210);
@@ -255,7 +255,7 @@ describe('a restore', () => {
 
   it('fails with different custom kind rules and leaves no files behind', async () => {
     const options = await backedUp(new MemoryCluster());
-    const program = { registry: KINDS, fingerprint: { pool: 'rules 1' } };
+    const program = { registry: BUILT_IN_KINDS, fingerprint: { pool: 'rules 1' } };
     await expect(restore({ ...options, program })).rejects.toThrow('different custom kind rules');
     expect(readdirSync(options.directory)).toEqual([]);
   });

@@ -1,11 +1,17 @@
 import { logTime, type Clock, type LogTime } from '@metad/foundation';
 import { loadHasher } from '@metad/contract';
-import { FileIdentity, openArchive, openNodeLog, openSnapshotStore, undated } from '@metad/raft';
+import {
+  FileDiskIdentity,
+  openArchive,
+  openNodeLog,
+  openSnapshotStore,
+  unversionedMemberList,
+} from '@metad/raft';
 import { readBackup, type OpenedBackup } from '../read/open-backup.js';
-import { storesOf } from '../read/stores.js';
-import { beginLogs } from './begin-incarnation.js';
-import { checkMoment } from './moment.js';
-import { checkDirectory, makeDirectory } from './new-directory.js';
+import { openBackupStores } from '../read/stores.js';
+import { initializeRestoredLogs } from './begin-incarnation.js';
+import { checkRestoreTime } from './moment.js';
+import { checkRestoreTarget, createDataDirectory } from './new-directory.js';
 import { Restoration, type RestorationOptions } from './restoration.js';
 
 export interface RestoreOptions extends RestorationOptions {
@@ -24,7 +30,7 @@ export interface RestoreOptions extends RestorationOptions {
 }
 
 /** Summary of a completed restore. */
-export interface Restored {
+export interface RestoreResult {
   readonly cluster: string;
   readonly incarnation: string;
   readonly records: number;
@@ -36,13 +42,13 @@ export interface Restored {
  * requested time and starts a new incarnation, in which only this node has data. Nothing is changed
  * until the backup has been verified. Throws `BackupFault` or `RestoreRefused`.
  */
-export async function restore(options: RestoreOptions): Promise<Restored> {
+export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   const { backup, secret, moment, directory, onChecked } = options;
   await loadHasher();
-  await checkDirectory(directory);
+  await checkRestoreTarget(directory);
   return readBackup(backup, { secret, onProgress: onChecked }, (opened) => {
-    if (moment !== null) checkMoment(opened.manifest, moment);
-    return makeDirectory(directory, (work) => fill(work, opened, options));
+    if (moment !== null) checkRestoreTime(opened.manifest, moment);
+    return createDataDirectory(directory, (work) => fill(work, opened, options));
   });
 }
 
@@ -56,14 +62,14 @@ async function fill(
   directory: string,
   backup: OpenedBackup,
   options: RestoreOptions,
-): Promise<Restored> {
+): Promise<RestoreResult> {
   const { node, clock } = options;
   const { manifest } = backup;
-  const from = storesOf(backup, clock);
+  const from = openBackupStores(backup, clock);
   const cluster = options.cluster ?? manifest.cluster;
   const log = await openNodeLog({ directory, clock, cluster, node, segmentBytes });
   try {
-    const identity = await FileIdentity.make(directory, false);
+    const identity = await FileDiskIdentity.create(directory, false);
     const disks = { [node]: identity.own };
     const to = {
       archive: openArchive({ directory, clock, retention: 'keep' }),
@@ -73,10 +79,10 @@ async function fill(
     const restoration = new Restoration(manifest, { from, to }, disks, options, now);
     const { incarnation } = await restoration.run();
     const { begun, records, moment } = restoration;
-    await beginLogs(log, begun);
+    await initializeRestoredLogs(log, begun);
     // Store the disk identities without a log position. If a node of the old incarnation still
     // responds, its list takes precedence and this node does not start alongside it.
-    await identity.remember(undated(disks));
+    await identity.remember(unversionedMemberList(disks));
     return { cluster, incarnation, records, moment };
   } finally {
     await log.close();

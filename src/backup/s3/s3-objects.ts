@@ -28,7 +28,8 @@ export class S3Objects {
   ) {
     const [, bucket = '', path = ''] =
       /^s3:\/\/([a-z0-9][a-z0-9.-]+)(?:\/(.*))?$/.exec(address) ?? [];
-    if (bucket === '') throw new BackupFault(`${address} does not have the form s3://bucket/prefix`);
+    if (bucket === '')
+      throw new BackupFault(`${address} does not have the form s3://bucket/prefix`);
     const region = env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || 'us-east-1';
     const endpoint = env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL'] || '';
     this.base =
@@ -52,20 +53,22 @@ export class S3Objects {
     if (reply === null) return null;
     const bytes = Number(reply.headers.get('content-length') ?? 0);
     if (bytes <= textBytesMax) return reply.text();
-    throw new BackupFault(`${this.address}/${name} is too large to be a backup manifest (${bytes} bytes)`);
+    throw new BackupFault(
+      `${this.address}/${name} is too large to be a backup manifest (${bytes} bytes)`,
+    );
   }
 
   async read(name: string): Promise<Response | null> {
     const reply = await this.client.fetch(this.urlOf(name));
     if (reply.status === 404) return null;
-    return this.sound(reply, 'read', name);
+    return this.requireSuccess(reply, 'read', name);
   }
 
   /** Uploads an object. The store rejects it if the body does not match `sha256`. */
   async write(name: string, body: Blob | string, sha256: string): Promise<void> {
     const headers = { 'X-Amz-Content-Sha256': sha256 };
     const reply = await this.client.fetch(this.urlOf(name), { method: 'PUT', body, headers });
-    await this.sound(reply, 'write', name);
+    await this.requireSuccess(reply, 'write', name);
   }
 
   async writeFile(name: string, path: string, sha256: string): Promise<void> {
@@ -74,7 +77,7 @@ export class S3Objects {
 
   async remove(name: string): Promise<void> {
     const reply = await this.client.fetch(this.urlOf(name), { method: 'DELETE' });
-    if (reply.status !== 404) await this.sound(reply, 'remove', name);
+    if (reply.status !== 404) await this.requireSuccess(reply, 'remove', name);
   }
 
   /** Lists the names of the objects under the prefix. */
@@ -85,7 +88,7 @@ export class S3Objects {
       const query = new URLSearchParams({ 'list-type': '2', prefix: this.prefix });
       if (from !== undefined) query.set('continuation-token', from);
       const reply = await this.client.fetch(`${this.base}/?${query.toString()}`);
-      const page = await (await this.sound(reply, 'list', '')).text();
+      const page = await (await this.requireSuccess(reply, 'list', '')).text();
       for (const [, key = ''] of page.matchAll(/<Key>([^<]*)<\/Key>/g)) {
         names.push(key.slice(this.prefix.length));
       }
@@ -99,7 +102,7 @@ export class S3Objects {
     return `${this.base}/${path}`;
   }
 
-  private async sound(reply: Response, what: string, name: string): Promise<Response> {
+  private async requireSuccess(reply: Response, what: string, name: string): Promise<Response> {
     if (reply.ok) return reply;
     const why = /<Code>([^<]*)</.exec(await reply.text())?.[1] ?? reply.statusText;
     const message = `cannot ${what} ${this.address}/${name}: ${reply.status} ${why}`;

@@ -7,7 +7,7 @@ import { readManifest } from '../read/open-backup.js';
 import { verifyBackup } from '../read/verify-backup.js';
 import { MemoryCluster } from '../testing/memory-cluster.js';
 import { S3Server } from '../testing/s3-server.js';
-import { madeIn } from './s3-place.js';
+import { resolveStagingDirectory } from './s3-place.js';
 
 const place = 's3://backups/metad/prod';
 const secret = 'only operators know it';
@@ -29,7 +29,7 @@ afterEach(async () => {
 });
 
 const make = (machine = 'one') => {
-  const made = madeIn(place, secret, {
+  const made = resolveStagingDirectory(place, secret, {
     ...process.env,
     METAD_BACKUP_STAGING: join(folder, machine),
   });
@@ -79,6 +79,8 @@ describe('a backup in S3', () => {
     await expect(readManifest(place)).rejects.toThrow(/403 SignatureDoesNotMatch/);
     delete process.env['AWS_SECRET_ACCESS_KEY'];
     await expect(readManifest(place)).rejects.toThrow('set AWS_SECRET_ACCESS_KEY');
-    await expect(readManifest('s3://')).rejects.toThrow('does not have the form s3://bucket/prefix');
+    await expect(readManifest('s3://')).rejects.toThrow(
+      'does not have the form s3://bucket/prefix',
+    );
   });
 });

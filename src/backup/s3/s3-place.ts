@@ -5,9 +5,9 @@ import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { realFileSystem, writeWhole } from '@metad/raft';
+import { realFileSystem, writeFileAtomically } from '@metad/raft';
 import { hashFile, type HashedFile } from '../file-hash.js';
-import { BackupFault, MANIFEST, openManifest, type BackupManifest } from '../manifest.js';
+import { BackupFault, MANIFEST_FILE_NAME, openManifest, type BackupManifest } from '../manifest.js';
 import { S3Objects, type S3Environment } from './s3-objects.js';
 
 /**
@@ -15,12 +15,12 @@ import { S3Objects, type S3Environment } from './s3-objects.js';
  * `s3://bucket/prefix`, it is a directory under METAD_BACKUP_STAGING or the user's cache, which
  * later runs reuse.
  */
-export function madeIn(
+export function resolveStagingDirectory(
   place: string,
   secret = '',
   env: S3Environment = process.env,
-): { readonly directory: string; readonly remote: S3Place | null } {
-  const remote = S3Place.at(place, secret, env);
+): { readonly directory: string; readonly remote: S3BackupLocation | null } {
+  const remote = S3BackupLocation.at(place, secret, env);
   if (remote === null) return { directory: place, remote };
   const cache = env['XDG_CACHE_HOME'] || join(homedir(), '.cache');
   const name = createHash('sha256').update(place).digest('hex').slice(0, 16);
@@ -32,14 +32,14 @@ export function madeIn(
  * A backup in an object store. The backup is created, verified and read in a local directory, which
  * this class synchronizes with the store.
  */
-export class S3Place {
+export class S3BackupLocation {
   private readonly objects: S3Objects;
   /** The remote manifest as last read, or null if there was none. */
   private seen: string | null = null;
 
   /** Returns the S3 location for an `s3://` URL, or null for a local path. */
-  static at(place: string, secret = '', env: S3Environment = process.env): S3Place | null {
-    return place.startsWith('s3://') ? new S3Place(place, secret, env) : null;
+  static at(place: string, secret = '', env: S3Environment = process.env): S3BackupLocation | null {
+    return place.startsWith('s3://') ? new S3BackupLocation(place, secret, env) : null;
   }
 
   private constructor(
@@ -51,8 +51,8 @@ export class S3Place {
   }
 
   /** Downloads the text of the manifest, or returns null if there is none. */
-  async sealed(): Promise<string | null> {
-    this.seen = await this.objects.text(MANIFEST);
+  async readManifestText(): Promise<string | null> {
+    this.seen = await this.objects.text(MANIFEST_FILE_NAME);
     return this.seen;
   }
 
@@ -61,23 +61,23 @@ export class S3Place {
    * failed, is kept. Throws `BackupFault`.
    */
   async fetch(folder: string): Promise<void> {
-    const sealed = await this.sealed();
+    const sealed = await this.readManifestText();
     if (sealed === null) return;
-    const own = await readFile(join(folder, MANIFEST), 'utf8').catch(() => null);
+    const own = await readFile(join(folder, MANIFEST_FILE_NAME), 'utf8').catch(() => null);
     if (own === sealed) return;
     const there = openManifest(sealed, this.secret);
     const here = own === null ? null : openManifest(own, this.secret);
     const isNewer = here?.incarnation === there.incarnation && here.madeAt > there.madeAt;
     if (isNewer) return;
-    await this.bring(folder, there);
-    await writeWhole(realFileSystem, folder, MANIFEST, Buffer.from(sealed));
+    await this.downloadFiles(folder, there);
+    await writeFileAtomically(realFileSystem, folder, MANIFEST_FILE_NAME, Buffer.from(sealed));
   }
 
   /**
    * Downloads the files in a manifest, skipping those that already exist locally with the right
    * size.
    */
-  async bring(folder: string, { files }: BackupManifest): Promise<void> {
+  async downloadFiles(folder: string, { files }: BackupManifest): Promise<void> {
     for (const [path, file] of Object.entries(files)) {
       const size = await stat(join(folder, path)).catch(() => null);
       if (size?.size !== file.bytes) await this.download(path, join(folder, path), file);
@@ -104,18 +104,22 @@ export class S3Place {
    */
   async send(folder: string): Promise<void> {
     const before = this.seen;
-    if ((await this.sealed()) !== before) {
+    if ((await this.readManifestText()) !== before) {
       const message = `another process wrote a backup to ${this.address} during this run`;
       throw new BackupFault(message, { code: 'BACKUP_INCOMPLETE' });
     }
     const held = before === null ? {} : openManifest(before, this.secret).files;
-    const sealed = await readFile(join(folder, MANIFEST), 'utf8');
+    const sealed = await readFile(join(folder, MANIFEST_FILE_NAME), 'utf8');
     const { files } = openManifest(sealed, this.secret);
     for (const [path, { sha256 }] of Object.entries(files)) {
       if (held[path]?.sha256 === sha256) continue;
       await this.objects.writeFile(path, join(folder, path), sha256);
     }
-    await this.objects.write(MANIFEST, sealed, createHash('sha256').update(sealed).digest('hex'));
+    await this.objects.write(
+      MANIFEST_FILE_NAME,
+      sealed,
+      createHash('sha256').update(sealed).digest('hex'),
+    );
     this.seen = sealed;
     for (const name of await this.objects.list()) {
       const isOurs = /^(archive|snapshots)\//.test(name);

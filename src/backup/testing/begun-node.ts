@@ -1,8 +1,8 @@
 import { partitionId, type Clock } from '@metad/foundation';
 import { PartitionMachine, SystemMachine } from '@metad/state-machine';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import {
-  FileIdentity,
+  FileDiskIdentity,
   openArchive,
   openNodeLog,
   openSnapshotStore,
@@ -11,7 +11,7 @@ import {
 } from '@metad/raft';
 
 /** Loads a data directory as a starting node would, and returns its state for tests to inspect. */
-export async function beginNode(directory: string, clock: Clock, cluster = 'metad') {
+export async function loadRestoredNode(directory: string, clock: Clock, cluster = 'metad') {
   const log = await openNodeLog({ directory, clock, cluster, node: 'n1', segmentBytes: 1 << 20 });
   const recovered = log.recovered();
   await log.close();
@@ -20,14 +20,14 @@ export async function beginNode(directory: string, clock: Clock, cluster = 'meta
   const users: PartitionMachine[] = [];
   for (const { partition, snapshot } of recovered) {
     const sink = (): void => undefined;
-    const user = new PartitionMachine({ partition, registry: KINDS, sink });
+    const user = new PartitionMachine({ partition, registry: BUILT_IN_KINDS, sink });
     const machine = partition === 0 ? system : user;
     await machine.restore(snapshot, snapshots.read(partition, snapshot.index));
     if (partition !== 0) users.push(user);
   }
   const [user] = users as [PartitionMachine];
   const archived = await archivedIn(directory, clock);
-  return { system, users, user, recovered, archived, disk: FileIdentity.read(directory) };
+  return { system, users, user, recovered, archived, disk: FileDiskIdentity.read(directory) };
 }
 
 /** Reads the archived entries of partition 1. */

@@ -1,1 +1,1 @@
-export { beginNode } from './begun-node.js';
+export { loadRestoredNode } from './begun-node.js';

@@ -7,11 +7,15 @@ import {
   type PartitionId,
 } from '@metad/foundation';
 import { encodeEntry, SystemMachine } from '@metad/state-machine';
-import { MachineLog } from '@metad/state-machine/testing';
-import { KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness } from '@metad/state-machine/testing';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { MemorySnapshotStore } from '@metad/raft/testing';
 import type { Entry, StateMachine } from '@metad/raft';
-import type { BackupSource, ClusterFacts, PartitionMark } from '../create/backup-source.js';
+import type {
+  BackupSource,
+  BackupClusterInfo,
+  PartitionBackupPosition,
+} from '../create/backup-source.js';
 
 const CONF = {
   voters: [nodeName('n1')],
@@ -24,14 +28,14 @@ const runEntriesMax = 7;
 
 /** In-memory backup source for tests, with partition 0 and one user partition. */
 export class MemoryCluster implements BackupSource {
-  facts: ClusterFacts = {
+  facts: BackupClusterInfo = {
     cluster: 'metad',
     clusterId: 'c1',
     incarnation: 'i1',
     featureLevel: 1,
     program: '0.1.0',
   };
-  readonly log = new MachineLog(KINDS);
+  readonly log = new StateMachineHarness(BUILT_IN_KINDS);
   readonly snapshots = new MemorySnapshotStore();
   private readonly system: readonly Entry[];
   private readonly systemMachine = new SystemMachine(() => undefined);
@@ -107,7 +111,7 @@ export class MemoryCluster implements BackupSource {
     return { ...this.facts, partitions };
   }
 
-  async mark(partition: PartitionId): Promise<PartitionMark> {
+  async mark(partition: PartitionId): Promise<PartitionBackupPosition> {
     await this.onAsked('mark', partition);
     const snapshot = this.snapshots.latest(partition);
     const index = logIndex(this.entriesOf(partition).length);

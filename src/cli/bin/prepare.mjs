@@ -65,7 +65,8 @@ function withLock(root, work) {
   const name = createHash('sha256').update(root).digest('hex').slice(0, 16);
   const claim = join(tmpdir(), `metad-prepare-${name}`);
   for (let waits = 0; !tryLock(claim); waits += 1) {
-    if (waits === 0) say(`waiting for another process to install or build (if there is none, remove ${claim})`);
+    if (waits === 0)
+      say(`waiting for another process to install or build (if there is none, remove ${claim})`);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 250);
   }
   try {
@@ -136,7 +137,9 @@ function visit(path, hash) {
 function install(root) {
   const modules = lstatSync(join(root, 'node_modules'), { throwIfNoEntry: false });
   if (modules?.isSymbolicLink()) {
-    throw new Error('node_modules is a symbolic link and some packages are missing: install them in the directory that it points to');
+    throw new Error(
+      'node_modules is a symbolic link and some packages are missing: install them in the directory that it points to',
+    );
   }
   say('installing dependencies (once)');
   // Fall back to `npm install` if the local npm version cannot use the lock file.

@@ -1,4 +1,4 @@
-import { readByteSize } from '@metad/foundation';
+import { parseByteSize } from '@metad/foundation';
 import { UsageError } from '../errors.js';
 
 /**
@@ -22,51 +22,57 @@ export interface Flag<T> {
 export type Flags = Readonly<Record<string, Flag<unknown>>>;
 
 /** Parsed values of the flags that were given on the command line. */
-export type ValuesOf<F extends Flags> = {
+export type FlagValues<F extends Flags> = {
   readonly [N in keyof F]?: F[N] extends Flag<infer T> ? T : never;
 };
 
-export const text = (value: string, about: string, short?: string): Flag<string> => ({
+export const stringFlag = (value: string, about: string, short?: string): Flag<string> => ({
   value,
   about,
   read: (given) => given,
   ...(short !== undefined && { short }),
 });
 
-export const toggle = (about: string): Flag<true> => ({ about, read: () => true });
+export const booleanFlag = (about: string): Flag<true> => ({ about, read: () => true });
 
 /** Defines a string flag that can be repeated and can take several values at once. */
-export const texts = (value: string, about: string): Flag<readonly string[]> => ({
+export const stringListFlag = (value: string, about: string): Flag<readonly string[]> => ({
   value,
   about,
   read: (given, _flag, before = []) => [...before, given],
 });
 
-export const pairs = (about: string): Flag<readonly string[]> => texts('<pairs...>', about);
+export const keyValueFlag = (about: string): Flag<readonly string[]> =>
+  stringListFlag('<pairs...>', about);
 
-export const whole = (value: string, about: string, min: number, max: number): Flag<number> => ({
+export const integerFlag = (
+  value: string,
+  about: string,
+  min: number,
+  max: number,
+): Flag<number> => ({
   value,
   about,
-  read: (given, flag) => wholeNumber(flag, given, min, max),
+  read: (given, flag) => parseIntegerInRange(flag, given, min, max),
 });
 
-export const size = (about: string): Flag<number> => ({
+export const byteSizeFlag = (about: string): Flag<number> => ({
   value: '<size>',
   about,
   read(given, flag) {
-    const bytes = readByteSize(given);
+    const bytes = parseByteSize(given);
     if (bytes !== null) return bytes;
     throw new UsageError(`${flag} must be a size such as 64MiB, not "${given}"`);
   },
 });
 
-export const oneOf = <const T extends string>(
+export const enumFlag = <const T extends string>(
   value: string,
   about: string,
   allowed: readonly T[],
   short?: string,
 ): Flag<T> => ({
-  ...text(value, about, short),
+  ...stringFlag(value, about, short),
   read(given, flag) {
     const found = allowed.find((each) => each === given);
     if (found !== undefined) return found;
@@ -75,7 +81,7 @@ export const oneOf = <const T extends string>(
 });
 
 /** Parses an integer within a range. Throws a `UsageError` that names the flag or argument. */
-export function wholeNumber(name: string, given: string, min: number, max: number): number {
+export function parseIntegerInRange(name: string, given: string, min: number, max: number): number {
   const value = /^\d+$/.test(given) ? Number(given) : Number.NaN;
   if (value >= min && value <= max) return value;
   throw new UsageError(`${name} must be a whole number from ${min} to ${max}, not "${given}"`);

@@ -1,5 +1,5 @@
 import { CommanderError, type Command } from 'commander';
-import { program } from './program.js';
+import { createMetactlProgram } from './program.js';
 
 /**
  * Runs metactl with the arguments of this process and sets the exit code.
@@ -10,13 +10,13 @@ import { program } from './program.js';
 export async function metactl(): Promise<void> {
   const [first, ...rest] = process.argv.slice(2);
   const words = first === 'help' ? [...rest, '--help'] : process.argv.slice(2);
-  const root = program();
+  const root = createMetactlProgram();
   try {
     await root.parseAsync(isKnown(root, words) ? words : words.filter(isNoFlag), { from: 'user' });
   } catch (error) {
     // Commander has already printed the usage error.
     if (error instanceof CommanderError) process.exitCode = error.exitCode;
-    else (await import('./output/error-text.js')).refuse(error);
+    else (await import('./output/error-text.js')).printErrorAndSetExitCode(error);
   }
 }
 

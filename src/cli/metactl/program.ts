@@ -1,52 +1,57 @@
 import { Command, Option } from 'commander';
-import { versionOfPackage } from '../version.js';
-import type { Action } from './action.js';
+import { readPackageVersion } from '../version.js';
+import type { SubcommandAction } from './action.js';
 import type { Flag } from './flags.js';
-import { WORDS, type Word } from './words.js';
+import { SUBCOMMANDS, type SubcommandDefinition } from './words.js';
 
 /** Loader functions of the subcommands that have not been loaded yet. */
-const loaders = new WeakMap<Command, () => Promise<Action>>();
+const loaders = new WeakMap<Command, () => Promise<SubcommandAction>>();
 
 /**
  * Builds the Commander program for metactl. The code and flags of a subcommand are loaded only when
  * it is invoked, so `metactl --help` loads none of them.
  */
-export function program(): Command {
+export function createMetactlProgram(): Command {
   const root = new Command('metactl')
     .description('Command-line client and administration tool for metad')
-    .version(versionOfPackage(), '-V, --version', 'print the version of metactl')
+    .version(readPackageVersion(), '-V, --version', 'print the version of metactl')
     .showHelpAfterError('Run metactl --help to list all commands')
     .exitOverride()
     .configureOutput({ outputError: (text, write) => write(text.replace(/^error/, 'metactl')) });
-  addAll(root, WORDS);
+  addAll(root, SUBCOMMANDS);
   root
     .command('version')
     .description('print the version of metactl')
-    .action(() => void process.stdout.write(`${versionOfPackage()}\n`));
+    .action(() => void process.stdout.write(`${readPackageVersion()}\n`));
   root
     .command('completion <shell>')
-    .description('print a completion script for bash, zsh or fish: source <(metactl completion bash)')
+    .description(
+      'print a completion script for bash, zsh or fish: source <(metactl completion bash)',
+    )
     .action(async (shell: string) => {
       if (shell === 'kinds') {
         await (await import('./kinds/kind-names.js')).printKindNames();
         return;
       }
-      await equipAll(root);
+      await loadAllSubcommands(root);
       const { completionScript } = await import('./output/completion.js');
       process.stdout.write(completionScript(shell, root));
     });
   return root;
 }
 
-function addAll(parent: Command, words: readonly Word[]): void {
+function addAll(parent: Command, words: readonly SubcommandDefinition[]): void {
   parent.helpCommand(false); // `metactl help get` is read as `metactl get --help`.
   for (const [name, about, next] of words) {
     const command = parent.command(name).description(about);
     if (Array.isArray(next)) {
-      addAll(command, next as readonly Word[]);
+      addAll(command, next as readonly SubcommandDefinition[]);
       continue;
     }
-    loaders.set(command, (next as (() => Promise<Action>) | undefined) ?? serviceVerb(command));
+    loaders.set(
+      command,
+      (next as (() => Promise<SubcommandAction>) | undefined) ?? serviceVerb(command),
+    );
     const path = [parent.parent === null ? '' : `${parent.name()} `, command.name()].join('');
     command.showHelpAfterError(`For usage, run metactl ${path} --help`);
   }
@@ -54,18 +59,18 @@ function addAll(parent: Command, words: readonly Word[]): void {
   if (parent.parent !== null) {
     parent.showHelpAfterError(`metactl ${parent.name()}: expected one of ${names.join(', ')}`);
   }
-  parent.hook('preSubcommand', (_parent, command) => equip(command));
+  parent.hook('preSubcommand', (_parent, command) => loadSubcommand(command));
 }
 
 /** Returns the loader of a subcommand that only forwards its arguments to the admin API. */
-const serviceVerb = (command: Command) => async (): Promise<Action> => {
-  const { verbOf } = await import('./cluster/admin.js');
+const serviceVerb = (command: Command) => async (): Promise<SubcommandAction> => {
+  const { adminSubcommand: verbOf } = await import('./cluster/admin.js');
   const names = command.registeredArguments.map((argument) => argument.name());
   return verbOf(command.parent?.name() ?? '', command.name(), names);
 };
 
 /** Loads a subcommand and registers its flags and handler. */
-async function equip(verb: Command): Promise<void> {
+async function loadSubcommand(verb: Command): Promise<void> {
   const load = loaders.get(verb);
   if (load === undefined) return;
   loaders.delete(verb);
@@ -75,9 +80,9 @@ async function equip(verb: Command): Promise<void> {
 }
 
 /** Loads all subcommands, for output that lists every flag, such as completion scripts. */
-export async function equipAll(command: Command): Promise<void> {
-  await equip(command);
-  for (const each of command.commands) await equipAll(each);
+export async function loadAllSubcommands(command: Command): Promise<void> {
+  await loadSubcommand(command);
+  for (const each of command.commands) await loadAllSubcommands(each);
 }
 
 function optionOf(name: string, flag: Flag<unknown>): Option {

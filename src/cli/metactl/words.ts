@@ -1,19 +1,22 @@
-import type { Action } from './action.js';
+import type { SubcommandAction } from './action.js';
 
 /**
  * A subcommand with its arguments, or a group of subcommands. A subcommand without an action is
  * forwarded to the admin API, with its arguments as the fields of the request.
  */
-export type Word = readonly [
+export type SubcommandDefinition = readonly [
   words: string,
   about: string,
-  next?: (() => Promise<Action>) | readonly Word[],
+  next?: (() => Promise<SubcommandAction>) | readonly SubcommandDefinition[],
 ];
 
 /** Returns a loader that imports a subcommand's action when the subcommand is invoked. */
 const from =
-  <Name extends string>(file: () => Promise<Readonly<Record<Name, Action>>>, name: Name) =>
-  async (): Promise<Action> =>
+  <Name extends string>(
+    file: () => Promise<Readonly<Record<Name, SubcommandAction>>>,
+    name: Name,
+  ) =>
+  async (): Promise<SubcommandAction> =>
     (await file())[name];
 
 const reading = () => import('./records/queries.js');
@@ -35,16 +38,28 @@ const recover = () => import('./cluster/recover.js');
 const ID = 'its full id, such as <tenant>/<resource>, <service>/<instance> or <map>';
 
 /** The subcommands of metactl, in the order in which the help lists them. */
-export const WORDS: readonly Word[] = [
+export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   [
     'cmd <Command>',
     'send a command and wait for its outcome, retrying with the same command id',
     from(() => import('./sending/cmd.js'), 'runCommand'),
   ],
   ['get <kind> <id>', `print a record by ${ID}`, from(reading, 'getRecord')],
-  ['list <kind>', 'list the records of a kind, optionally filtered by indexed fields', from(reading, 'listRecords')],
-  ['resolve <shard|route> <map> [key]', 'look up the shard of a key or the route of a request', from(reading, 'resolveShardOrRoute')],
-  ['history <kind> <id>', `list the changes of a record by ${ID}`, from(reading, 'showRecordHistory')],
+  [
+    'list <kind>',
+    'list the records of a kind, optionally filtered by indexed fields',
+    from(reading, 'listRecords'),
+  ],
+  [
+    'resolve <shard|route> <map> [key]',
+    'look up the shard of a key or the route of a request',
+    from(reading, 'resolveShardOrRoute'),
+  ],
+  [
+    'history <kind> <id>',
+    `list the changes of a record by ${ID}`,
+    from(reading, 'showRecordHistory'),
+  ],
   ['as-of <kind> <id>', `print a past state of a record by ${ID}`, from(reading, 'getRecordAsOf')],
   ['query <Query>', 'run any query by name', from(reading, 'runQuery')],
   ['watch', 'print changes as they are committed', from(watching, 'watchChanges')],
@@ -74,13 +89,17 @@ export const WORDS: readonly Word[] = [
     [
       ['list', 'list all kinds in the cluster', from(kinds, 'listKinds')],
       ['show <kind>', 'print the declaration of a kind', from(kinds, 'showKind')],
+      ['apply', 'create or change kinds without downtime', from(applying, 'applyKinds')],
       [
-        'apply',
-        'create or change kinds without downtime',
-        from(applying, 'applyKinds'),
+        'diff',
+        'show what apply would change; exits with code 7 if there are differences',
+        from(applying, 'diffKinds'),
       ],
-      ['diff', 'show what apply would change; exits with code 7 if there are differences', from(applying, 'diffKinds')],
-      ['remove <kind>', 'remove a kind that was created with kind apply', from(kinds, 'removeKind')],
+      [
+        'remove <kind>',
+        'remove a kind that was created with kind apply',
+        from(kinds, 'removeKind'),
+      ],
       [
         'types [kinds...]',
         'generate TypeScript types or JSON Schema for applied kinds',
@@ -105,7 +124,10 @@ export const WORDS: readonly Word[] = [
     'manage running nodes',
     [
       ['list', 'list the nodes of the cluster', from(cluster, 'listNodes')],
-      ['drain <node>', 'prepare a node for shutdown: transfer its leadership and reject new requests'],
+      [
+        'drain <node>',
+        'prepare a node for shutdown: transfer its leadership and reject new requests',
+      ],
       ['undrain <node>', 'let a drained node accept requests and lead partitions again'],
       [
         'log-level <node> <level>',
@@ -118,9 +140,21 @@ export const WORDS: readonly Word[] = [
     'member',
     'add, remove and replace cluster members',
     [
-      ['list', 'list the members and the nodes that have asked to join', from(members, 'listMembers')],
-      ['add <node>', 'add a node to the cluster, before or after starting it', from(members, 'addMember')],
-      ['remove <node>', 'permanently remove a node and its replicas from the cluster', from(members, 'removeMember')],
+      [
+        'list',
+        'list the members and the nodes that have asked to join',
+        from(members, 'listMembers'),
+      ],
+      [
+        'add <node>',
+        'add a node to the cluster, before or after starting it',
+        from(members, 'addMember'),
+      ],
+      [
+        'remove <node>',
+        'permanently remove a node and its replicas from the cluster',
+        from(members, 'removeMember'),
+      ],
       [
         'replace <node>',
         'let a node whose disk was lost rejoin with an empty data directory',
@@ -133,16 +167,32 @@ export const WORDS: readonly Word[] = [
     'manage the resource limits of namespaces',
     [
       ['list', 'show the usage and quota of each namespace', from(quotas, 'listQuotas')],
-      ['set <namespace>', "set the quota of a namespace, or of all namespaces with '*'", from(quotas, 'setQuota')],
+      [
+        'set <namespace>',
+        "set the quota of a namespace, or of all namespaces with '*'",
+        from(quotas, 'setQuota'),
+      ],
     ],
   ],
   [
     'partition',
     'inspect and manage partitions (Raft groups)',
     [
-      ['list', 'list the partitions with their leader, commit index and lag', from(cluster, 'listPartitions')],
-      ['describe <partition>', 'show the Raft state of each replica of a partition', from(cluster, 'describePartition')],
-      ['replicas <partition>', 'show the current and target voters of a partition, or pin them', from(members, 'showOrPinReplicas')],
+      [
+        'list',
+        'list the partitions with their leader, commit index and lag',
+        from(cluster, 'listPartitions'),
+      ],
+      [
+        'describe <partition>',
+        'show the Raft state of each replica of a partition',
+        from(cluster, 'describePartition'),
+      ],
+      [
+        'replicas <partition>',
+        'show the current and target voters of a partition, or pin them',
+        from(members, 'showOrPinReplicas'),
+      ],
       [
         'transfer <partition> <to>',
         'transfer the leadership of a partition (it moves back while one node leads all partitions)',
@@ -154,18 +204,41 @@ export const WORDS: readonly Word[] = [
     'projection',
     'manage projections (SQL read models)',
     [
-      ['list', 'list the projections of each node with their state and lag', from(projections, 'listProjections')],
-      ['status [name]', 'show the progress of projections; with a name, also per partition', from(projections, 'showProjectionStatus')],
+      [
+        'list',
+        'list the projections of each node with their state and lag',
+        from(projections, 'listProjections'),
+      ],
+      [
+        'status [name]',
+        'show the progress of projections; with a name, also per partition',
+        from(projections, 'showProjectionStatus'),
+      ],
       [
         'rebuild <name>',
         'build a new version from the log next to the live one, verify it and switch to it',
         from(projections, 'rebuildProjection'),
       ],
-      ['pause <name>', 'stop applying events to a projection; the log retains them up to its size limit'],
+      [
+        'pause <name>',
+        'stop applying events to a projection; the log retains them up to its size limit',
+      ],
       ['resume <name>', 'resume applying events to a paused projection'],
-      ['activate <name>', 'switch a projection to its rebuilt version', from(projections, 'activateProjection')],
-      ['rollback <name>', 'switch a projection back to its previous version', from(projections, 'rollBackProjection')],
-      ['verify <name>', 'compare the rows of a projection with the state machine; exits with code 7 if they differ', from(projections, 'verifyProjection')],
+      [
+        'activate <name>',
+        'switch a projection to its rebuilt version',
+        from(projections, 'activateProjection'),
+      ],
+      [
+        'rollback <name>',
+        'switch a projection back to its previous version',
+        from(projections, 'rollBackProjection'),
+      ],
+      [
+        'verify <name>',
+        'compare the rows of a projection with the state machine; exits with code 7 if they differ',
+        from(projections, 'verifyProjection'),
+      ],
     ],
   ],
   [
@@ -173,7 +246,11 @@ export const WORDS: readonly Word[] = [
     'manage the database schema that contains the projection tables',
     [
       ['show', 'show the schema of each node and which nodes write to it'],
-      ['print', 'print the SQL statements that create the schema, for a DBA to run', from(projections, 'printSchema')],
+      [
+        'print',
+        'print the SQL statements that create the schema, for a DBA to run',
+        from(projections, 'printSchema'),
+      ],
       [
         'adopt',
         'take over a schema that contains the tables of another cluster, and rebuild them',
@@ -210,26 +287,58 @@ export const WORDS: readonly Word[] = [
     'audit',
     'read and verify the audit log',
     [
-      ['list', 'list administrative actions and rejected requests, newest first', from(audit, 'listAuditEvents')],
-      ['verify', 'check the hash chains of the audit log; exits with code 7 if the check fails', from(audit, 'verifyAuditLog')],
+      [
+        'list',
+        'list administrative actions and rejected requests, newest first',
+        from(audit, 'listAuditEvents'),
+      ],
+      [
+        'verify',
+        'check the hash chains of the audit log; exits with code 7 if the check fails',
+        from(audit, 'verifyAuditLog'),
+      ],
     ],
   ],
   [
     'backup',
     'create and check backups; METAD_BACKUP sets the default location',
     [
-      ['create [place]', 'create a backup in a directory or S3 bucket, or update an existing one', from(backup, 'createBackup')],
-      ['follow [place]', 'keep a backup up to date until Ctrl-C', from(backup, 'runContinuousBackup')],
-      ['verify [place]', 'read a whole backup and verify its checksums', from(backup, 'runBackupVerification')],
-      ['status [place]', 'show the time range that a backup can restore', from(backup, 'showBackupStatus')],
+      [
+        'create [place]',
+        'create a backup in a directory or S3 bucket, or update an existing one',
+        from(backup, 'createBackup'),
+      ],
+      [
+        'follow [place]',
+        'keep a backup up to date until Ctrl-C',
+        from(backup, 'runContinuousBackup'),
+      ],
+      [
+        'verify [place]',
+        'read a whole backup and verify its checksums',
+        from(backup, 'runBackupVerification'),
+      ],
+      [
+        'status [place]',
+        'show the time range that a backup can restore',
+        from(backup, 'showBackupStatus'),
+      ],
     ],
   ],
   [
     'recover',
     'recover a cluster that has permanently lost a majority of its nodes',
     [
-      ['inspect', 'list the surviving replicas and the partitions without a majority', from(recover, 'inspectSurvivors')],
-      ['plan', 'choose the surviving log to recover each partition from; changes nothing', from(recover, 'printRecoveryPlan')],
+      [
+        'inspect',
+        'list the surviving replicas and the partitions without a majority',
+        from(recover, 'inspectSurvivors'),
+      ],
+      [
+        'plan',
+        'choose the surviving log to recover each partition from; changes nothing',
+        from(recover, 'printRecoveryPlan'),
+      ],
       [
         'apply <plan> <place>',
         'write the surviving data to a backup for metad restore',
@@ -258,10 +367,26 @@ export const WORDS: readonly Word[] = [
     'check',
     'run health checks for monitoring; exits with code 7 if a check fails',
     [
-      ['health', 'check that all nodes are up and every partition has a leader and healthy replicas', from(check, 'checkHealth')],
-      ['lag', 'check that replicas and projections are not too far behind', from(check, 'checkLag')],
-      ['digest', 'check that replicas at the same index have the same state', from(check, 'checkDigests')],
+      [
+        'health',
+        'check that all nodes are up and every partition has a leader and healthy replicas',
+        from(check, 'checkHealth'),
+      ],
+      [
+        'lag',
+        'check that replicas and projections are not too far behind',
+        from(check, 'checkLag'),
+      ],
+      [
+        'digest',
+        'check that replicas at the same index have the same state',
+        from(check, 'checkDigests'),
+      ],
     ],
   ],
-  ['bench', 'run a simple closed-loop benchmark of writes and reads', from(benching, 'runBenchmark')],
+  [
+    'bench',
+    'run a simple closed-loop benchmark of writes and reads',
+    from(benching, 'runBenchmark'),
+  ],
 ];

@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import {
-  ask,
-  checkRemoval,
+  fetchFromSource,
+  assertKeyCouldBeDeleted,
   SourceFault,
-  type Batch,
-  type Entry,
+  type SourceKeyBatch,
+  type SourceKeyEntry,
   type KeySource,
   type MirroredKeys,
 } from './key-source.js';
@@ -20,7 +20,7 @@ const pairs = z.array(
 
 interface Reading {
   readonly index: number;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly SourceKeyEntry[];
   /** Consul 1.11 and later report that ACLs have hidden keys, except to anonymous callers. */
   readonly isFiltered: boolean;
 }
@@ -47,7 +47,7 @@ export class ConsulSource implements KeySource {
     this.name = `Consul at ${options.url}`;
   }
 
-  async *follow(signal: AbortSignal, mirrored: MirroredKeys): AsyncGenerator<Batch> {
+  async *follow(signal: AbortSignal, mirrored: MirroredKeys): AsyncGenerator<SourceKeyBatch> {
     const { prefix } = this.options;
     let index = 0;
     while (!signal.aborted) {
@@ -82,12 +82,12 @@ export class ConsulSource implements KeySource {
   private async stillPresent(
     missing: readonly (readonly [key: string, revision: string])[],
     signal: AbortSignal,
-  ): Promise<Entry[]> {
-    const present: Entry[] = [];
+  ): Promise<SourceKeyEntry[]> {
+    const present: SourceKeyEntry[] = [];
     for (let from = 0; from < missing.length; from += lookupsMax) {
       const lookups = missing.slice(from, from + lookupsMax).map(async ([key, revision]) => {
         const { index, entries } = await this.read(key, 'consistent', signal);
-        if (entries.length === 0) checkRemoval(this.name, key, revision, String(index));
+        if (entries.length === 0) assertKeyCouldBeDeleted(this.name, key, revision, String(index));
         present.push(...entries);
       });
       await Promise.all(lookups);
@@ -122,7 +122,10 @@ export class ConsulSource implements KeySource {
       );
     }
     const index = Number(response.headers.get('x-consul-index') ?? 0);
-    if (!(index > 0)) throw new SourceFault(`the response from ${url} has no X-Consul-Index header: check that the URL points to Consul`);
+    if (!(index > 0))
+      throw new SourceFault(
+        `the response from ${url} has no X-Consul-Index header: check that the URL points to Consul`,
+      );
     return {
       index,
       entries: response.status === 404 ? [] : entriesIn(body, url),
@@ -133,11 +136,11 @@ export class ConsulSource implements KeySource {
   private get(path: string, signal: AbortSignal, ...alsoStatuses: number[]): Promise<Response> {
     const { url, token } = this.options;
     const headers = token === null ? {} : { 'x-consul-token': token };
-    return ask(`${url}/v1/kv/${path}`, { headers, signal }, ...alsoStatuses);
+    return fetchFromSource(`${url}/v1/kv/${path}`, { headers, signal }, ...alsoStatuses);
   }
 }
 
-function entriesIn(body: string, url: string): Entry[] {
+function entriesIn(body: string, url: string): SourceKeyEntry[] {
   try {
     return pairs.parse(JSON.parse(body)).map(({ Key, Value, ModifyIndex }) => ({
       key: Key,
@@ -145,6 +148,8 @@ function entriesIn(body: string, url: string): Entry[] {
       value: Buffer.from(Value ?? '', 'base64').toString('utf8'),
     }));
   } catch {
-    throw new SourceFault(`the response from ${url} is not a list of keys: check that the URL points to Consul`);
+    throw new SourceFault(
+      `the response from ${url} is not a list of keys: check that the URL points to Consul`,
+    );
   }
 }

@@ -1,10 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import {
-  ask,
-  checkRemoval,
+  fetchFromSource,
+  assertKeyCouldBeDeleted,
   SourceFault,
-  type Batch,
-  type Entry,
+  type SourceKeyBatch,
+  type SourceKeyEntry,
   type KeySource,
   type MirroredKeys,
 } from './key-source.js';
@@ -56,10 +56,10 @@ export class EtcdSource implements KeySource {
     this.range = { key: encoded(options.prefix || '\0'), range_end: endOf(options.prefix) };
   }
 
-  async *follow(signal: AbortSignal, mirrored: MirroredKeys): AsyncGenerator<Batch> {
+  async *follow(signal: AbortSignal, mirrored: MirroredKeys): AsyncGenerator<SourceKeyBatch> {
     const headers = await this.headers(signal);
     const post = (path: string, body: object): Promise<Response> =>
-      ask(`${this.options.url}/v3/${path}`, {
+      fetchFromSource(`${this.options.url}/v3/${path}`, {
         method: 'POST',
         headers,
         signal,
@@ -69,7 +69,7 @@ export class EtcdSource implements KeySource {
     const listed = new Set(entries.map(({ key }) => key));
     for (const [key, copied] of mirrored.entries()) {
       const isMissing = key.startsWith(this.options.prefix) && !listed.has(key);
-      if (isMissing) checkRemoval(this.name, key, copied, revision);
+      if (isMissing) assertKeyCouldBeDeleted(this.name, key, copied, revision);
     }
     yield { standing: `revision ${revision}`, isWhole: true, entries };
     let reached = BigInt(revision);
@@ -104,8 +104,8 @@ export class EtcdSource implements KeySource {
   /** Lists all keys under the prefix. Every page is read at the revision of the first page. */
   private async all(
     post: (path: string, body: object) => Promise<Response>,
-  ): Promise<{ entries: Entry[]; revision: string }> {
-    const entries: Entry[] = [];
+  ): Promise<{ entries: SourceKeyEntry[]; revision: string }> {
+    const entries: SourceKeyEntry[] = [];
     let revision: string | null = null;
     for (let { key } = this.range, more = true; more;) {
       const at = revision === null ? {} : { revision };
@@ -113,7 +113,9 @@ export class EtcdSource implements KeySource {
       const response = await post('kv/range', asked);
       const page = (await response.json().catch(() => null)) as Range | null;
       if (page?.header?.revision === undefined) {
-        throw new SourceFault(`the response from ${this.options.url} has no revision: check that the URL points to etcd`);
+        throw new SourceFault(
+          `the response from ${this.options.url} has no revision: check that the URL points to etcd`,
+        );
       }
       revision ??= page.header.revision;
       const { kvs = [] } = page;
@@ -130,9 +132,14 @@ export class EtcdSource implements KeySource {
     const { url, login } = this.options;
     if (login === null) return {};
     const body = JSON.stringify({ name: login.user, password: login.password });
-    const reply = await ask(`${url}/v3/auth/authenticate`, { method: 'POST', body, signal });
+    const reply = await fetchFromSource(`${url}/v3/auth/authenticate`, {
+      method: 'POST',
+      body,
+      signal,
+    });
     const { token } = (await reply.json()) as { token?: string };
-    if (token === undefined) throw new SourceFault('etcd did not return an authentication token for this user');
+    if (token === undefined)
+      throw new SourceFault('etcd did not return an authentication token for this user');
     return { authorization: token };
   }
 }
@@ -153,7 +160,10 @@ function endOf(prefix: string): string {
   return encoded('\0');
 }
 
-const entryOf = ({ key, value = '', mod_revision }: KeyValue, isRemoved: boolean): Entry => ({
+const entryOf = (
+  { key, value = '', mod_revision }: KeyValue,
+  isRemoved: boolean,
+): SourceKeyEntry => ({
   key: Buffer.from(key, 'base64').toString('utf8'),
   revision: mod_revision,
   value: isRemoved ? null : Buffer.from(value, 'base64').toString('utf8'),

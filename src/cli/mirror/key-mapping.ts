@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { isObject } from '@metad/foundation';
-import type { Entry } from './key-source.js';
+import type { SourceKeyEntry } from './key-source.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
@@ -24,14 +24,14 @@ const mapping = z.strictObject({
   /** Constant fields that are added to every record of this mapping. */
   set: z.record(z.string(), z.unknown()).optional(),
 });
-export const mappings = z.array(mapping).min(1).max(100);
+export const keyMappingsSchema = z.array(mapping).min(1).max(100);
 type KeyMapping = z.infer<typeof mapping>;
 
 /**
  * The command that a key maps to. `place` is the index of its mapping; puts of earlier mappings are
  * sent first.
  */
-export interface Meant {
+export interface MappedCommand {
   readonly place: number;
   readonly isRemoval: boolean;
   readonly command: string;
@@ -63,7 +63,7 @@ export class KeyMappings {
    * Returns the command for a key, or null if no mapping matches. Throws `UnreadableValue` if the
    * value cannot be parsed.
    */
-  meant({ key, value }: Pick<Entry, 'key' | 'value'>): Meant | null {
+  commandFor({ key, value }: Pick<SourceKeyEntry, 'key' | 'value'>): MappedCommand | null {
     for (const [place, mapping] of this.mappings.entries()) {
       const named = this.forms[place]?.exec(key)?.groups;
       if (named === undefined) continue;
@@ -94,7 +94,9 @@ function fieldsOf({ fields }: KeyMapping, value: string): Data {
   const read: unknown = isText ? null : parsed(value);
   if (fields === undefined) {
     if (isObject(read)) return read;
-    throw new UnreadableValue('the value is not a JSON object: use `fields` in the mapping to describe it');
+    throw new UnreadableValue(
+      'the value is not a JSON object: use `fields` in the mapping to describe it',
+    );
   }
   const found = wanted.map(([field, path]) => [field, path === '.' ? value : at(read, path)]);
   return Object.fromEntries(found.filter(([, each]) => each !== undefined)) as Data;

@@ -1,5 +1,5 @@
 /** A key and its value in the source store (etcd or Consul) at one revision. */
-export interface Entry {
+export interface SourceKeyEntry {
   readonly key: string;
   /** Revision of the key. It changes with the value and never repeats for the same key. */
   readonly revision: string;
@@ -7,7 +7,7 @@ export interface Entry {
   readonly value: string | null;
 }
 
-export interface Batch {
+export interface SourceKeyBatch {
   /** Position of the source store after this batch, for display, such as `revision 42`. */
   readonly standing: string;
   /**
@@ -15,7 +15,7 @@ export interface Batch {
    * batch.
    */
   readonly isWhole: boolean;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly SourceKeyEntry[];
 }
 
 /** The keys that have been mirrored so far, each with the revision that was copied. */
@@ -33,7 +33,7 @@ export interface KeySource {
    * removes the record of every `mirrored` key that it omits, so a source first checks that the key
    * was deleted.
    */
-  follow(signal: AbortSignal, mirrored: MirroredKeys): AsyncGenerator<Batch>;
+  follow(signal: AbortSignal, mirrored: MirroredKeys): AsyncGenerator<SourceKeyBatch>;
 }
 
 /** The source store is unreachable or returned an error or an unexpected response. */
@@ -45,7 +45,12 @@ export class SourceFault extends Error {
  * A deletion has a higher revision than the value that it deletes. Throws `SourceFault` if the
  * store lacks a key and has not reached such a revision, because it cannot have deleted the key.
  */
-export function checkRemoval(store: string, key: string, copied: string, current: string): void {
+export function assertKeyCouldBeDeleted(
+  store: string,
+  key: string,
+  copied: string,
+  current: string,
+): void {
   if (BigInt(current) > BigInt(copied)) return;
   throw new SourceFault(
     `${store} lacks "${key}", which was copied at revision ${copied}, and is only at revision ` +
@@ -55,7 +60,7 @@ export function checkRemoval(store: string, key: string, copied: string, current
 }
 
 /** Throws `SourceFault` unless the status is 2xx or one of `alsoStatuses`. */
-export async function ask(
+export async function fetchFromSource(
   url: string,
   options: RequestInit,
   ...alsoStatuses: number[]

@@ -1,11 +1,11 @@
 import { appendFile, readFile, rename, writeFile } from 'node:fs/promises';
-import type { KnownKeys } from './mirror.js';
+import type { MirrorState } from './mirror.js';
 
 /**
  * State file of a mirror. The first line identifies the source. Each later line records the copied
  * revision of a key, or null if the key was deleted.
  */
-export class KeysFile implements KnownKeys {
+export class MirrorStateFile implements MirrorState {
   private readonly keys = new Map<string, string>();
   private added = '';
 
@@ -15,16 +15,18 @@ export class KeysFile implements KnownKeys {
    * Opens the state file for the source described by `from`. Throws if the file belongs to a
    * different source.
    */
-  static async open(path: string, from: string): Promise<KeysFile> {
+  static async open(path: string, from: string): Promise<MirrorStateFile> {
     const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return '';
       throw error;
     });
-    const file = new KeysFile(path);
+    const file = new MirrorStateFile(path);
     const head = JSON.stringify({ version: 1, from });
     const [first, ...lines] = text.split('\n');
     if (first !== '' && first !== head) {
-      throw new Error(`the state file ${path} belongs to ${first}, not ${head}: choose another file with --state`);
+      throw new Error(
+        `the state file ${path} belongs to ${first}, not ${head}: choose another file with --state`,
+      );
     }
     lines.pop(); // The last line is empty or was truncated by a crash.
     for (const line of lines) file.apply(...(JSON.parse(line) as [string, string | null]));

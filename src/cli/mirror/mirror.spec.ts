@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { KeyMappings } from './key-mapping.js';
-import { KeysFile } from './keys-file.js';
+import { MirrorStateFile } from './keys-file.js';
 import { Mirror } from './mirror.js';
-import type { Batch, KeySource } from './key-source.js';
+import type { SourceKeyBatch, KeySource } from './key-source.js';
 
 const MAPPINGS = new KeyMappings([
   { keys: '/t/{tenantId}', put: 'PlaceTenant', remove: 'EvictTenant', fields: { cell: '.' } },
@@ -24,7 +24,7 @@ class Store implements KeySource {
   readonly name = 'a store of this test';
   private readonly keys = new Map<string, { value: string; revision: number }>();
   private revision = 0;
-  private changes: Batch['entries'][number][] = [];
+  private changes: SourceKeyBatch['entries'][number][] = [];
 
   put(key: string, value: string | null): void {
     this.revision += 1;
@@ -34,7 +34,7 @@ class Store implements KeySource {
   }
 
   /** Yields all keys and then, if requested, the later changes. */
-  async *follow(): AsyncGenerator<Batch> {
+  async *follow(): AsyncGenerator<SourceKeyBatch> {
     const entries = Array.from(this.keys, ([key, { value, revision }]) => ({
       key,
       value,
@@ -80,7 +80,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 const quiet = { onProgress: () => undefined, onLevel: () => undefined };
 async function run(store: Store, records: Records, isOnce = false): Promise<Mirror> {
-  const mirror = new Mirror(MAPPINGS, await KeysFile.open(file, 'a'), records.carry, quiet);
+  const mirror = new Mirror(MAPPINGS, await MirrorStateFile.open(file, 'a'), records.carry, quiet);
   await mirror.run(store, new AbortController().signal, isOnce);
   return mirror;
 }
@@ -88,15 +88,15 @@ async function run(store: Store, records: Records, isOnce = false): Promise<Mirr
 describe('key mappings', () => {
   it('derive commands from the key pattern and the value', () => {
     const entry = { key: '/t/acme/r/db-1', value: '{"at":{"host":"n1"}}' };
-    expect(MAPPINGS.meant(entry)).toEqual({
+    expect(MAPPINGS.commandFor(entry)).toEqual({
       place: 1,
       isRemoval: false,
       command: 'AssignResource',
       data: { tenantId: 'acme', resourceId: 'db-1', node: 'n1', type: 'db' },
     });
-    expect(MAPPINGS.meant({ key: '/t/acme/other', value: '' })).toBeNull();
+    expect(MAPPINGS.commandFor({ key: '/t/acme/other', value: '' })).toBeNull();
     expect(MAPPINGS.prefix).toBe('/t/');
-    expect(() => MAPPINGS.meant({ ...entry, value: 'n1' })).toThrow(/is not valid JSON/);
+    expect(() => MAPPINGS.commandFor({ ...entry, value: 'n1' })).toThrow(/is not valid JSON/);
   });
 });
 
@@ -133,7 +133,12 @@ describe('a mirror', () => {
     const [store, records] = [new Store(), new Records()];
     store.put('/t/acme', 'eu-1');
     store.put('/t/acme/r/db-1', '{"at":{"host":"n1"}}');
-    const mirror = new Mirror(MAPPINGS, await KeysFile.open(file, 'a'), records.carry, quiet);
+    const mirror = new Mirror(
+      MAPPINGS,
+      await MirrorStateFile.open(file, 'a'),
+      records.carry,
+      quiet,
+    );
     const later = [
       () => store.put('/t/acme', null),
       () => store.put('/t/acme/r/db-1', null),
@@ -147,8 +152,8 @@ describe('a mirror', () => {
   });
 
   it('rejects the state file of another source', async () => {
-    await KeysFile.open(file, 'one');
-    await expect(KeysFile.open(file, 'other')).rejects.toThrow(/choose another file/);
+    await MirrorStateFile.open(file, 'one');
+    await expect(MirrorStateFile.open(file, 'other')).rejects.toThrow(/choose another file/);
   });
 
   it('converges to the source store after any number of restarts', async () => {
@@ -170,7 +175,7 @@ describe('a mirror', () => {
           } else store.put(`/t/${each.tenant}`, each.value);
         }
         const meant = Object.entries(store.content).map(([key, value]) => {
-          const { data } = MAPPINGS.meant({ key, value }) ?? { data: {} };
+          const { data } = MAPPINGS.commandFor({ key, value }) ?? { data: {} };
           return [key.slice(3).replace('/r/', '/'), data] as const;
         });
         // A tenant that still has resources is kept and reported.

@@ -1,5 +1,5 @@
-import { UnreadableValue, type KeyMappings, type Meant } from './key-mapping.js';
-import type { Batch, Entry, KeySource, MirroredKeys } from './key-source.js';
+import { UnreadableValue, type KeyMappings, type MappedCommand } from './key-mapping.js';
+import type { SourceKeyBatch, SourceKeyEntry, KeySource, MirroredKeys } from './key-source.js';
 
 /** Maximum number of commands in flight. */
 const underWayMax = 64;
@@ -7,7 +7,7 @@ const underWayMax = 64;
 const againMax = 100;
 
 /** A key that could not be mirrored, and the reason. */
-export interface Refusal {
+export interface RejectedKey {
   readonly key: string;
   readonly reason: string;
 }
@@ -31,13 +31,13 @@ interface MirrorEvents {
  * Sends one command and waits for its outcome. Returns the reason for a rejection, or null on
  * success.
  */
-type Carry = (meant: Meant) => Promise<string | null>;
+type SendMappedCommand = (meant: MappedCommand) => Promise<string | null>;
 
 /**
  * Persistent set of the copied keys, which lets a restarted mirror detect the keys deleted in the
  * meantime.
  */
-export interface KnownKeys extends MirroredKeys {
+export interface MirrorState extends MirroredKeys {
   get(key: string): string | undefined;
   /** Records the copied revision of a key. A null revision means that the key was deleted. */
   set(key: string, revision: string | null): void;
@@ -50,14 +50,17 @@ export interface KnownKeys extends MirroredKeys {
  * command has succeeded. Rejected keys are retried after later batches.
  */
 export class Mirror {
-  private readonly refusals = new Map<string, { readonly entry: Entry; readonly reason: string }>();
+  private readonly refusals = new Map<
+    string,
+    { readonly entry: SourceKeyEntry; readonly reason: string }
+  >();
   private readonly leftOut = new Set<string>();
   private keys = 0;
 
   constructor(
     private readonly mappings: KeyMappings,
-    private readonly known: KnownKeys,
-    private readonly carry: Carry,
+    private readonly known: MirrorState,
+    private readonly carry: SendMappedCommand,
     private readonly events: MirrorEvents,
   ) {
     for (const _key of known.entries()) this.keys += 1;
@@ -68,7 +71,7 @@ export class Mirror {
     return { keys, refused: refusals.size, leftOut: leftOut.size };
   }
 
-  refused(): Refusal[] {
+  refused(): RejectedKey[] {
     return Array.from(this.refusals, ([key, { reason }]) => ({ key, reason }));
   }
 
@@ -78,11 +81,11 @@ export class Mirror {
   async run(source: KeySource, signal: AbortSignal, isOnce = false): Promise<void> {
     for await (const batch of source.follow(signal, this.known)) {
       const changes = this.changesIn(batch);
-      await this.bring(changes);
+      await this.applyChanges(changes);
       // Retry rejected keys, because this batch may have created or removed the records that
       // blocked them.
       const refused = Array.from(this.refusals.values(), ({ entry }) => entry);
-      await this.bring(refused.slice(0, againMax));
+      await this.applyChanges(refused.slice(0, againMax));
       await this.known.save();
       this.events.onLevel(batch.standing, changes.length, this.counts);
       if (isOnce || signal.aborted) return;
@@ -93,8 +96,8 @@ export class Mirror {
    * Returns the changed and deleted keys of a batch. Omits keys already rejected at the same
    * revision, which are retried separately.
    */
-  private changesIn({ isWhole, entries }: Batch): Entry[] {
-    const isNews = ({ key, revision }: Entry): boolean =>
+  private changesIn({ isWhole, entries }: SourceKeyBatch): SourceKeyEntry[] {
+    const isNews = ({ key, revision }: SourceKeyEntry): boolean =>
       this.known.get(key) !== revision && this.refusals.get(key)?.entry.revision !== revision;
     const changed = entries.filter(isNews);
     if (!isWhole) return changed;
@@ -112,10 +115,10 @@ export class Mirror {
    * Sends the commands for the changes. Parents must be created before their children and removed
    * after them, so puts follow the order of the mappings and removals the reverse order.
    */
-  private async bring(changes: readonly Entry[]): Promise<void> {
-    const steps = new Map<number, (readonly [Entry, Meant])[]>();
+  private async applyChanges(changes: readonly SourceKeyEntry[]): Promise<void> {
+    const steps = new Map<number, (readonly [SourceKeyEntry, MappedCommand])[]>();
     for (const entry of latest(changes)) {
-      const meant = this.meant(entry);
+      const meant = this.commandFor(entry);
       if (meant === null) continue;
       const place = meant.isRemoval ? -1 - meant.place : meant.place;
       const step = steps.get(place) ?? [];
@@ -123,7 +126,10 @@ export class Mirror {
       steps.set(place, step);
     }
     let done = 0;
-    const work = async ([entry, meant]: readonly [Entry, Meant]): Promise<void> => {
+    const work = async ([entry, meant]: readonly [
+      SourceKeyEntry,
+      MappedCommand,
+    ]): Promise<void> => {
       this.settle(entry, await this.carry(meant));
       this.events.onProgress((done += 1), changes.length);
     };
@@ -131,9 +137,9 @@ export class Mirror {
     for (const [, step] of inOrder) await eachOf(step, work);
   }
 
-  private meant(entry: Entry): Meant | null {
+  private commandFor(entry: SourceKeyEntry): MappedCommand | null {
     try {
-      const meant = this.mappings.meant(entry);
+      const meant = this.mappings.commandFor(entry);
       if (meant !== null) return meant;
       if (entry.value === null) this.leftOut.delete(entry.key);
       else this.leftOut.add(entry.key);
@@ -146,12 +152,12 @@ export class Mirror {
   }
 
   /** Records a rejected key and moves it to the end of the retry queue. */
-  private refuse(entry: Entry, reason: string): void {
+  private refuse(entry: SourceKeyEntry, reason: string): void {
     this.refusals.delete(entry.key);
     this.refusals.set(entry.key, { entry, reason });
   }
 
-  private settle(entry: Entry, refusal: string | null): void {
+  private settle(entry: SourceKeyEntry, refusal: string | null): void {
     if (refusal !== null) return this.refuse(entry, refusal);
     const { key, value, revision } = entry;
     this.refusals.delete(key);
@@ -162,7 +168,7 @@ export class Mirror {
 }
 
 /** Keeps only the last change of each key. */
-const latest = (changes: readonly Entry[]): Iterable<Entry> =>
+const latest = (changes: readonly SourceKeyEntry[]): Iterable<SourceKeyEntry> =>
   new Map(changes.map((entry) => [entry.key, entry])).values();
 
 async function eachOf<Item>(

@@ -1,12 +1,12 @@
 import type { MetadError } from '@metad/contract';
 import type { ChangedRecord } from './changed-record.js';
-import type { Conflict, UndoPlan } from './plan.js';
+import type { UndoConflict, UndoPlan } from './plan.js';
 
 /**
  * Reverts one record. Returns the error if the change was permanently rejected, or null on success.
  * A thrown error aborts the whole undo.
  */
-export type Attempt = (record: ChangedRecord) => Promise<MetadError | null>;
+export type RevertRecord = (record: ChangedRecord) => Promise<MetadError | null>;
 
 /** Maximum number of concurrent reverts, chosen so that the audit log can keep up. */
 const atOnceMax = 8;
@@ -20,11 +20,11 @@ interface Refused {
  * Executes an undo plan and returns the records that were rejected. Calls `onSettled` once per
  * record.
  */
-export async function carryOut(
+export async function executeUndoPlan(
   { rounds }: Pick<UndoPlan, 'rounds'>,
-  attempt: Attempt,
+  attempt: RevertRecord,
   onSettled: () => void = () => undefined,
-): Promise<readonly Conflict[]> {
+): Promise<readonly UndoConflict[]> {
   const refused: Refused[] = [];
   for (const round of rounds) refused.push(...(await oneRound(round, attempt, onSettled)));
   // Retry rule violations, because reverting another record may have freed a unique value.
@@ -45,7 +45,7 @@ const parted = (refused: readonly Refused[]): [waiting: Refused[], final: Refuse
 
 async function oneRound(
   records: readonly ChangedRecord[],
-  attempt: Attempt,
+  attempt: RevertRecord,
   onSettled: () => void = () => undefined,
 ): Promise<Refused[]> {
   const refused: Refused[] = [];

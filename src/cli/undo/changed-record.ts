@@ -10,21 +10,21 @@ export interface ChangedRecord {
   /** True if the earlier state is unknown, because the history begins with a later snapshot. */
   readonly isUnknown?: true;
   readonly now: RecordBody | null;
-  readonly last: ToldChange;
+  readonly last: ChangeSummary;
   /** A later change to the record by a different actor. */
-  readonly other?: ToldChange;
+  readonly other?: ChangeSummary;
 }
 
 /**
  * Builds the `SetRecord` request that reverts a record, with a precondition that it has not changed
  * again.
  */
-export const settingBack = ({ kind, id, before, now }: ChangedRecord) => ({
+export const buildRevertRequest = ({ kind, id, before, now }: ChangedRecord) => ({
   data: { kind, id, data: before?.data ?? null },
   expect: now === null ? { absent: true as const } : { version: now.version },
 });
 
-interface ToldChange {
+interface ChangeSummary {
   readonly type: string;
   readonly at: string;
   /** Actor of the change. Absent if the cluster made the change itself. */

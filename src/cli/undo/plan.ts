@@ -1,9 +1,9 @@
-import { sameContent } from '@metad/eventsourcing';
+import { hasSameContent } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ChangedRecord } from './changed-record.js';
 
 /** A record that cannot be reverted, and the reason. */
-export interface Conflict {
+export interface UndoConflict {
   readonly record: ChangedRecord;
   readonly reason: string;
 }
@@ -13,7 +13,7 @@ export interface UndoPlan {
    * Records to revert, grouped into rounds. The records of one round may be reverted concurrently.
    */
   readonly rounds: readonly (readonly ChangedRecord[])[];
-  readonly conflicts: readonly Conflict[];
+  readonly conflicts: readonly UndoConflict[];
   /** Records whose owner has changed. An undo never reverts ownership. */
   readonly owners: readonly ChangedRecord[];
 }
@@ -28,7 +28,7 @@ export function planUndo(
   kinds: ReadonlyMap<string, KindDeclaration>,
 ): UndoPlan {
   const rounds = new Map<number, ChangedRecord[]>();
-  const conflicts: Conflict[] = [];
+  const conflicts: UndoConflict[] = [];
   const owners: ChangedRecord[] = [];
   for (const record of changed) {
     const { kind, before, now } = record;
@@ -46,7 +46,7 @@ export function planUndo(
   return { rounds: inOrder.map(([, records]) => records), conflicts, owners };
 }
 
-const isBack = ({ before, now }: ChangedRecord): boolean => sameContent(before?.data, now?.data);
+const isBack = ({ before, now }: ChangedRecord): boolean => hasSameContent(before?.data, now?.data);
 
 function reasonAgainst(record: ChangedRecord, kind: KindDeclaration | undefined): string | null {
   const { before, now, last, other } = record;

@@ -1,11 +1,11 @@
-import { sameContent } from '@metad/eventsourcing';
+import { hasSameContent } from '@metad/eventsourcing';
 import type { ChangedRecord } from './changed-record.js';
-import type { Conflict, UndoPlan } from './plan.js';
+import type { UndoConflict, UndoPlan } from './plan.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
 /** One record in the report of an undo. */
-export interface ToldRecord extends Data {
+export interface UndoReportRow extends Data {
   readonly kind: string;
   readonly namespace: string;
   readonly id: string;
@@ -25,32 +25,34 @@ export interface ToldRecord extends Data {
  * Builds the report of an undo: the reverted records in order, followed by the conflicts and the
  * `refused` records.
  */
-export function told(
+export function buildUndoReport(
   { rounds, conflicts, owners }: UndoPlan,
-  refused: readonly Conflict[] = [],
-): readonly ToldRecord[] {
+  refused: readonly UndoConflict[] = [],
+): readonly UndoReportRow[] {
   const [stay, owned] = [new Set(refused.map(({ record }) => record)), new Set(owners)];
   // The set keeps this order and removes duplicates.
   const all = new Set([...rounds.flat(), ...owners]);
   const changing = [...all].filter((record) => !stay.has(record));
   return [
     ...changing.map((record) => ({
-      ...recordTold(record),
+      ...recordToReportRow(record),
       ...(owned.has(record) && { owner: ownerOf(record) }),
     })),
-    ...[...conflicts, ...refused].map(conflictTold),
+    ...[...conflicts, ...refused].map(conflictToReportRow),
   ];
 }
 
-export const conflictTold = ({ record, reason }: Conflict): ToldRecord => ({
-  ...recordTold(record),
+export const conflictToReportRow = ({ record, reason }: UndoConflict): UndoReportRow => ({
+  ...recordToReportRow(record),
   conflict: reason,
 });
 
-function recordTold({ kind, namespace, id, before, now }: ChangedRecord): ToldRecord {
+function recordToReportRow({ kind, namespace, id, before, now }: ChangedRecord): UndoReportRow {
   const [was, is] = [before?.data ?? null, now?.data ?? null];
   if (was === null || is === null) return { kind, namespace, id, now: is, then: was };
-  const names = Object.keys({ ...is, ...was }).filter((name) => !sameContent(is[name], was[name]));
+  const names = Object.keys({ ...is, ...was }).filter(
+    (name) => !hasSameContent(is[name], was[name]),
+  );
   const only = (data: Data): Data =>
     Object.fromEntries(names.filter((name) => name in data).map((name) => [name, data[name]]));
   return { kind, namespace, id, now: only(is), then: only(was) };

@@ -1,14 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError, type RecordBody } from '@metad/contract';
-import { DECLARATIONS, type KindDeclaration } from '@metad/kinds';
-import { carryOut } from './carry-out.js';
+import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
+import { executeUndoPlan } from './carry-out.js';
 import { planUndo } from './plan.js';
-import { told } from './told.js';
+import { buildUndoReport } from './told.js';
 import type { ChangedRecord } from './changed-record.js';
 
 const pool = { kind: 'pool', parent: { kind: 'resource', by: ['tenantId'] }, events: {} };
 const kinds = new Map<string, KindDeclaration>(
-  [...DECLARATIONS, pool as unknown as KindDeclaration].map((one) => [one.kind, one]),
+  [...BUILT_IN_DECLARATIONS, pool as unknown as KindDeclaration].map((one) => [one.kind, one]),
 );
 
 type Data = Readonly<Record<string, unknown>>;
@@ -96,9 +96,9 @@ describe('an undo plan', () => {
     const record = { kind: 'resource', namespace: 'prod', id: 'a/b' };
     const differs = { now: { node: 'n2', type: 'db' }, then: { node: 'n1' } };
     const owner = 'eve stays the owner, not nobody';
-    expect(told(plan)).toEqual([{ ...record, ...differs, owner }]);
+    expect(buildUndoReport(plan)).toEqual([{ ...record, ...differs, owner }]);
     const refused = [{ record: plan.rounds[0]?.[0] as ChangedRecord, reason: 'so' }];
-    expect(told(plan, refused)).toEqual([{ ...record, ...differs, conflict: 'so' }]);
+    expect(buildUndoReport(plan, refused)).toEqual([{ ...record, ...differs, conflict: 'so' }]);
   });
 });
 
@@ -108,7 +108,7 @@ describe('executing an undo', () => {
   it('retries records that other records blocked, and reports the conflicts', async () => {
     const done: string[] = [];
     const refusal = new MetadError('RULE_VIOLATED', 'taken', { rule: 'unique' });
-    const conflicts = await carryOut({ rounds: [records] }, async ({ id }) => {
+    const conflicts = await executeUndoPlan({ rounds: [records] }, async ({ id }) => {
       if (id === 'c') return new MetadError('VERSION_CONFLICT', 'not at version 7');
       if (id === 'a' && !done.includes('b')) return refusal;
       done.push(id);
@@ -121,11 +121,11 @@ describe('executing an undo', () => {
   it('gives up on permanent rejections, and starts nothing after a fatal error', async () => {
     const refusal = new MetadError('RULE_VIOLATED', 'taken', { rule: 'unique' });
     const [first] = records as [ChangedRecord];
-    const conflicts = await carryOut({ rounds: [[first]] }, async () => refusal);
+    const conflicts = await executeUndoPlan({ rounds: [[first]] }, async () => refusal);
     expect(conflicts).toEqual([{ record: first, reason: 'taken' }]);
     const many = Array.from({ length: 40 }, () => first);
     let begun = 0;
-    const failing = carryOut({ rounds: [many, many] }, async () => {
+    const failing = executeUndoPlan({ rounds: [many, many] }, async () => {
       begun += 1;
       throw new Error('nobody answers');
     });

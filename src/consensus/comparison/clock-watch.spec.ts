@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { nodeName } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import { offsetFromMedian } from './clock-offset.js';
-import { ClockWatch } from './clock-watch.js';
+import { ClockSkewMonitor } from './clock-watch.js';
 
 const YEAR_MS = 365 * 86_400_000;
 
@@ -41,7 +41,7 @@ function nodeOfThree() {
     },
   } as const;
   const logger = { error: log, info: log } as unknown as Logger;
-  return { node, said, watch: new ClockWatch(raft, directory, peers, facts, clock, logger) };
+  return { node, said, watch: new ClockSkewMonitor(raft, directory, peers, facts, clock, logger) };
 }
 
 describe('a node whose clock is skewed', () => {
@@ -57,7 +57,10 @@ describe('a node whose clock is skewed', () => {
     node.ahead = 4_000;
     await watch.round();
     expect(watch.isOff).toBe(false);
-    expect(said.slice(1)).toEqual([expect.stringContaining('agrees with the cluster again'), 'leads again']);
+    expect(said.slice(1)).toEqual([
+      expect.stringContaining('agrees with the cluster again'),
+      'leads again',
+    ]);
   });
 
   it('keeps the leaderships that no other node can take', async () => {

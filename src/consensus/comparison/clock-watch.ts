@@ -1,10 +1,10 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { Rounds, type Clock, type NodeName } from '@metad/foundation';
+import { PeriodicTask, type Clock, type NodeName } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import type { Logger } from '../../common/logger.js';
-import { NodeFacts } from '../../common/node-facts.js';
+import { LocalNodeInfo } from '../../common/node-facts.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
-import { PeerAdmin } from '../membership/peer-admin.js';
+import { PeerAdminClient } from '../membership/peer-admin.js';
 import { RAFT_NODE } from '../opened-raft.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { offsetFromMedian } from './clock-offset.js';
@@ -16,7 +16,7 @@ const drainMs = 5_000;
 const clockOffsetMsMax = 5_000;
 
 /** The reply to a `node.clock` request. */
-interface ToldTime {
+interface ClockReply {
   /** The node's wall clock, in milliseconds since 1970. */
   readonly now: number;
 }
@@ -26,7 +26,7 @@ interface ToldTime {
  * deadlines do, so a node whose clock is skewed gives up its leaderships.
  */
 @Injectable()
-export class ClockWatch {
+export class ClockSkewMonitor {
   /**
    * This node's last measured offset from the median clock, or null if fewer than three clocks are
    * known.
@@ -34,19 +34,19 @@ export class ClockWatch {
   offsetMs: number | null = null;
   private hasRetired = false;
   private isStopped = false;
-  private readonly rounds: Rounds;
+  private readonly rounds: PeriodicTask;
 
   constructor(
     @Inject(RAFT_NODE)
     private readonly raft: Pick<RaftNode, 'self' | 'drain' | 'undrain' | 'stats'>,
     @Inject(PartitionDirectory)
     private readonly directory: Pick<PartitionDirectory, 'known' | 'members'>,
-    @Inject(PeerAdmin) private readonly peers: Pick<PeerAdmin, 'askOrNull'>,
-    @Inject(NodeFacts) private readonly facts: Pick<NodeFacts, 'state'>,
+    @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
+    @Inject(LocalNodeInfo) private readonly facts: Pick<LocalNodeInfo, 'state'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
-    this.rounds = new Rounds(
+    this.rounds = new PeriodicTask(
       clock,
       roundMs,
       () => this.round(),
@@ -72,15 +72,17 @@ export class ClockWatch {
    * again after recovery.
    */
   async round(): Promise<void> {
-    const told = await Promise.all(this.otherMembers().map((node) => this.offsetOf(node)));
+    const reported = await Promise.all(this.otherMembers().map((node) => this.offsetOf(node)));
     const wasOff = this.isOff;
-    this.offsetMs = offsetFromMedian(told.filter((offset) => offset !== null));
+    this.offsetMs = offsetFromMedian(reported.filter((offset) => offset !== null));
     const { isOff, offsetMs } = this;
     if (isOff && !wasOff) {
-      const say = "this node's clock is too far from the cluster's median; transferring its leaderships";
-      this.logger.error({ offsetMs }, say);
+      const message =
+        "this node's clock is too far from the cluster's median; transferring its leaderships";
+      this.logger.error({ offsetMs }, message);
     }
-    if (wasOff && !isOff) this.logger.info({ offsetMs }, "this node's clock agrees with the cluster again");
+    if (wasOff && !isOff)
+      this.logger.info({ offsetMs }, "this node's clock agrees with the cluster again");
     // A node that is starting, stopping or drained by an operator is left as it is.
     if (this.facts.state !== 'serving' || this.isStopped) return;
     if (isOff) await this.retire();
@@ -116,8 +118,8 @@ export class ClockWatch {
   private async offsetOf(node: NodeName): Promise<number | null> {
     const { clock } = this;
     const askedAt = clock.monotonic();
-    const told = await this.peers.askOrNull<ToldTime>(node, 'node', 'clock', {}, askMs);
+    const reported = await this.peers.askOrNull<ClockReply>(node, 'node', 'clock', {}, askMs);
     // Assume that the peer read its clock halfway between the request and the reply.
-    return told && told.now - (clock.now() - (clock.monotonic() - askedAt) / 2);
+    return reported && reported.now - (clock.now() - (clock.monotonic() - askedAt) / 2);
   }
 }

@@ -1,9 +1,9 @@
-import type { StateMark } from '@metad/state-machine';
+import type { DigestAtIndex } from '@metad/state-machine';
 
 /** The result of comparing the state digests of a partition's replicas at one log index. */
-export interface Verdict {
+export interface DigestVerdict {
   /** The digest that more than half of the voters have, or null if there is no majority. */
-  readonly agreed: StateMark | null;
+  readonly agreed: DigestAtIndex | null;
   /** True if the replicas reported at least two different digests. */
   readonly differs: boolean;
   /** True if every voter has reported a digest. */
@@ -14,7 +14,10 @@ export interface Verdict {
  * Compares the voters' digests at `index`. `marks` has one element per voter; a null or a digest
  * for another index counts as no answer.
  */
-export function verdictOf(index: number, marks: readonly (StateMark | null)[]): Verdict {
+export function findMajorityDigest(
+  index: number,
+  marks: readonly (DigestAtIndex | null)[],
+): DigestVerdict {
   const votes = new Map<string, number>();
   let heard = 0;
   for (const mark of marks) {

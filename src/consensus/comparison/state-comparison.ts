@@ -1,14 +1,14 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { Rounds, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
+import { PeriodicTask, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import { encodeEntry, type StateMark } from '@metad/state-machine';
+import { encodeEntry, type DigestAtIndex } from '@metad/state-machine';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { Consensus } from '../consensus.js';
-import { entryStamp } from '../entry-stamp.js';
-import { PeerAdmin } from '../membership/peer-admin.js';
+import { createEntryStamp } from '../entry-stamp.js';
+import { PeerAdminClient } from '../membership/peer-admin.js';
 import { PartitionDirectory } from '../partition-directory.js';
-import { PartitionMachines } from '../partition-machines.js';
-import { verdictOf } from './majority.js';
+import { PartitionStateMachines } from '../partition-machines.js';
+import { findMajorityDigest } from './majority.js';
 
 /**
  * Interval of the check for partitions that need a digest entry. It is shorter than the time a
@@ -23,18 +23,18 @@ const askMs = 2_000;
  * Maximum number of partitions whose digests are requested from a node at once. The rest wait for
  * the next round.
  */
-export const comparedMax = 1_000;
+export const comparedPartitionsMax = 1_000;
 
 /** The reply to `partition.marks`: one digest per requested partition, in the same order. */
-interface ToldMarks {
-  readonly marks: readonly (StateMark | null)[];
+interface DigestsReply {
+  readonly marks: readonly (DigestAtIndex | null)[];
 }
 
 /** The progress of the digest comparison for a partition that this node leads. */
 interface Comparison {
   markedAt: number;
   /** The digest that a majority of the replicas had in the latest comparison. */
-  agreed: StateMark | null;
+  agreed: DigestAtIndex | null;
   /** The log index of the last digest that every voter has reported. */
   settledIndex: number;
   /** The log index of the last digest for which a mismatch was logged. */
@@ -51,25 +51,25 @@ interface Comparison {
  * reports the mismatch.
  */
 @Injectable()
-export class StateComparison {
+export class ReplicaDivergenceDetector {
   /** Partitions that this node leads whose replicas differ and have no majority digest. */
   readonly undecided = new Set<PartitionId>();
   private readonly known = new Map<PartitionId, Comparison>();
-  private readonly rounds: readonly Rounds[];
+  private readonly rounds: readonly PeriodicTask[];
 
   constructor(
     private readonly consensus: Consensus,
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly directory: PartitionDirectory,
-    @Inject(PeerAdmin) private readonly peers: Pick<PeerAdmin, 'askOrNull'>,
+    @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
-    const onTrouble = (error: unknown): void =>
+    const onError = (error: unknown): void =>
       logger.error({ err: error }, 'failed to compare the state digests of replicas');
     this.rounds = [
-      new Rounds(clock, markRoundMs, () => this.markRound(), onTrouble),
-      new Rounds(clock, compareRoundMs, () => this.compareRound(), onTrouble),
+      new PeriodicTask(clock, markRoundMs, () => this.markRound(), onError),
+      new PeriodicTask(clock, compareRoundMs, () => this.compareRound(), onError),
     ];
   }
 
@@ -104,23 +104,23 @@ export class StateComparison {
       const { mark } = this.machines.compared(partition);
       return mark !== null && mark.index > this.comparisonOf(partition).settledIndex;
     });
-    const asked = open.slice(0, comparedMax);
+    const asked = open.slice(0, comparedPartitionsMax);
     if (asked.length === 0) return;
     const own = new Map(
       asked.map((partition) => [partition, this.machines.compared(partition).mark]),
     );
-    const told = new Map<NodeName, readonly (StateMark | null)[]>();
+    const reported = new Map<NodeName, readonly (DigestAtIndex | null)[]>();
     const voters = new Set(asked.flatMap((partition) => this.votersOf(partition)));
     voters.delete(this.consensus.node.self);
     await Promise.all(
       [...voters].map(async (node) =>
-        told.set(node, (await this.askForMarks(node, asked))?.marks ?? []),
+        reported.set(node, (await this.askForMarks(node, asked))?.marks ?? []),
       ),
     );
     for (const [at, partition] of asked.entries()) {
-      const mark = own.get(partition) as StateMark;
+      const mark = own.get(partition) as DigestAtIndex;
       const marks = this.votersOf(partition).map((node) =>
-        node === this.consensus.node.self ? mark : (told.get(node)?.[at] ?? null),
+        node === this.consensus.node.self ? mark : (reported.get(node)?.[at] ?? null),
       );
       this.judge(partition, mark.index, marks);
     }
@@ -132,20 +132,27 @@ export class StateComparison {
   private askForMarks(
     node: NodeName,
     partitions: readonly PartitionId[],
-  ): Promise<ToldMarks | null> {
+  ): Promise<DigestsReply | null> {
     return this.peers.askOrNull(node, 'partition', 'marks', { partitions }, askMs);
   }
 
-  private judge(partition: PartitionId, index: number, marks: readonly (StateMark | null)[]): void {
+  private judge(
+    partition: PartitionId,
+    index: number,
+    marks: readonly (DigestAtIndex | null)[],
+  ): void {
     const comparison = this.comparisonOf(partition);
-    const { agreed, differs, isComplete } = verdictOf(index, marks);
+    const { agreed, differs, isComplete } = findMajorityDigest(index, marks);
     comparison.agreed = agreed;
     if (isComplete) comparison.settledIndex = index;
     if (differs && agreed === null) this.undecided.add(partition);
     else this.undecided.delete(partition);
     if (!differs) return;
     if (comparison.loggedIndex !== index) {
-      this.logger.error({ partition, marks }, 'the replicas of a partition have different state digests');
+      this.logger.error(
+        { partition, marks },
+        'the replicas of a partition have different state digests',
+      );
     }
     comparison.loggedIndex = index;
     if (agreed !== null && !comparison.isProposing) void this.propose(partition, comparison);
@@ -155,7 +162,7 @@ export class StateComparison {
     comparison.isProposing = true;
     comparison.markedAt = this.clock.monotonic();
     try {
-      const stamp = entryStamp(this.clock, this.directory.cluster().featureLevel);
+      const stamp = createEntryStamp(this.clock, this.directory.cluster().featureLevel);
       const entry = encodeEntry('digest', stamp, { agreed: comparison.agreed });
       await this.consensus.propose(partition, entry);
     } catch (error) {

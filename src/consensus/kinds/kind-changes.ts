@@ -1,20 +1,20 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { Rounds, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
-import { decideKinds, type KindCommand } from '@metad/state-machine';
-import { changeSince, type AppliedKind, type OffendingRecord } from '@metad/kinds/rules';
+import { PeriodicTask, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
+import { decideKindCommand, type KindCommand } from '@metad/state-machine';
+import { kindsChangeSince, type DynamicKind, type OffendingRecord } from '@metad/kinds/rules';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { Consensus } from '../consensus.js';
-import { entryStamp } from '../entry-stamp.js';
+import { createEntryStamp } from '../entry-stamp.js';
 import { KnownKinds } from '../known-kinds.js';
-import { PeerAdmin } from '../membership/peer-admin.js';
+import { PeerAdminClient } from '../membership/peer-admin.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
-import { droppedError } from '../proposal-outcome.js';
-import { KindCheck, type KindFindings, type KindQuestion } from './kind-check.js';
+import { proposalDroppedError } from '../proposal-outcome.js';
+import { KindRecordChecker, type KindCheckResult, type KindCheckRequest } from './kind-check.js';
 
 const roundMs = 50;
-const recordsToldMax = 10;
+const reportedRecordsMax = 10;
 const attemptsMax = 10;
 
 /**
@@ -32,22 +32,22 @@ interface Progress {
  * records do, and is rejected as soon as one does not.
  */
 @Injectable()
-export class KindChanges {
-  readonly rounds: Rounds;
+export class KindChangeCoordinator {
+  readonly rounds: PeriodicTask;
   private readonly progress = new Map<string, Progress>();
 
   constructor(
     private readonly consensus: Consensus,
     private readonly kinds: KnownKinds,
     private readonly directory: PartitionDirectory,
-    @Inject(KindCheck) private readonly check: Pick<KindCheck, 'answer'>,
-    @Inject(PeerAdmin) private readonly peers: Pick<PeerAdmin, 'askOrNull'>,
+    @Inject(KindRecordChecker) private readonly check: Pick<KindRecordChecker, 'answer'>,
+    @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) logger: Logger,
   ) {
-    const onTrouble = (error: unknown): void =>
+    const onError = (error: unknown): void =>
       logger.warn({ err: error }, 'failed to advance a pending kind change; retrying');
-    this.rounds = new Rounds(clock, roundMs, () => this.round(), onTrouble);
+    this.rounds = new PeriodicTask(clock, roundMs, () => this.round(), onError);
   }
 
   /**
@@ -58,14 +58,14 @@ export class KindChanges {
   async change(command: KindCommand): Promise<number> {
     for (let attempt = 1; ; attempt += 1) {
       const { now } = this.kinds;
-      const after = decideKinds(now, command);
+      const after = decideKindCommand(now, command);
       if (after.generation === now.generation) return now.generation;
-      const step = changeSince(now, after);
-      const stamp = entryStamp(this.clock, this.directory.cluster().featureLevel);
+      const step = kindsChangeSince(now, after);
+      const stamp = createEntryStamp(this.clock, this.directory.cluster().featureLevel);
       const change = { type: 'ChangeKinds', from: now.generation, step } as const;
       if ((await this.consensus.proposeSystem(stamp, change)).accepted) return after.generation;
       // Another change was committed first, so decide this one again against the new state.
-      if (attempt === attemptsMax) throw droppedError(SYSTEM_PARTITION, 'overloaded', null);
+      if (attempt === attemptsMax) throw proposalDroppedError(SYSTEM_PARTITION, 'overloaded', null);
     }
   }
 
@@ -78,7 +78,7 @@ export class KindChanges {
     for (const kind of changing) await this.advance(kind);
   }
 
-  private async advance({ kind, generation }: AppliedKind): Promise<void> {
+  private async advance({ kind, generation }: DynamicKind): Promise<void> {
     const progress = this.progressOf(kind, generation);
     const waiting = this.directory
       .map()
@@ -104,13 +104,13 @@ export class KindChanges {
     if (count === 0 && !isDone) return;
     const reason = `${count} ${count === 1 ? 'record stands' : 'records stand'} in the way`;
     const refused =
-      count === 0 ? null : { reason, records: records.slice(0, recordsToldMax), count };
+      count === 0 ? null : { reason, records: records.slice(0, reportedRecordsMax), count };
     await this.change({ type: 'SettleKind', kind, generation, refused });
     this.progress.delete(kind);
   }
 
   /** Asks the leader of some partitions to check their records. Returns null without an answer. */
-  private ask(leader: NodeName, question: KindQuestion): Promise<KindFindings | null> {
+  private ask(leader: NodeName, question: KindCheckRequest): Promise<KindCheckResult | null> {
     if (leader === this.consensus.node.self) return this.check.answer(question);
     return this.peers.askOrNull(leader, 'kind', 'check', question);
   }

@@ -3,24 +3,24 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { partitionId, type Clock, type PartitionId } from '@metad/foundation';
-import { encodeCommand, misfitsOf } from '@metad/state-machine';
+import { encodeCommand, findConstraintViolations } from '@metad/state-machine';
 import { keyFieldsOf } from '@metad/kinds';
 import type { KindDefinition, OffendingRecord } from '@metad/kinds/rules';
 import { CLOCK } from '../../common/tokens.js';
 import { Consensus } from '../consensus.js';
-import { entryStamp } from '../entry-stamp.js';
+import { createEntryStamp } from '../entry-stamp.js';
 import { PartitionDirectory } from '../partition-directory.js';
-import { PartitionMachines } from '../partition-machines.js';
-import { KindsUptake } from './kinds-uptake.js';
+import { PartitionStateMachines } from '../partition-machines.js';
+import { KindsPropagator } from './kinds-uptake.js';
 
 /** Number of records that are checked before yielding to the event loop. */
 const recordsPerTurn = 500;
 /** Time after which a node replies with the partitions that it has checked so far. */
 const answerMs = 500;
-const recordsToldMax = 10;
+const reportedRecordsMax = 10;
 const removalsAtOnce = 256;
 
-export interface KindQuestion {
+export interface KindCheckRequest {
   readonly kind: string;
   /** The generation of the kinds in which the pending change began. */
   readonly generation: number;
@@ -28,7 +28,7 @@ export interface KindQuestion {
 }
 
 /** The result of checking a kind's records in the partitions that one node leads. */
-export interface KindFindings {
+export interface KindCheckResult {
   /** The partitions that were checked completely. */
   readonly partitions: readonly number[];
   /** The first few records that prevent the change. `count` is their total number. */
@@ -40,11 +40,11 @@ export interface KindFindings {
  * Checks the records of a kind against its pending change, in the partitions that this node leads.
  */
 @Injectable()
-export class KindCheck {
+export class KindRecordChecker {
   constructor(
     private readonly consensus: Consensus,
-    private readonly machines: PartitionMachines,
-    private readonly uptake: KindsUptake,
+    private readonly machines: PartitionStateMachines,
+    private readonly uptake: KindsPropagator,
     private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
@@ -53,7 +53,7 @@ export class KindCheck {
    * Checks the requested partitions. Those that cannot be checked now are left out of the result,
    * and the caller asks again.
    */
-  async answer(question: KindQuestion): Promise<KindFindings> {
+  async answer(question: KindCheckRequest): Promise<KindCheckResult> {
     const endsAt = this.clock.monotonic() + answerMs;
     const partitions: number[] = [];
     const records: OffendingRecord[] = [];
@@ -61,7 +61,7 @@ export class KindCheck {
     for (const partition of question.partitions.map(partitionId)) {
       const kind = await this.changing(partition, question);
       if (kind === null) continue;
-      const found = await this.misfits(partition, kind);
+      const found = await this.findViolations(partition, kind);
       if (this.machines.user(partition).kinds.find(kind.kind)?.withRecords === true) {
         await this.remove(partition, kind, found);
         // The partition is done only when a later check finds no records, because a deletion may
@@ -69,7 +69,7 @@ export class KindCheck {
         if (found.length === 0) partitions.push(partition);
       } else {
         count += found.length;
-        records.push(...found.slice(0, recordsToldMax - records.length));
+        records.push(...found.slice(0, reportedRecordsMax - records.length));
         partitions.push(partition);
       }
       if (this.clock.monotonic() >= endsAt) break;
@@ -83,11 +83,11 @@ export class KindCheck {
    */
   private async changing(
     partition: PartitionId,
-    { kind, generation }: KindQuestion,
+    { kind, generation }: KindCheckRequest,
   ): Promise<KindDefinition | null> {
     if (!this.consensus.serves(partition) || !this.machines.has(partition)) return null;
     try {
-      await this.uptake.bring(partition);
+      await this.uptake.propagate(partition);
     } catch (error) {
       if (error instanceof MetadError) return null;
       throw error;
@@ -96,11 +96,14 @@ export class KindCheck {
     return kinds.find(kind)?.generation === generation ? kinds.registry.kind(kind) : null;
   }
 
-  private async misfits(partition: PartitionId, kind: KindDefinition): Promise<OffendingRecord[]> {
+  private async findViolations(
+    partition: PartitionId,
+    kind: KindDefinition,
+  ): Promise<OffendingRecord[]> {
     const found: OffendingRecord[] = [];
     let left = recordsPerTurn;
-    for (const misfit of misfitsOf(this.machines.user(partition).records, kind)) {
-      if (misfit !== null) found.push(misfit);
+    for (const violation of findConstraintViolations(this.machines.user(partition).records, kind)) {
+      if (violation !== null) found.push(violation);
       left -= 1;
       if (left > 0) continue;
       await nextTurn();
@@ -129,7 +132,7 @@ export class KindCheck {
         ...(owner !== undefined && { expect: { owner } }),
         meta: { reason: `the kind ${kind} is removed with its records` },
       };
-      const stamp = entryStamp(this.clock, this.directory.cluster().featureLevel);
+      const stamp = createEntryStamp(this.clock, this.directory.cluster().featureLevel);
       const body = Buffer.from(JSON.stringify(request));
       const entry = encodeCommand({ ...stamp, namespace, command, body });
       return this.consensus.propose(partition, entry);

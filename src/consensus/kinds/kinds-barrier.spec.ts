@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { logIndex, type LogIndex } from '@metad/foundation';
-import { apply, GPU_POOL } from './testing/applied.js';
-import { KindsBarrier } from './kinds-barrier.js';
+import { applyTestKind, GPU_POOL } from './testing/applied.js';
+import { KindsRefresher } from './kinds-barrier.js';
 import { KnownKinds } from '../known-kinds.js';
 
 /** Creates a node whose reads of partition 0 finish only when the test completes them. */
@@ -15,7 +15,7 @@ function node() {
         fails ? reject(new Error('no leader')) : resolve(logIndex(1)),
       ),
     );
-  return { known, reads, barrier: new KindsBarrier({ linearize }, known) };
+  return { known, reads, barrier: new KindsRefresher({ linearize }, known) };
 }
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -24,12 +24,12 @@ const unknown = new MetadError('UNKNOWN_QUERY', 'no such query');
 describe('refreshing the kinds', () => {
   it('reports a change to callers that were waiting for it, and not to later ones', async () => {
     const { barrier, known, reads } = node();
-    const early = [barrier.learned(), barrier.learned()];
+    const early = [barrier.refresh(), barrier.refresh()];
     await turn();
-    apply(known, GPU_POOL);
+    applyTestKind(known, GPU_POOL);
     reads[0]?.();
     expect(await Promise.all(early)).toEqual([true, true]);
-    const late = barrier.learned();
+    const late = barrier.refresh();
     await turn();
     reads[1]?.();
     expect([await late, reads.length]).toEqual([false, 2]);
@@ -37,9 +37,9 @@ describe('refreshing the kinds', () => {
 
   it('runs one read at a time, and always one that starts after the call', async () => {
     const { barrier, reads } = node();
-    const first = barrier.learned();
+    const first = barrier.refresh();
     await turn();
-    const later = [barrier.learned(), barrier.learned(), barrier.learned()];
+    const later = [barrier.refresh(), barrier.refresh(), barrier.refresh()];
     await turn();
     expect(reads).toHaveLength(1);
     reads[0]?.();
@@ -52,13 +52,13 @@ describe('refreshing the kinds', () => {
 
   it('reports no change without a leader, and tries again on the next call', async () => {
     const { barrier, known, reads } = node();
-    const without = barrier.learned();
+    const without = barrier.refresh();
     await turn();
     reads[0]?.(true);
     expect(await without).toBe(false);
-    const again = barrier.learned();
+    const again = barrier.refresh();
     await turn();
-    apply(known, GPU_POOL);
+    applyTestKind(known, GPU_POOL);
     reads[1]?.();
     expect(await again).toBe(true);
   });
@@ -69,14 +69,14 @@ describe('a request that is rejected because of outdated kinds', () => {
     const { barrier, known, reads } = node();
     let asked = 0;
     const answer = barrier
-      .through(() => {
+      .withRefresh(() => {
         asked += 1;
         if (known.now.find('gpu-pool') === null) throw refusal;
         return 'found';
       })
       .catch((error: unknown) => error);
     await turn();
-    if (news) apply(known, GPU_POOL);
+    if (news) applyTestKind(known, GPU_POOL);
     reads[0]?.();
     return { answer: await answer, asked, reads: reads.length };
   }

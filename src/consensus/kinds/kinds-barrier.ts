@@ -14,12 +14,12 @@ const timeoutMs = 1_000;
  * Error codes that a request can get because this node has not yet learned of a new or changed
  * kind.
  */
-const REFUSALS: readonly ErrorCode[] = [
+const STALE_KINDS_CODES: readonly ErrorCode[] = [
   ...(['UNKNOWN_COMMAND', 'UNKNOWN_QUERY', 'UNKNOWN_KIND', 'INVALID_ARGUMENT'] as const),
 ];
 
-const mayBeForKinds = (refusal: unknown): boolean =>
-  refusal instanceof MetadError && REFUSALS.includes(refusal.code);
+const mayBeCausedByStaleKinds = (refusal: unknown): boolean =>
+  refusal instanceof MetadError && STALE_KINDS_CODES.includes(refusal.code);
 
 /**
  * Refreshes this node's kinds before a request is finally rejected, because the request may use a
@@ -27,7 +27,7 @@ const mayBeForKinds = (refusal: unknown): boolean =>
  * however many requests fail.
  */
 @Injectable()
-export class KindsBarrier {
+export class KindsRefresher {
   /** Resolves when the most recently requested read of partition 0 has finished. */
   private last: Promise<void> = Promise.resolve();
   /**
@@ -44,7 +44,7 @@ export class KindsBarrier {
    * Waits until this node knows every kind that was declared before the call. Returns true if the
    * kinds changed. Never rejects.
    */
-  async learned(): Promise<boolean> {
+  async refresh(): Promise<boolean> {
     const before = this.known.now;
     this.next ??= this.last = this.last.then(() => this.read());
     await this.next;
@@ -55,11 +55,11 @@ export class KindsBarrier {
    * Runs `ask`. If it fails with an error that outdated kinds could explain, refreshes the kinds
    * and, if they changed, runs it once more.
    */
-  async through<Answer>(ask: () => Answer | Promise<Answer>): Promise<Answer> {
+  async withRefresh<Answer>(ask: () => Answer | Promise<Answer>): Promise<Answer> {
     try {
       return await ask();
     } catch (refusal) {
-      if (!mayBeForKinds(refusal) || !(await this.learned())) throw refusal;
+      if (!mayBeCausedByStaleKinds(refusal) || !(await this.refresh())) throw refusal;
       return ask();
     }
   }

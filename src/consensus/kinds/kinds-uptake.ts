@@ -1,13 +1,13 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { encodeEntry } from '@metad/state-machine';
-import { changeSince } from '@metad/kinds/rules';
+import { kindsChangeSince } from '@metad/kinds/rules';
 import { CLOCK } from '../../common/tokens.js';
 import { Consensus } from '../consensus.js';
-import { entryStamp } from '../entry-stamp.js';
+import { createEntryStamp } from '../entry-stamp.js';
 import { KnownKinds } from '../known-kinds.js';
 import { PartitionDirectory } from '../partition-directory.js';
-import { PartitionMachines } from '../partition-machines.js';
+import { PartitionStateMachines } from '../partition-machines.js';
 
 interface Step {
   readonly generation: number;
@@ -21,12 +21,12 @@ interface Step {
  * would switch at a different index.
  */
 @Injectable()
-export class KindsUptake {
+export class KindsPropagator {
   private readonly underWay = new Map<PartitionId, Step>();
 
   constructor(
     private readonly consensus: Consensus,
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly kinds: KnownKinds,
     private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
@@ -37,14 +37,14 @@ export class KindsUptake {
    * are none. An entry that is proposed after this call follows them in the log, so the caller need
    * not wait.
    */
-  bring(partition: PartitionId): Promise<void> | null {
+  propagate(partition: PartitionId): Promise<void> | null {
     const { now } = this.kinds;
     const { kinds } = this.machines.user(partition);
     if (kinds.generation >= now.generation) return null;
     const known = this.underWay.get(partition);
     if (known?.generation === now.generation) return known.applied;
-    const stamp = entryStamp(this.clock, this.directory.cluster().featureLevel);
-    const entry = encodeEntry('kinds', stamp, changeSince(kinds, now));
+    const stamp = createEntryStamp(this.clock, this.directory.cluster().featureLevel);
+    const entry = encodeEntry('kinds', stamp, kindsChangeSince(kinds, now));
     const applied = this.consensus.propose<void>(partition, entry);
     const step = { generation: now.generation, applied };
     this.underWay.set(partition, step);

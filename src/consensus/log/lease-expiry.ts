@@ -1,11 +1,11 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { Rounds, type Clock, type PartitionId, type Term } from '@metad/foundation';
+import { PeriodicTask, type Clock, type PartitionId, type Term } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import { encodeEntry, type EntryStamp, type ExpiringRecord } from '@metad/state-machine';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
-import { entryStamp } from '../entry-stamp.js';
+import { createEntryStamp } from '../entry-stamp.js';
 import { PartitionDirectory } from '../partition-directory.js';
-import { PartitionMachines } from '../partition-machines.js';
+import { PartitionStateMachines } from '../partition-machines.js';
 import { Consensus } from '../consensus.js';
 
 const roundMs = 100;
@@ -21,18 +21,18 @@ const expiriesPerEntryMax = 256;
 export class LeaseExpiry {
   /** Number of lease expiries that have been committed, for metrics. */
   expired = 0;
-  readonly rounds: Rounds;
+  readonly rounds: PeriodicTask;
   /** Partitions that have an expiry entry in flight. Each may have only one at a time. */
   private readonly proposing = new Set<PartitionId>();
 
   constructor(
     private readonly consensus: Consensus,
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
-    this.rounds = new Rounds(clock, roundMs, () => this.round());
+    this.rounds = new PeriodicTask(clock, roundMs, () => this.round());
   }
 
   private round(): void {
@@ -45,7 +45,7 @@ export class LeaseExpiry {
     const machine = this.machines.user(partition);
     const term = this.consensus.termOf(partition);
     if (term === null || !machine.records.leases.hasLeases) return;
-    const stamp = entryStamp(this.clock, this.directory.cluster().featureLevel);
+    const stamp = createEntryStamp(this.clock, this.directory.cluster().featureLevel);
     const isMeasuring = machine.isLeaseClockStarted(term);
     const due = machine.takeDueExpiries(term, stamp.monotonic, expiriesPerEntryMax);
     // A new leader's first expiry entry only starts the lease clock, which gives every lease its

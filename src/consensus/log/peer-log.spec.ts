@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, partitionId, term, type Clock } from '@metad/foundation';
-import { tellEntry, type Entry } from '@metad/raft';
-import type { PeerAdmin } from '../membership/peer-admin.js';
-import { PeerLog } from './peer-log.js';
+import { entryToJson, type Entry } from '@metad/raft';
+import type { PeerAdminClient } from '../membership/peer-admin.js';
+import { PeerLogReader } from './peer-log.js';
 
 const entryAt = (index: number): Entry => ({
   index: logIndex(index),
@@ -24,15 +24,17 @@ function peerLog(held: Readonly<Record<string, number | null>>) {
       const first = held[peer] ?? null;
       if (first === null) return null;
       const begin = Math.max(from, first);
-      const entries = Array.from({ length: 21 - begin }, (_, at) => tellEntry(entryAt(begin + at)));
+      const entries = Array.from({ length: 21 - begin }, (_, at) =>
+        entryToJson(entryAt(begin + at)),
+      );
       return { entries };
     },
-  } as unknown as PeerAdmin;
+  } as unknown as PeerAdminClient;
   let now = 0;
   const clock: Clock = { now: () => now, monotonic: () => now, after: () => () => undefined };
   const others = () => Object.keys(held).map(nodeName);
   const pass = (ms: number): void => void (now += ms);
-  return { asked, pass, log: new PeerLog(peers, others, clock) };
+  return { asked, pass, log: new PeerLogReader(peers, others, clock) };
 }
 
 describe('log entries that a node lacks', () => {

@@ -1,7 +1,7 @@
 import { MetadError } from '@metad/contract';
 import type { Clock, LogIndex, NodeName, PartitionId } from '@metad/foundation';
-import { heardEntry, type Entry, type ToldEntry } from '@metad/raft';
-import type { PeerAdmin } from '../membership/peer-admin.js';
+import { entryFromJson, type Entry, type JsonEntry } from '@metad/raft';
+import type { PeerAdminClient } from '../membership/peer-admin.js';
 
 const askMs = 5_000;
 /** How long a reader waits for an unreachable node before it treats the entries as lost. */
@@ -13,12 +13,12 @@ const giveUpMs = 300_000;
  * An unreachable node may be the only one that does, so the reader waits for it for up to
  * `giveUpMs`.
  */
-export class PeerLog {
+export class PeerLogReader {
   /** By partition, the monotonic time since which no peer has supplied the requested entries. */
   private readonly waitingSince = new Map<PartitionId, number>();
 
   constructor(
-    private readonly peers: PeerAdmin,
+    private readonly peers: PeerAdminClient,
     /** Returns the names of the other cluster members, sorted. */
     private readonly others: () => readonly NodeName[],
     private readonly clock: Clock,
@@ -31,9 +31,9 @@ export class PeerLog {
   async read(partition: PartitionId, from: LogIndex): Promise<readonly Entry[] | null> {
     const silent: NodeName[] = [];
     for (const peer of this.others()) {
-      const told = await this.ask(peer, partition, from);
-      if (told === null) silent.push(peer);
-      const entries = (told ?? []).map(heardEntry);
+      const reply = await this.ask(peer, partition, from);
+      if (reply === null) silent.push(peer);
+      const entries = (reply ?? []).map(entryFromJson);
       const isWhole = entries.every(({ index }, at) => index === from + at);
       if (entries.length === 0 || !isWhole) continue;
       this.waitingSince.delete(partition);
@@ -62,9 +62,9 @@ export class PeerLog {
     peer: NodeName,
     partition: PartitionId,
     from: LogIndex,
-  ): Promise<readonly ToldEntry[] | null> {
+  ): Promise<readonly JsonEntry[] | null> {
     const question = [peer, 'log', 'entries', { partition, from }, askMs] as const;
-    const told = await this.peers.askOrNull<{ entries: readonly ToldEntry[] }>(...question);
-    return told && told.entries;
+    const reply = await this.peers.askOrNull<{ entries: readonly JsonEntry[] }>(...question);
+    return reply && reply.entries;
   }
 }

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { PartitionMachine } from '@metad/state-machine';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { serveReplays } from '@metad/raft';
 
 // Runs in the worker thread that replays half of the log when a node starts: see `open-raft.ts`.
@@ -8,7 +8,7 @@ serveReplays(
   (partition) =>
     new PartitionMachine({
       partition,
-      registry: KINDS,
+      registry: BUILT_IN_KINDS,
       sink: () => undefined,
       hashSeed: randomInt(0x7fff_ffff),
     }),

@@ -3,8 +3,8 @@ import type { Configuration } from '../../config/configuration.js';
 import type { Logger } from '../../common/logger.js';
 import type { SystemCommand } from '@metad/state-machine';
 import type { Consensus } from '../consensus.js';
-import type { PartitionMachines } from '../partition-machines.js';
-import { ClusterBirth } from './cluster-birth.js';
+import type { PartitionStateMachines } from '../partition-machines.js';
+import { ClusterBootstrapper } from './cluster-birth.js';
 import type { DiskIdentity } from '@metad/raft';
 
 /**
@@ -29,13 +29,13 @@ function newBirth(isLeader: boolean) {
       return () => waiting.delete(callback);
     },
   };
-  const birth = new ClusterBirth(
+  const birth = new ClusterBootstrapper(
     { cluster: 'metad', partitions: 8 } as Configuration,
     consensus as unknown as Consensus,
     {
       program: { fingerprint: { pool: 'rules 1' } },
       system: { state: () => (state.isBorn ? {} : null) },
-    } as unknown as PartitionMachines,
+    } as unknown as PartitionStateMachines,
     { disk: { members: { disks: { n1: 'a', n2: 'b' } } } as unknown as DiskIdentity },
     clock,
     { debug: () => undefined, info: () => undefined } as unknown as Logger,

@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
-import { Rounds, type Clock } from '@metad/foundation';
+import { PeriodicTask, type Clock } from '@metad/foundation';
 import type { Configuration } from '../../config/configuration.js';
 import type { Logger } from '../../common/logger.js';
 import { FEATURE_LEVELS, type SystemCommand } from '@metad/state-machine';
 import { Consensus } from '../consensus.js';
-import { entryStamp } from '../entry-stamp.js';
-import { PartitionMachines } from '../partition-machines.js';
+import { createEntryStamp } from '../entry-stamp.js';
+import { PartitionStateMachines } from '../partition-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { CLOCK, CONFIGURATION, LOGGER } from '../../common/tokens.js';
 import { OpenedRaft } from '../opened-raft.js';
@@ -18,20 +18,20 @@ const roundMs = 200;
  * 0 may propose it. The state machine accepts only the first, so a duplicate is harmless.
  */
 @Injectable()
-export class ClusterBirth {
+export class ClusterBootstrapper {
   /** The periodic task that runs until partition 0 has been initialized. */
-  readonly rounds: Rounds;
+  readonly rounds: PeriodicTask;
   private isProposing = false;
 
   constructor(
     @Inject(CONFIGURATION) private readonly configuration: Configuration,
     private readonly consensus: Consensus,
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     @Inject(OpenedRaft) private readonly raft: Pick<OpenedRaft, 'disk'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
-    this.rounds = new Rounds(clock, roundMs, () => this.round());
+    this.rounds = new PeriodicTask(clock, roundMs, () => this.round());
   }
 
   private round(): void {
@@ -54,7 +54,7 @@ export class ClusterBirth {
         featureLevel: FEATURE_LEVELS.length,
         rules: this.machines.program.fingerprint,
       };
-      const stamp = entryStamp(this.clock, FEATURE_LEVELS.length);
+      const stamp = createEntryStamp(this.clock, FEATURE_LEVELS.length);
       await this.consensus.proposeSystem(stamp, command);
     } catch (error) {
       this.logger.debug({ err: error }, 'failed to initialize partition 0; retrying');

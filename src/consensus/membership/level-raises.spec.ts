@@ -3,14 +3,14 @@ import type { SystemCommand } from '@metad/state-machine';
 import { nodeName } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import type { Consensus } from '../consensus.js';
-import type { PartitionMachines } from '../partition-machines.js';
-import { LevelRaises } from './level-raises.js';
-import type { PeerAdmin } from './peer-admin.js';
+import type { PartitionStateMachines } from '../partition-machines.js';
+import { FeatureLevelRaiser } from './level-raises.js';
+import type { PeerAdminClient } from './peer-admin.js';
 
 const hour = 3_600_000;
 
 /** Three nodes, of which n1 leads partition 0. */
-let raises: LevelRaises;
+let raises: FeatureLevelRaiser;
 /** By node, the highest feature level that its binary supports, or null while it does not reply. */
 let known: Record<string, number | null>;
 let featureLevel: number;
@@ -40,12 +40,12 @@ beforeEach(() => {
       return { version: `0.${knownLevel}.0`, knownLevel, featureLevel };
     },
   };
-  raises = new LevelRaises(
+  raises = new FeatureLevelRaiser(
     nodeName('n1'),
     '0.2.0',
     consensus as unknown as Consensus,
-    machines as unknown as PartitionMachines,
-    peers as unknown as PeerAdmin,
+    machines as unknown as PartitionStateMachines,
+    peers as unknown as PeerAdminClient,
     {
       now: () => time,
       monotonic: () => time,

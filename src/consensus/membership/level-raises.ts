@@ -1,14 +1,14 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
-import { newestBackup } from '@metad/state-machine';
-import { invariant, Rounds, type Clock, type NodeName } from '@metad/foundation';
+import { newestBackupTime } from '@metad/state-machine';
+import { invariant, PeriodicTask, type Clock, type NodeName } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER, NODE_NAME, VERSION } from '../../common/tokens.js';
 import { Consensus } from '../consensus.js';
-import { entryStamp } from '../entry-stamp.js';
-import { PartitionMachines } from '../partition-machines.js';
+import { createEntryStamp } from '../entry-stamp.js';
+import { PartitionStateMachines } from '../partition-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
-import { PeerAdmin } from './peer-admin.js';
+import { PeerAdminClient } from './peer-admin.js';
 
 const roundMs = 60_000;
 const askMs = 1_000;
@@ -22,7 +22,7 @@ const knownMsMin = 24 * 3_600_000;
 const backupMsMax = 24 * 3_600_000;
 
 /** The version and feature levels that a node reports in `node.describe`. */
-interface ToldProgram {
+interface NodeVersionReport {
   readonly version: string;
   /** The highest feature level that the node's binary supports. */
   readonly knownLevel: number;
@@ -33,10 +33,10 @@ interface ToldProgram {
 interface AskedMember {
   readonly node: string;
   /** The member's reply, or null if it did not answer. */
-  readonly told: ToldProgram | null;
+  readonly told: NodeVersionReport | null;
 }
 
-export interface RaisedLevel {
+export interface FeatureLevelRaiseResult {
   readonly outcome: 'raised' | 'unchanged';
   readonly before: number;
   readonly featureLevel: number;
@@ -46,11 +46,11 @@ export interface RaisedLevel {
 
 /** Raises the cluster's feature level once the binaries of all members support the new level. */
 @Injectable()
-export class LevelRaises {
+export class FeatureLevelRaiser {
   /**
    * The periodic task that raises the feature level. It runs only if automatic raises are enabled.
    */
-  readonly rounds: Rounds;
+  readonly rounds: PeriodicTask;
   /**
    * By feature level, the time at which this leader of partition 0 first saw that all members
    * support it.
@@ -66,12 +66,13 @@ export class LevelRaises {
     @Inject(NODE_NAME) private readonly self: NodeName,
     @Inject(VERSION) private readonly version: string,
     @Inject(Consensus) private readonly consensus: Pick<Consensus, 'serves' | 'proposeSystem'>,
-    @Inject(PartitionMachines) private readonly machines: Pick<PartitionMachines, 'system'>,
-    @Inject(PeerAdmin) private readonly peers: Pick<PeerAdmin, 'askOrNull'>,
+    @Inject(PartitionStateMachines)
+    private readonly machines: Pick<PartitionStateMachines, 'system'>,
+    @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
-    this.rounds = new Rounds(
+    this.rounds = new PeriodicTask(
       clock,
       roundMs,
       () => this.round(),
@@ -79,7 +80,7 @@ export class LevelRaises {
     );
   }
 
-  own(): ToldProgram {
+  own(): NodeVersionReport {
     const { version, machines } = this;
     const { system } = machines;
     const featureLevel = system.state()?.featureLevel ?? null;
@@ -91,7 +92,7 @@ export class LevelRaises {
    * partition 0. Throws RULE_VIOLATED, naming the members that do not support the level or do not
    * reply.
    */
-  async raise(dryRun: boolean): Promise<RaisedLevel> {
+  async raise(dryRun: boolean): Promise<FeatureLevelRaiseResult> {
     const members = await this.askAll();
     return this.raiseTo(Math.max(...members.map(levelOf)), members, dryRun);
   }
@@ -127,7 +128,7 @@ export class LevelRaises {
 
   private mustBeBackedUp(level: number): void {
     const { machines, clock } = this;
-    const until = Math.max(this.backedUpUntil, newestBackup(machines.system.state()) ?? 0);
+    const until = Math.max(this.backedUpUntil, newestBackupTime(machines.system.state()) ?? 0);
     if (clock.now() - until <= backupMsMax) return;
     const message = `raising the feature level to ${level} requires a backup from the last 24 hours`;
     throw new MetadError('RULE_VIOLATED', `${message}; run: metactl backup create`);
@@ -137,7 +138,7 @@ export class LevelRaises {
     level: number,
     members: readonly AskedMember[],
     dryRun: boolean,
-  ): Promise<RaisedLevel> {
+  ): Promise<FeatureLevelRaiseResult> {
     const { consensus, machines, clock, logger, version } = this;
     const before = machines.system.state()?.featureLevel;
     invariant(before !== undefined, 'the leader of partition 0 knows its cluster');
@@ -145,7 +146,7 @@ export class LevelRaises {
     mustAllKnow(level, members);
     if (!dryRun) {
       const command = { type: 'RaiseFeatureLevel', level, knownBy: `metad ${version}` } as const;
-      const result = await consensus.proposeSystem(entryStamp(clock, before), command);
+      const result = await consensus.proposeSystem(createEntryStamp(clock, before), command);
       if (!result.accepted) {
         throw new MetadError('RULE_VIOLATED', result.message, { rule: result.rule });
       }
@@ -165,7 +166,7 @@ export class LevelRaises {
       told:
         node === self
           ? this.own()
-          : await peers.askOrNull<ToldProgram>(node, 'node', 'describe', {}, askMs),
+          : await peers.askOrNull<NodeVersionReport>(node, 'node', 'describe', {}, askMs),
     }));
     return Promise.all(asked);
   }

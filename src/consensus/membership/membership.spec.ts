@@ -1,10 +1,15 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { decideSystem, disksOf, type SystemCommand, type SystemState } from '@metad/state-machine';
+import {
+  decideSystemCommand,
+  memberDisks,
+  type SystemCommand,
+  type SystemState,
+} from '@metad/state-machine';
 import { partitionId, term, type PartitionId } from '@metad/foundation';
-import type { Hello, WantedReplicas } from '@metad/raft';
+import type { JoinHandshake, WantedReplicas } from '@metad/raft';
 import type { Logger } from '../../common/logger.js';
 import type { Consensus } from '../consensus.js';
-import type { PartitionMachines } from '../partition-machines.js';
+import type { PartitionStateMachines } from '../partition-machines.js';
 import { Membership } from './membership.js';
 
 const disks = { n1: 'a', n2: 'b', n3: 'c' };
@@ -14,7 +19,7 @@ const stateAfter = (...commands: readonly SystemCommand[]): SystemState => {
   const began = { disks, partitions: 1 };
   const first = { type: 'InitCluster', clusterId: 'c', incarnation: 'i', began } as const;
   let state: SystemState | null = null;
-  for (const command of [first, ...commands]) ({ state } = decideSystem(state, command));
+  for (const command of [first, ...commands]) ({ state } = decideSystemCommand(state, command));
   return state as unknown as SystemState;
 };
 
@@ -22,7 +27,7 @@ const stateAfter = (...commands: readonly SystemCommand[]): SystemState => {
 // its greetings.
 describe('the members, as managed by a leader', () => {
   let state: SystemState;
-  let peers: Hello[];
+  let peers: JoinHandshake[];
   let proposed: SystemCommand[];
   let moved: [PartitionId, WantedReplicas][];
   let linearized: PartitionId[];
@@ -32,7 +37,7 @@ describe('the members, as managed by a leader', () => {
   let fatal: Error[];
   let asked: number;
 
-  const hello = (node: string, forgotten: readonly string[] = []): Hello => ({
+  const hello = (node: string, forgotten: readonly string[] = []): JoinHandshake => ({
     node,
     cluster: 'c',
     members: ['n1', 'n2', 'n3'],
@@ -40,7 +45,7 @@ describe('the members, as managed by a leader', () => {
     asOf: 5,
     identity: disks[node as 'n1'],
     hasLog: true,
-    disks: disksOf(state),
+    disks: memberDisks(state),
     forgotten,
     began: state.began,
     incarnation: state.incarnation,
@@ -72,7 +77,7 @@ describe('the members, as managed by a leader', () => {
           },
         },
       },
-      machines: { system: { state: () => state }, members: { disks: disksOf(state) } },
+      machines: { system: { state: () => state }, members: { disks: memberDisks(state) } },
       clock: {
         now: () => 1,
         monotonic: () => 1,
@@ -94,7 +99,7 @@ describe('the members, as managed by a leader', () => {
     };
     membership = new Membership(
       ports.consensus as unknown as Consensus,
-      ports.machines as unknown as PartitionMachines,
+      ports.machines as unknown as PartitionStateMachines,
       ports.handshake,
       ports.faults,
       ports.clock,
@@ -123,7 +128,7 @@ describe('the members, as managed by a leader', () => {
     ] as const;
     state = stateAfter(...gone);
     peers = [hello('n2')];
-    membership.heard({ node: 'n3', identity: 'new', hasLog: false });
+    membership.recordHello({ node: 'n3', identity: 'new', hasLog: false });
     await round();
     expect(proposed).toEqual([]);
     peers = [hello('n2', ['c'])];
@@ -141,18 +146,18 @@ describe('the members, as managed by a leader', () => {
   });
 
   it('do not admit a node that has a log or is not expected', async () => {
-    membership.heard({ node: 'n4', identity: 'd', hasLog: true });
-    expect(membership.asking()).toEqual([]);
-    membership.heard({ node: 'n4', identity: 'd', hasLog: false });
+    membership.recordHello({ node: 'n4', identity: 'd', hasLog: true });
+    expect(membership.joiningNodes()).toEqual([]);
+    membership.recordHello({ node: 'n4', identity: 'd', hasLog: false });
     await round();
-    expect([membership.asking().length, proposed]).toEqual([1, []]);
+    expect([membership.joiningNodes().length, proposed]).toEqual([1, []]);
   });
 
   it('cause this node to stop when a new incarnation excludes it', async () => {
     const since = { incarnation: 'ii', former: ['i'] };
     await round();
     expect(fatal).toEqual([]);
-    membership.heard({ node: 'n2', identity: 'new', hasLog: true, former: ['i'] });
+    membership.recordHello({ node: 'n2', identity: 'new', hasLog: true, former: ['i'] });
     peers = [{ ...hello('n2'), identity: 'new', disks: { n2: 'new' }, ...since }];
     await round();
     expect(fatal).toEqual([expect.objectContaining({ name: 'NotAdmitted' })]);

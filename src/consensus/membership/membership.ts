@@ -1,19 +1,25 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { Rounds, type Clock, type NodeName, type PartitionId, type Term } from '@metad/foundation';
 import {
-  wantedReplicas,
+  PeriodicTask,
+  type Clock,
+  type NodeName,
+  type PartitionId,
+  type Term,
+} from '@metad/foundation';
+import {
+  desiredReplicas,
   type Member,
   type SystemCommand,
   type SystemResult,
   type SystemState,
 } from '@metad/state-machine';
-import { judge, NotAdmitted, type Hello } from '@metad/raft';
-import { Faults } from '../../common/faults.js';
+import { decideAdmission, NotAdmitted, type JoinHandshake } from '@metad/raft';
+import { FatalErrors } from '../../common/faults.js';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { Consensus } from '../consensus.js';
-import { entryStamp } from '../entry-stamp.js';
-import { PartitionMachines } from '../partition-machines.js';
+import { createEntryStamp } from '../entry-stamp.js';
+import { PartitionStateMachines } from '../partition-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerHandshake } from './peer-handshake.js';
 
@@ -37,7 +43,7 @@ const askersMax = 32;
 const doubtRounds = 10;
 
 /** A node that has sent `node.hello` to find or join the cluster. */
-export type Asker = Pick<Hello, 'node' | 'identity' | 'hasLog' | 'former'>;
+export type JoiningNode = Pick<JoinHandshake, 'node' | 'identity' | 'hasLog' | 'former'>;
 
 /**
  * Moves the replicas of each partition to the nodes that partition 0 assigns. Each partition's
@@ -47,8 +53,8 @@ export type Asker = Pick<Hello, 'node' | 'identity' | 'hasLog' | 'former'>;
  */
 @Injectable()
 export class Membership {
-  readonly rounds: Rounds;
-  private readonly askers = new Map<string, { readonly asker: Asker; readonly at: number }>();
+  readonly rounds: PeriodicTask;
+  private readonly askers = new Map<string, { readonly asker: JoiningNode; readonly at: number }>();
   /** The partitions whose Raft configuration already matches the given member list. */
   private settled: { readonly members: readonly Member[]; readonly done: Set<PartitionId> } | null =
     null;
@@ -69,15 +75,15 @@ export class Membership {
 
   constructor(
     private readonly consensus: Consensus,
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     @Inject(PeerHandshake) private readonly handshake: Pick<PeerHandshake, 'hello' | 'greetAll'>,
-    @Inject(Faults) private readonly faults: Pick<Faults, 'report'>,
+    @Inject(FatalErrors) private readonly fatalErrors: Pick<FatalErrors, 'report'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) logger: Logger,
   ) {
-    const onTrouble = (error: unknown): void =>
+    const onError = (error: unknown): void =>
       logger.debug({ err: error }, 'failed to advance a membership change; retrying');
-    this.rounds = new Rounds(clock, roundMs, () => this.round(), onTrouble);
+    this.rounds = new PeriodicTask(clock, roundMs, () => this.round(), onError);
   }
 
   /**
@@ -88,7 +94,7 @@ export class Membership {
   }
 
   /** Records a `node.hello` from another node, which may be a request to join. */
-  heard(asker: Asker): void {
+  recordHello(asker: JoiningNode): void {
     const { incarnation } = this.machines.system.state() ?? {};
     if (incarnation !== undefined && asker.former?.includes(incarnation)) this.isLeftBehind = true;
     if (asker.hasLog || (this.askers.size >= askersMax && !this.askers.has(asker.node))) return;
@@ -96,7 +102,7 @@ export class Membership {
   }
 
   /** Returns the nodes with an empty disk that have recently asked to join. */
-  asking(): readonly Asker[] {
+  joiningNodes(): readonly JoiningNode[] {
     const since = this.clock.monotonic() - askerMs;
     for (const [node, { at }] of this.askers) if (at < since) this.askers.delete(node);
     const disks = this.machines.members?.disks;
@@ -107,7 +113,7 @@ export class Membership {
   /** Proposes a system command. Must be called on the leader of partition 0. */
   async propose(command: SystemCommand): Promise<SystemResult> {
     const { consensus, machines, clock } = this;
-    const stamp = entryStamp(clock, machines.system.state()?.featureLevel ?? 1);
+    const stamp = createEntryStamp(clock, machines.system.state()?.featureLevel ?? 1);
     return consensus.proposeSystem(stamp, command);
   }
 
@@ -115,8 +121,8 @@ export class Membership {
     const { machines, consensus } = this;
     const known = machines.system.state();
     if (known === null) return;
-    await this.doubt(known);
-    await this.beCurrent();
+    await this.checkOwnMembership(known);
+    await this.refreshMembers();
     const state = machines.system.state() ?? known;
     await this.move(state);
     if (consensus.serves(SYSTEM_PARTITION)) {
@@ -140,7 +146,7 @@ export class Membership {
    * Refreshes the member list after this node gains a leadership, so that it does not add back
    * members that have been removed.
    */
-  private async beCurrent(): Promise<void> {
+  private async refreshMembers(): Promise<void> {
     const { consensus } = this;
     const led = consensus.ledPartitions().map((id) => [id, consensus.termOf(id)] as const);
     const isNew = led.filter(([id, term]) => this.currentIn.get(id) !== term);
@@ -166,7 +172,7 @@ export class Membership {
     for (const partition of consensus.ledPartitions()) {
       if (changes === changesPerRound) return;
       if (done.has(partition)) continue;
-      const step = await consensus.node.moveTowards(partition, wantedReplicas(state, partition));
+      const step = await consensus.node.moveTowards(partition, desiredReplicas(state, partition));
       if (step?.kind === 'settled') done.add(partition);
       if (step?.kind === 'change') changes += 1;
       if (step?.kind === 'wait' && step.for.length > 0) this.waiting.set(partition, step.for);
@@ -176,7 +182,7 @@ export class Membership {
 
   /** Admits each expected member that has asked to join with an empty disk. */
   private async admit(state: SystemState): Promise<void> {
-    for (const { node, identity: disk } of this.asking()) {
+    for (const { node, identity: disk } of this.joiningNodes()) {
       const isExpected = state.members.some((one) => one.node === node && one.disk === null);
       if (!isExpected || !(await this.haveForgotten(state, node))) continue;
       await this.propose({ type: 'AdmitDisk', node, disk });
@@ -231,8 +237,8 @@ export class Membership {
    * Asks the peers whether this node is still a member, and stops the node if not. A node that
    * hears from no leader may have been removed or replaced.
    */
-  private async doubt({ members }: SystemState): Promise<void> {
-    const { consensus, handshake, faults } = this;
+  private async checkOwnMembership({ members }: SystemState): Promise<void> {
+    const { consensus, handshake, fatalErrors } = this;
     const own = members.find(({ node }) => node === consensus.node.self);
     const isLed = consensus.leaderOf(SYSTEM_PARTITION) !== null;
     const isSure = own?.leaving === undefined && isLed && !this.isLeftBehind;
@@ -243,10 +249,10 @@ export class Membership {
     const self = handshake.hello();
     const heard = await handshake.greetAll();
     try {
-      judge(self, heard, self.disks);
+      decideAdmission(self, heard, self.disks);
     } catch (error) {
       if (!(error instanceof NotAdmitted)) throw error;
-      faults.report(error);
+      fatalErrors.report(error);
     }
   }
 }

@@ -9,7 +9,7 @@ import { SUBJECTS } from '../../common/tokens.js';
  * does not reply.
  */
 @Injectable()
-export class PeerAdmin {
+export class PeerAdminClient {
   constructor(
     private readonly requester: NatsRequester,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
@@ -18,11 +18,11 @@ export class PeerAdmin {
   async ask<Reply>(
     node: string,
     noun: string,
-    verb: string,
+    action: string,
     body: object,
     timeoutMs = 2_000,
   ): Promise<Reply> {
-    const subject = this.subjects.peer(node, noun, verb);
+    const subject = this.subjects.peer(node, noun, action);
     const outcome = await this.requester.request(subject, JSON.stringify(body), timeoutMs);
     if (outcome.kind !== 'reply') {
       throw new MetadError('NO_LEADER', `node ${node} does not answer`, {
@@ -39,7 +39,7 @@ export class PeerAdmin {
   }
 
   /** Like `ask`, but returns null if the peer does not reply or replies with an error. */
-  async askOrNull<Reply>(...question: Parameters<PeerAdmin['ask']>): Promise<Reply | null> {
+  async askOrNull<Reply>(...question: Parameters<PeerAdminClient['ask']>): Promise<Reply | null> {
     try {
       return await this.ask<Reply>(...question);
     } catch (error) {

@@ -1,12 +1,12 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { nodeName, type NodeName } from '@metad/foundation';
-import type { Hello } from '@metad/raft';
+import type { JoinHandshake } from '@metad/raft';
 import { CONFIGURATION } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { OpenedRaft } from '../opened-raft.js';
-import { PartitionMachines } from '../partition-machines.js';
+import { PartitionStateMachines } from '../partition-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
-import { PeerAdmin } from './peer-admin.js';
+import { PeerAdminClient } from './peer-admin.js';
 
 const helloTimeoutMs = 1_000;
 
@@ -16,12 +16,12 @@ export class PeerHandshake {
   constructor(
     @Inject(CONFIGURATION) private readonly configuration: Configuration,
     private readonly raft: OpenedRaft,
-    private readonly machines: PartitionMachines,
-    private readonly peers: PeerAdmin,
+    private readonly machines: PartitionStateMachines,
+    private readonly peers: PeerAdminClient,
   ) {}
 
   /** Describes this node and its view of the cluster. */
-  hello(): Hello {
+  hello(): JoinHandshake {
     const { node, cluster, members, partitions } = this.configuration;
     const { machines } = this;
     const { disk, log, node: raft } = this.raft;
@@ -44,21 +44,27 @@ export class PeerHandshake {
   }
 
   /** Greets one peer and records the members that it reports. Returns null without an answer. */
-  async greet(peer: NodeName): Promise<Hello | null> {
+  async greet(peer: NodeName): Promise<JoinHandshake | null> {
     const own = this.hello();
-    const reply = await this.peers.askOrNull<Hello>(peer, 'node', 'hello', own, helloTimeoutMs);
-    if (reply !== null && reply.disks !== null) this.machines.hear(reply);
+    const reply = await this.peers.askOrNull<JoinHandshake>(
+      peer,
+      'node',
+      'hello',
+      own,
+      helloTimeoutMs,
+    );
+    if (reply !== null && reply.disks !== null) this.machines.recordMembers(reply);
     return reply;
   }
 
   /** Greets all other current, expected and former members, and returns the replies received. */
-  async greetAll(): Promise<readonly Hello[]> {
+  async greetAll(): Promise<readonly JoinHandshake[]> {
     const { system, members } = this.machines;
     const { members: expected = [], forgotten } = system.state() ?? {};
     const known = [...expected.map(({ node }) => node), ...Object.keys(forgotten ?? {})];
     const names = [...new Set([...Object.keys(members?.disks ?? {}), ...known])].map(nodeName);
     const others = names.filter((name) => name !== this.configuration.node);
     const replies = await Promise.all(others.map((peer) => this.greet(peer)));
-    return replies.filter((reply): reply is Hello => reply !== null);
+    return replies.filter((reply): reply is JoinHandshake => reply !== null);
   }
 }

@@ -8,8 +8,8 @@ import {
 } from '@metad/state-machine';
 import { logIndex, logTime, nodeName, term } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import type { PeerAdmin } from './peer-admin.js';
-import { RulesAgreement, type ToldRules } from './rules-agreement.js';
+import type { PeerAdminClient } from './peer-admin.js';
+import { RulesAgreement, type NodeRulesReport } from './rules-agreement.js';
 
 const names = ['n1', 'n2', 'n3'];
 const first = { pool: 'rules 1' };
@@ -40,7 +40,7 @@ class Cluster {
     const heard: Started['heard'] = { opened: 0, errors: [], fatal: null };
     const waiting: (() => void)[] = [];
     const peers = {
-      ask: async (leader: string, _noun: string, _verb: string, body: ToldRules) =>
+      ask: async (leader: string, _noun: string, _verb: string, body: NodeRulesReport) =>
         this.nodes.get(leader)?.agreement.register(body),
     };
     const agreement = new RulesAgreement(
@@ -52,7 +52,7 @@ class Cluster {
         serves: () => node === 'n1',
         proposeSystem: async (_stamp, command) => this.commit(command),
       },
-      peers as unknown as PeerAdmin,
+      peers as unknown as PeerAdminClient,
       { report: ({ message }) => void (heard.fatal = message) },
       {
         now: () => 1,

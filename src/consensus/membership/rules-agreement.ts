@@ -1,27 +1,27 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { ProgramKinds } from '@metad/kinds/custom';
-import { Rounds, type Clock } from '@metad/foundation';
-import { sameContent } from '@metad/eventsourcing';
+import type { CompiledKinds } from '@metad/kinds/custom';
+import { PeriodicTask, type Clock } from '@metad/foundation';
+import { hasSameContent } from '@metad/eventsourcing';
 import {
   BUILT_IN_RULES,
-  type AgreedRules,
+  type ActiveRules,
   type RulesFingerprint,
   type SystemState,
 } from '@metad/state-machine';
-import { Faults } from '../../common/faults.js';
+import { FatalErrors } from '../../common/faults.js';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, CONFIGURATION, LOGGER, PROGRAM_KINDS } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { Consensus } from '../consensus.js';
-import { entryStamp } from '../entry-stamp.js';
+import { createEntryStamp } from '../entry-stamp.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
-import { PeerAdmin } from './peer-admin.js';
+import { PeerAdminClient } from './peer-admin.js';
 
 const roundMs = 200;
 const catchUpTimeoutMs = 1_000;
 
 /** The rules fingerprint and zone that a node reports to the leader of partition 0. */
-export interface ToldRules {
+export interface NodeRulesReport {
   readonly node: string;
   readonly rules: RulesFingerprint;
   /** The node's failure zone, or null if none is configured. */
@@ -36,31 +36,31 @@ export interface ToldRules {
  */
 @Injectable()
 export class RulesAgreement {
-  readonly rounds: Rounds;
+  readonly rounds: PeriodicTask;
   /** True once the cluster's active rules match the rules of this binary. */
   mayDecide = false;
   private state: SystemState | null = null;
   /** True once this node has caught up with partition 0 since it started. */
   private isCurrent = false;
-  private told: AgreedRules['others'] = {};
+  private loggedMismatches: ActiveRules['others'] = {};
   private onAgreed: () => void = () => undefined;
 
   constructor(
     @Inject(CONFIGURATION) private readonly configuration: Pick<Configuration, 'node' | 'zone'>,
-    @Inject(PROGRAM_KINDS) private readonly application: Pick<ProgramKinds, 'fingerprint'>,
+    @Inject(PROGRAM_KINDS) private readonly application: Pick<CompiledKinds, 'fingerprint'>,
     @Inject(Consensus)
     private readonly consensus: Pick<
       Consensus,
       'linearize' | 'leaderOf' | 'serves' | 'proposeSystem'
     >,
-    @Inject(PeerAdmin) private readonly peers: Pick<PeerAdmin, 'ask'>,
-    @Inject(Faults) private readonly faults: Pick<Faults, 'report'>,
+    @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'ask'>,
+    @Inject(FatalErrors) private readonly fatalErrors: Pick<FatalErrors, 'report'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
-    const onTrouble = (error: unknown): void =>
+    const onError = (error: unknown): void =>
       logger.debug({ err: error }, "failed to register this node's rules in partition 0; retrying");
-    this.rounds = new Rounds(clock, roundMs, () => this.round(), onTrouble);
+    this.rounds = new PeriodicTask(clock, roundMs, () => this.round(), onError);
   }
 
   /**
@@ -82,9 +82,9 @@ export class RulesAgreement {
   }
 
   /** Records a node's rules and zone. Must be called on the leader of partition 0. */
-  async register({ node, rules, zone }: ToldRules): Promise<void> {
+  async register({ node, rules, zone }: NodeRulesReport): Promise<void> {
     const { consensus, clock } = this;
-    const stamp = entryStamp(clock, this.state?.featureLevel ?? 1);
+    const stamp = createEntryStamp(clock, this.state?.featureLevel ?? 1);
     const command = { type: 'SetRules', node, rules, ...(zone !== null && { zone }) } as const;
     await consensus.proposeSystem(stamp, command);
   }
@@ -101,7 +101,8 @@ export class RulesAgreement {
     }
     const { agreed, others } = this.state.rules ?? BUILT_IN_RULES;
     const own = this.state.members.find((member) => member.node === node);
-    const isKnown = own?.zone === (zone ?? undefined) && sameContent(others[node] ?? agreed, rules);
+    const isKnown =
+      own?.zone === (zone ?? undefined) && hasSameContent(others[node] ?? agreed, rules);
     if (own === undefined || isKnown) return;
     const leader = consensus.leaderOf(SYSTEM_PARTITION);
     if (consensus.serves(SYSTEM_PARTITION)) await this.register({ node, rules, zone });
@@ -109,7 +110,7 @@ export class RulesAgreement {
   }
 
   private judge({ rules, members }: SystemState): void {
-    const { logger, faults } = this;
+    const { logger, fatalErrors } = this;
     const self = this.configuration.node;
     const own = this.application.fingerprint;
     // If no node has ever had custom rules, this node need not wait to catch up with partition 0.
@@ -117,17 +118,18 @@ export class RulesAgreement {
     if (!this.isCurrent && !isUsual) return;
     const { agreed, others } = rules ?? BUILT_IN_RULES;
     const agreeing = members.map(({ node }) => node).filter((node) => !Object.hasOwn(others, node));
-    if (!sameContent(agreed, own)) {
-      if (this.mayDecide) faults.report(new Error(refusalOf(self, own, agreed, agreeing)));
+    if (!hasSameContent(agreed, own)) {
+      if (this.mayDecide)
+        fatalErrors.report(new Error(describeRulesMismatch(self, own, agreed, agreeing)));
     } else if (!this.mayDecide) {
       this.mayDecide = true;
       this.onAgreed();
     }
     for (const [node, theirs] of Object.entries(others)) {
-      if (sameContent(this.told[node], theirs)) continue;
-      logger.error({ node }, refusalOf(node, theirs, agreed, agreeing));
+      if (hasSameContent(this.loggedMismatches[node], theirs)) continue;
+      logger.error({ node }, describeRulesMismatch(node, theirs, agreed, agreeing));
     }
-    this.told = others;
+    this.loggedMismatches = others;
   }
 }
 
@@ -135,18 +137,21 @@ export class RulesAgreement {
  * Builds the message that lists the kinds in which a node's rules differ from the active rules, and
  * says how to fix it.
  */
-function refusalOf(
+function describeRulesMismatch(
   node: string,
   own: RulesFingerprint,
   agreed: RulesFingerprint,
   agreeing: readonly string[],
 ): string {
-  const told = (kind: string, rules: RulesFingerprint, others: RulesFingerprint): string =>
+  const describe = (kind: string, rules: RulesFingerprint, others: RulesFingerprint): string =>
     rules[kind] ?? (others[kind] === 'left out' ? 'built in' : 'unknown');
   const kinds = [...new Set([...Object.keys(own), ...Object.keys(agreed)])].sort();
   const differing = kinds
     .filter((kind) => own[kind] !== agreed[kind])
-    .map((kind) => `${kind} (${told(kind, own, agreed)} instead of ${told(kind, agreed, own)})`);
+    .map(
+      (kind) =>
+        `${kind} (${describe(kind, own, agreed)} instead of ${describe(kind, agreed, own)})`,
+    );
   return (
     `${node} has different rules from ${agreeing.join(', ')} for kind ${differing.join(', ')}. It ` +
     'serves no data until it runs the same binary as those nodes, or a majority runs its binary'

@@ -1,23 +1,24 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { nodeName } from '@metad/foundation';
-import { command, report } from '../testing/sample-report.js';
+import { sampleCommand, sampleReport } from '../testing/sample-report.js';
 import type { NodeReport } from '../node/node-report.js';
-import type { PeerAdmin } from '../../consensus/membership/peer-admin.js';
-import type { PartitionMachines } from '../../consensus/partition-machines.js';
-import { ClusterWatch } from './cluster-watch.js';
-import { deltaOf, toldBy } from './snapshot-delta.js';
+import type { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
+import type { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { ClusterStatusCollector } from './cluster-watch.js';
+import { snapshotDelta, serializeSnapshotParts } from './snapshot-delta.js';
 
 function watched(answers: Record<string, () => NodeReport | Promise<NodeReport>>) {
   let now = 1_000;
-  const own = () => report('n1', { facts: { ...report('n1').facts, applied: now * 3 } });
+  const own = () =>
+    sampleReport('n1', { facts: { ...sampleReport('n1').facts, applied: now * 3 } });
   const ask = async (node: string) => (answers[node] as () => Promise<NodeReport>)();
-  const watch = new ClusterWatch(
+  const watch = new ClusterStatusCollector(
     { node: nodeName('n1'), cluster: 'c', members: [nodeName('n2'), nodeName('n1')] },
     { report: own },
-    { ask: ask as PeerAdmin['ask'] },
-    { system: { state: () => null } } as unknown as PartitionMachines,
-    { asking: () => [] },
+    { ask: ask as PeerAdminClient['ask'] },
+    { system: { state: () => null } } as unknown as PartitionStateMachines,
+    { joiningNodes: () => [] },
     { now: () => now, monotonic: () => now, after: () => () => undefined },
   );
   return { watch, pass: (ms: number) => (now += ms) };
@@ -32,7 +33,7 @@ const silent = () => {
 
 describe('the cluster as one node sees it', () => {
   it('tracks how long a node has been down', async () => {
-    let answer: () => NodeReport = () => report('n2');
+    let answer: () => NodeReport = () => sampleReport('n2');
     const { watch, pass } = watched({ n2: () => answer() });
     await watch.look();
     pass(1_000);
@@ -62,8 +63,8 @@ describe('the cluster as one node sees it', () => {
 
   it('lists a command once, with the error message of the node that rejected it', async () => {
     const refused = { outcome: 'refused', code: 'VERSION_CONFLICT' } as const;
-    const told = [command('1/7', { ...refused, message: 'it is 8' }), command('1/6')];
-    const { watch } = watched({ n2: () => report('n2', { commands: told }) });
+    const told = [sampleCommand('1/7', { ...refused, message: 'it is 8' }), sampleCommand('1/6')];
+    const { watch } = watched({ n2: () => sampleReport('n2', { commands: told }) });
     const { commands } = await watch.look();
     expect(commands.map(({ key, message }) => [key, message])).toEqual([
       ['1/7', 'it is 8'],
@@ -86,11 +87,14 @@ describe('a delta', () => {
       replicas: [],
       problems: [],
     });
-    const first = [command('1/1', { outcome: 'refused', code: 'X' }), command('1/2')];
+    const first = [sampleCommand('1/1', { outcome: 'refused', code: 'X' }), sampleCommand('1/2')];
     const before = { ...snapshot, partitions: [view(1, 5), view(2, 5)], commands: first };
-    const second = [command('1/1', { outcome: 'refused', code: 'X', message: 'why' }), first[1]!];
+    const second = [
+      sampleCommand('1/1', { outcome: 'refused', code: 'X', message: 'why' }),
+      first[1]!,
+    ];
     const now = { ...snapshot, partitions: [view(1, 6)], commands: second };
-    const delta = deltaOf(now, toldBy(now), toldBy(before));
+    const delta = snapshotDelta(now, serializeSnapshotParts(now), serializeSnapshotParts(before));
     expect(delta.partitions.map(({ partition }) => partition)).toEqual([1]);
     expect(delta.removedPartitions).toEqual([2]);
     expect(delta.commands.map(({ key }) => key)).toEqual(['1/1']);

@@ -3,8 +3,8 @@ import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import type { Member } from '@metad/state-machine';
 import { Membership } from '../../consensus/membership/membership.js';
-import { PeerAdmin } from '../../consensus/membership/peer-admin.js';
-import { PartitionMachines } from '../../consensus/partition-machines.js';
+import { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
+import { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import type { Configuration } from '../../config/configuration.js';
 import { CLOCK, CONFIGURATION } from '../../common/tokens.js';
 import { nodeReportSchema, type NodeReport } from '../node/node-report.js';
@@ -12,7 +12,7 @@ import { NodeReporter } from '../node/node-reporter.js';
 import { newestCommands } from '../page/data/newest-commands.js';
 import { partitionViews } from './partition-views.js';
 import { projectionViews } from './projection-views.js';
-import type { ClusterSnapshot, Comer, NodeView } from './snapshot.js';
+import type { ClusterSnapshot, JoiningNodeView, NodeView } from './snapshot.js';
 
 /** Maximum number of commands in one snapshot. Rejected commands have their own limit. */
 const commandsMax = 150;
@@ -26,7 +26,7 @@ const ageMsMax = 400;
  * Builds cluster snapshots from the nodes' reports, and tracks how long each node has been down.
  */
 @Injectable()
-export class ClusterWatch {
+export class ClusterStatusCollector {
   /** The last observed state of each node, and the time at which it entered that state. */
   private readonly known = new Map<string, Pick<NodeView, 'state' | 'since'>>();
   private readonly measured = new Map<string, { readonly value: number; readonly at: number }>();
@@ -35,9 +35,10 @@ export class ClusterWatch {
     @Inject(CONFIGURATION)
     private readonly own: Pick<Configuration, 'node' | 'cluster' | 'members'>,
     @Inject(NodeReporter) private readonly reporter: Pick<NodeReporter, 'report'>,
-    @Inject(PeerAdmin) private readonly peers: Pick<PeerAdmin, 'ask'>,
-    @Inject(PartitionMachines) private readonly machines: Pick<PartitionMachines, 'system'>,
-    @Inject(Membership) private readonly membership: Pick<Membership, 'asking'>,
+    @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'ask'>,
+    @Inject(PartitionStateMachines)
+    private readonly machines: Pick<PartitionStateMachines, 'system'>,
+    @Inject(Membership) private readonly membership: Pick<Membership, 'joiningNodes'>,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
@@ -46,7 +47,7 @@ export class ClusterWatch {
     const members = this.machines.system.state()?.members;
     const here = members?.flatMap(({ node, disk }) => (disk === null ? [] : [node]));
     const names = [...(here ?? this.own.members)].sort();
-    const heard = await Promise.all(names.map((node) => this.hear(node)));
+    const heard = await Promise.all(names.map((node) => this.collectNode(node)));
     const reports = heard.flatMap(({ report }) => report ?? []);
     const partitions = partitionViews(reports);
     const committed = partitions.reduce((sum, { commit }) => sum + commit, 0);
@@ -72,10 +73,10 @@ export class ClusterWatch {
     };
   }
 
-  private comers(members: readonly Member[]): readonly Comer[] {
+  private comers(members: readonly Member[]): readonly JoiningNodeView[] {
     const expected = members.filter(({ disk }) => disk === null);
     const known = new Set(members.map(({ node }) => node));
-    const asking = this.membership.asking().filter(({ node }) => !known.has(node));
+    const asking = this.membership.joiningNodes().filter(({ node }) => !known.has(node));
     return [
       ...expected.map(({ node }) => ({ node, asks: false })),
       ...asking.map(({ node }) => ({ node, asks: true })),
@@ -88,7 +89,7 @@ export class ClusterWatch {
     this.measured.clear();
   }
 
-  private async hear(node: string): Promise<{ view: NodeView; report: NodeReport | null }> {
+  private async collectNode(node: string): Promise<{ view: NodeView; report: NodeReport | null }> {
     let report: NodeReport | null = null;
     let state: NodeView['state'] = 'up';
     try {

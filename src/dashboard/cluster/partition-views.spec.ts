@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { replica, report } from '../testing/sample-report.js';
+import { sampleReplica, sampleReport } from '../testing/sample-report.js';
 import { partitionViews } from './partition-views.js';
 
 const only = (...reports: Parameters<typeof partitionViews>[0][number][]) => {
@@ -7,14 +7,15 @@ const only = (...reports: Parameters<typeof partitionViews>[0][number][]) => {
   if (view === undefined) throw new Error('no partition');
   return view;
 };
-const n = (name: string, row: ReturnType<typeof replica>) => report(name, { replicas: [row] });
+const n = (name: string, row: ReturnType<typeof sampleReplica>) =>
+  sampleReport(name, { replicas: [row] });
 
 describe('a partition', () => {
   it('has the leader of the newest term, and no problems if all replicas are caught up', () => {
     const view = only(
-      n('n1', replica('follower')),
-      n('n2', replica('leader')),
-      n('n3', replica('leader', { term: 1 })),
+      n('n1', sampleReplica('follower')),
+      n('n2', sampleReplica('leader')),
+      n('n3', sampleReplica('leader', { term: 1 })),
     );
     expect(view).toMatchObject({ leader: 'n2', term: 2, commit: 10, problems: [] });
     expect(view.replicas.map(({ node, lag }) => [node, lag])).toEqual([
@@ -25,34 +26,35 @@ describe('a partition', () => {
   });
 
   it('has no leader if no replica reports the leader role', () => {
-    const view = only(n('n1', replica('follower')), n('n2', replica('candidate')));
+    const view = only(n('n1', sampleReplica('follower')), n('n2', sampleReplica('candidate')));
     expect(view).toMatchObject({ leader: null, problems: ['no-leader', 'no-quorum-margin'] });
   });
 
   it('shows the replica of an unresponsive node as unreachable', () => {
-    const view = only(n('n1', replica('leader')), n('n2', replica('follower')));
+    const view = only(n('n1', sampleReplica('leader')), n('n2', sampleReplica('follower')));
     expect(view.replicas[2]).toMatchObject({ node: 'n3', role: null, state: null });
     expect(view.problems).toEqual(['no-quorum-margin']);
   });
 
   it('flags replicas that lag, have stopped or are installing a snapshot', () => {
     const view = only(
-      n('n1', replica('leader', { applied: 10 })),
-      n('n2', replica('follower', { state: 'corrupt' })),
-      n('n3', replica('follower', { state: 'installing' })),
+      n('n1', sampleReplica('leader', { applied: 10 })),
+      n('n2', sampleReplica('follower', { state: 'corrupt' })),
+      n('n3', sampleReplica('follower', { state: 'installing' })),
     );
     expect(view.problems).toEqual(['replica-stopped', 'replica-installing']);
-    const far = replica('follower', { applied: -2_000 });
-    expect(only(n('n1', replica('leader')), n('n2', far), n('n3', far)).problems).toContain(
+    const far = sampleReplica('follower', { applied: -2_000 });
+    expect(only(n('n1', sampleReplica('leader')), n('n2', far), n('n3', far)).problems).toContain(
       'lagging',
     );
   });
 
   it('has diverged when two replicas differ at the same index, and only then', () => {
-    const other = replica('follower', { digest: 'e' });
-    const behind = replica('follower', { digest: 'e', applied: 9 });
+    const other = sampleReplica('follower', { digest: 'e' });
+    const behind = sampleReplica('follower', { digest: 'e', applied: 9 });
     const of = (row: typeof other) =>
-      only(n('n1', replica('leader')), n('n2', row), n('n3', replica('follower'))).problems;
+      only(n('n1', sampleReplica('leader')), n('n2', row), n('n3', sampleReplica('follower')))
+        .problems;
     expect(of(other)).toEqual(['diverged']);
     expect(of(behind)).toEqual([]);
   });
@@ -60,8 +62,8 @@ describe('a partition', () => {
 
 describe('partitions', () => {
   it('are sorted, whichever nodes report them', () => {
-    const rows = [7, 3, 12].map((partition) => replica('leader', { partition }));
-    const views = partitionViews([report('n1', { replicas: rows })]);
+    const rows = [7, 3, 12].map((partition) => sampleReplica('leader', { partition }));
+    const views = partitionViews([sampleReport('n1', { replicas: rows })]);
     expect(views.map(({ partition }) => partition)).toEqual([3, 7, 12]);
   });
 });

@@ -1,40 +1,43 @@
 import { describe, expect, it } from '@jest/globals';
-import type { JobFigures } from '../node/node-report.js';
-import { projection, report } from '../testing/sample-report.js';
+import type { JobSummary } from '../node/node-report.js';
+import { sampleProjection, sampleReport } from '../testing/sample-report.js';
 import { projectionViews } from './projection-views.js';
 
 const unknown = () => null;
-const differs = (...figures: ReturnType<typeof projection>[]) =>
+const differs = (...figures: ReturnType<typeof sampleProjection>[]) =>
   projectionViews(
-    figures.map((each, at) => report(`n${at + 1}`, { projections: [each] })),
+    figures.map((each, at) => sampleReport(`n${at + 1}`, { projections: [each] })),
     unknown,
   )[0]?.differs;
 
 describe('the tables of several nodes', () => {
   it('differ if the same log position has two digests', () => {
-    expect(differs(projection('r'), projection('r'))).toBe(false);
-    const other = projection('r', { digestHash: 'e' });
-    expect(differs(projection('r'), other)).toBe(true);
-    expect(differs(projection('r'), { ...other, pointHash: 'q' })).toBe(false);
-    expect(differs(projection('r'), { ...other, state: 'paused' })).toBe(false);
+    expect(differs(sampleProjection('r'), sampleProjection('r'))).toBe(false);
+    const other = sampleProjection('r', { digestHash: 'e' });
+    expect(differs(sampleProjection('r'), other)).toBe(true);
+    expect(differs(sampleProjection('r'), { ...other, pointHash: 'q' })).toBe(false);
+    expect(differs(sampleProjection('r'), { ...other, state: 'paused' })).toBe(false);
   });
 
   it('are listed once if shared, using the report with a problem or the most progress', () => {
     const writers = ['n1', 'n2', 'n3'];
-    const seen = (...projections: ReturnType<typeof projection>[]) =>
+    const seen = (...projections: ReturnType<typeof sampleProjection>[]) =>
       projectionViews(
-        projections.map((each, at) => report(`n${at + 1}`, { writers, projections: [each] })),
+        projections.map((each, at) => sampleReport(`n${at + 1}`, { writers, projections: [each] })),
         unknown,
       )[0]?.tables;
-    const [behind, ahead] = [projection('r'), projection('r', { absorbed: 9, pointHash: 'q' })];
+    const [behind, ahead] = [
+      sampleProjection('r'),
+      sampleProjection('r', { absorbed: 9, pointHash: 'q' }),
+    ];
     expect(seen(behind, ahead, behind)).toMatchObject([{ node: 'n2', nodes: writers }]);
-    const waiting = projection('r', { state: 'waiting' });
+    const waiting = sampleProjection('r', { state: 'waiting' });
     expect(seen(behind, ahead, waiting)).toMatchObject([{ node: 'n3', state: 'waiting' }]);
     expect(seen(waiting, ahead)).toMatchObject([{ node: 'n1', state: 'waiting' }]);
   });
 
   it('show the latest verification, preferring a mismatch on any node', () => {
-    const job = (at: string, node: string, equal: boolean | null, version = 1): JobFigures => ({
+    const job = (at: string, node: string, equal: boolean | null, version = 1): JobSummary => ({
       jobId: at,
       node,
       kind: 'verify',
@@ -50,9 +53,9 @@ describe('the tables of several nodes', () => {
       finishedAt: at,
       equal,
     });
-    const verified = (...jobs: JobFigures[]) =>
+    const verified = (...jobs: JobSummary[]) =>
       projectionViews(
-        [report('n1', { projections: [projection('r')], jobs })],
+        [sampleReport('n1', { projections: [sampleProjection('r')], jobs })],
         (_node, _name, absorbed) => absorbed + 5,
       )[0]?.tables[0];
     const good = [job('4', 'n1', null), job('3', 'n1', true)];

@@ -1,4 +1,4 @@
-import type { JobFigures, NodeReport } from '../node/node-report.js';
+import type { JobSummary, NodeReport } from '../node/node-report.js';
 import type { ProjectionView } from './snapshot.js';
 
 type Tables = ProjectionView['tables'][number];
@@ -21,7 +21,7 @@ export function projectionViews(reports: readonly NodeReport[], rateOf: RateOf):
       );
       const known = tables[at];
       if (known === undefined) tables.push(seen);
-      else if (saysMore(seen, known)) tables[at] = seen;
+      else if (isBetterReport(seen, known)) tables[at] = seen;
       byName.set(name, tables);
     }
   }
@@ -32,7 +32,7 @@ export function projectionViews(reports: readonly NodeReport[], rateOf: RateOf):
  * Returns true if `one` is the better report on shared tables: it shows a problem, or has applied
  * more entries.
  */
-function saysMore(one: Tables, other: Tables): boolean {
+function isBetterReport(one: Tables, other: Tables): boolean {
   if (one.state !== other.state) return other.state === 'live';
   return one.absorbed > other.absorbed;
 }
@@ -42,7 +42,7 @@ function saysMore(one: Tables, other: Tables): boolean {
  * mismatch on any node takes precedence. `jobs` must be sorted newest first.
  */
 function verifiedBy(
-  jobs: readonly JobFigures[],
+  jobs: readonly JobSummary[],
   { name, version }: Pick<Tables, 'name' | 'version'>,
 ): Tables['verified'] {
   const findings = new Map<string, { readonly equal: boolean; readonly at: string }>();

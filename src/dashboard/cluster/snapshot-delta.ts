@@ -1,9 +1,12 @@
 import type { ClusterSnapshot } from './snapshot.js';
 
 /** The JSON last sent to a viewer for each partition (by number) and command (by key). */
-export type Told = ReadonlyMap<number | string, string>;
+export type SentSnapshotState = ReadonlyMap<number | string, string>;
 
-export const toldBy = ({ partitions, commands }: ClusterSnapshot): Told =>
+export const serializeSnapshotParts = ({
+  partitions,
+  commands,
+}: ClusterSnapshot): SentSnapshotState =>
   new Map<number | string, string>([
     ...partitions.map((view) => [view.partition, JSON.stringify(view)] as const),
     ...commands.map((fact) => [fact.key, JSON.stringify(fact)] as const),
@@ -12,7 +15,11 @@ export const toldBy = ({ partitions, commands }: ClusterSnapshot): Told =>
 /**
  * Returns the snapshot without the partitions and commands that are equal in `now` and `before`.
  */
-export function deltaOf(snapshot: ClusterSnapshot, now: Told, before: Told): ClusterSnapshot {
+export function snapshotDelta(
+  snapshot: ClusterSnapshot,
+  now: SentSnapshotState,
+  before: SentSnapshotState,
+): ClusterSnapshot {
   const isNew = (key: number | string): boolean => now.get(key) !== before.get(key);
   return {
     ...snapshot,

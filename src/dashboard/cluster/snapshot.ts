@@ -1,13 +1,13 @@
 import type {
-  CommandFact,
-  JobFigures,
+  CommandSummary,
+  JobSummary,
   Membership,
-  NodeFigures,
-  ProjectionFigures,
+  NodeMetricsReport,
+  ProjectionSummary,
   ReplicaRow,
 } from '../node/node-report.js';
 
-export type { CommandFact, JobFigures, NodeFigures };
+export type { CommandSummary, JobSummary, NodeMetricsReport };
 
 /** The state of the cluster as one node sees it at one moment. The dashboard displays it. */
 export interface ClusterSnapshot {
@@ -18,14 +18,14 @@ export interface ClusterSnapshot {
   readonly cluster: string;
   readonly nodes: readonly NodeView[];
   /** Nodes that are joining the cluster and are not members yet. */
-  readonly comers: readonly Comer[];
+  readonly comers: readonly JoiningNodeView[];
   readonly projections: readonly ProjectionView[];
-  readonly jobs: readonly JobFigures[];
+  readonly jobs: readonly JobSummary[];
   /** Entries committed per second in all partitions; null before it can be measured. */
   readonly committedRate: number | null;
   readonly partitions: readonly PartitionView[];
   /** Recent commands, newest first. */
-  readonly commands: readonly CommandFact[];
+  readonly commands: readonly CommandSummary[];
   /**
    * Partitions that no longer exist. Set only in a delta, which omits unchanged partitions and
    * commands.
@@ -33,7 +33,7 @@ export interface ClusterSnapshot {
   readonly removedPartitions?: readonly number[];
 }
 
-export interface Comer {
+export interface JoiningNodeView {
   readonly node: string;
   /**
    * True if the node has an empty disk and is asking to join. False if it has been accepted but has
@@ -51,13 +51,13 @@ export interface NodeView {
   /** When the node was first seen in this state, in milliseconds since 1970. */
   readonly since: number;
   /** The node's metrics, or null while the node is not up. */
-  readonly figures: NodeFigures | null;
+  readonly figures: NodeMetricsReport | null;
   /** Entries applied per second; null before it can be measured. */
   readonly appliedRate: number | null;
 }
 
 /** The problems that a partition can have, most severe first. */
-export const PROBLEMS = [
+export const PARTITION_PROBLEMS = [
   'diverged',
   'no-leader',
   'replica-stopped',
@@ -66,7 +66,7 @@ export const PROBLEMS = [
   'replica-installing',
   'lagging',
 ] as const;
-export type Problem = (typeof PROBLEMS)[number];
+export type PartitionProblem = (typeof PARTITION_PROBLEMS)[number];
 
 export interface PartitionView extends Membership {
   readonly partition: number;
@@ -75,7 +75,7 @@ export interface PartitionView extends Membership {
   readonly commit: number;
   /** The partition's replicas: voters first, then learners. */
   readonly replicas: readonly ReplicaView[];
-  readonly problems: readonly Problem[];
+  readonly problems: readonly PartitionProblem[];
 }
 
 export interface ReplicaView {
@@ -94,7 +94,7 @@ export interface ProjectionView {
   /** True if separate copies of the tables have different digests at the same log position. */
   readonly differs: boolean;
   /** One entry per database schema that holds this projection's tables. */
-  readonly tables: readonly (ProjectionFigures & {
+  readonly tables: readonly (ProjectionSummary & {
     /** The node that reported these figures. */
     readonly node: string;
     /** All nodes that write to these tables. */

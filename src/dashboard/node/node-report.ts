@@ -142,9 +142,9 @@ export const nodeReportSchema = z.object({
 });
 
 export type NodeReport = Frozen<z.infer<typeof nodeReportSchema>>;
-export type NodeFigures = NodeReport['facts'];
+export type NodeMetricsReport = NodeReport['facts'];
 export type Membership = NodeReport['memberships'][number];
 export type ReplicaRow = NodeReport['replicas'][number];
-export type ProjectionFigures = NodeReport['projections'][number];
-export type JobFigures = NodeReport['jobs'][number];
-export type CommandFact = NodeReport['commands'][number];
+export type ProjectionSummary = NodeReport['projections'][number];
+export type JobSummary = NodeReport['jobs'][number];
+export type CommandSummary = NodeReport['commands'][number];

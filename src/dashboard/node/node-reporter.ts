@@ -1,15 +1,15 @@
 import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { Inject, Injectable } from '@nestjs/common';
-import { newestBackup } from '@metad/state-machine';
+import { newestBackupTime } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
 import type { Configuration } from '../../config/configuration.js';
 import { NatsHealth } from '../../transport/nats/nats-connection.js';
-import { NodeFacts } from '../../common/node-facts.js';
+import { LocalNodeInfo } from '../../common/node-facts.js';
 import { CLOCK, CONFIGURATION } from '../../common/tokens.js';
-import { RefusedCommands } from '../../command/refused-commands.js';
+import { RecentRejections } from '../../command/refused-commands.js';
 import { OpenedRaft } from '../../consensus/opened-raft.js';
-import { PartitionMachines } from '../../consensus/partition-machines.js';
+import { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import { LiveEventSource } from '../../events/live-event-source.js';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import type { Job } from '../../projection/jobs/job-store.js';
@@ -18,12 +18,12 @@ import {
   nodeReportSchema,
   replicasMax,
   type Membership,
-  type NodeFigures,
+  type NodeMetricsReport,
   type NodeReport,
   type ReplicaRow,
 } from './node-report.js';
-import { jobFigures, projectionFigures } from './projection-figures.js';
-import { commandsMax, isOfInterest, recentCommands } from './recent-commands.js';
+import { summarizeJob, summarizeProjection } from './projection-figures.js';
+import { commandsMax, isCommandOrChangeEntry, recentCommands } from './recent-commands.js';
 
 /** Maximum number of projection jobs in one report. The newest are included. */
 const jobsMax = 20;
@@ -33,7 +33,7 @@ const slowlyAgeMsMax = 2_000;
 @Injectable()
 export class NodeReporter {
   private last: { readonly report: NodeReport; readonly at: number } | null = null;
-  private disk: NodeFigures['disk'] = null;
+  private disk: NodeMetricsReport['disk'] = null;
   private jobs: readonly Job[] = [];
   /**
    * True while disk usage and jobs are being read in the background. A report never waits for them.
@@ -43,12 +43,12 @@ export class NodeReporter {
 
   constructor(
     @Inject(CONFIGURATION) private readonly configuration: Configuration,
-    private readonly facts: NodeFacts,
+    private readonly facts: LocalNodeInfo,
     private readonly nats: NatsHealth,
     private readonly raft: OpenedRaft,
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly events: LiveEventSource,
-    private readonly refused: RefusedCommands,
+    private readonly refused: RecentRejections,
     private readonly kinds: KnownKinds,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     @Inject(CLOCK) private readonly clock: Clock,
@@ -57,20 +57,20 @@ export class NodeReporter {
   report(ageMsMax: number): NodeReport {
     const now = this.clock.monotonic();
     if (this.last !== null && now - this.last.at < ageMsMax) return this.last.report;
-    this.readSlowly(now);
+    this.refreshDiskAndJobs(now);
     const { facts, nats, raft, disk } = this;
     const memoryBytes = process.memoryUsage.rss();
-    const backedUpUntil = newestBackup(this.machines.system.state());
+    const backedUpUntil = newestBackupTime(this.machines.system.state());
     const figures = { ...facts, ...raft.node.stats(), ...raft.log.stats(), backedUpUntil };
     const report = nodeReportSchema.parse({
       node: facts.node,
       facts: { ...figures, broker: nats.connected, memoryBytes, disk },
       ...this.replicas(),
-      projections: (this.projections?.list() ?? []).map(projectionFigures),
+      projections: (this.projections?.list() ?? []).map(summarizeProjection),
       writers: this.projections?.schema().nodes ?? [],
-      jobs: this.jobs.slice(0, jobsMax).map(jobFigures),
+      jobs: this.jobs.slice(0, jobsMax).map(summarizeJob),
       commands: recentCommands(
-        this.events.newest(commandsMax, isOfInterest),
+        this.events.newest(commandsMax, isCommandOrChangeEntry),
         this.refused.newest(),
         this.kinds.registry,
       ),
@@ -102,7 +102,7 @@ export class NodeReporter {
     return { memberships, replicas };
   }
 
-  private readSlowly(now: number): void {
+  private refreshDiskAndJobs(now: number): void {
     const hasJobAtWork = this.jobs.some(({ state }) => state === 'running');
     if (this.reading || now - this.readAt < (hasJobAtWork ? 0 : slowlyAgeMsMax)) return;
     this.reading = true;
@@ -118,7 +118,7 @@ export class NodeReporter {
   }
 }
 
-const sizesOf = ({ bsize, blocks, bavail }: StatsFs): NodeFigures['disk'] => ({
+const sizesOf = ({ bsize, blocks, bavail }: StatsFs): NodeMetricsReport['disk'] => ({
   freeBytes: bavail * bsize,
   totalBytes: blocks * bsize,
 });

@@ -4,7 +4,7 @@ import type { Job } from '../../projection/jobs/job-store.js';
 import type { ProjectionStatus } from '../../projection/projection-status.js';
 
 /** Summarizes a projection's status, replacing its per-partition checkpoints with two hashes. */
-export function projectionFigures(status: ProjectionStatus) {
+export function summarizeProjection(status: ProjectionStatus) {
   const points = createHash('sha256');
   const digests = createHash('sha256');
   let rows = 0;
@@ -19,7 +19,7 @@ export function projectionFigures(status: ProjectionStatus) {
   return { ...status, rows, absorbed, pointHash, digestHash };
 }
 
-export function jobFigures(job: Job) {
+export function summarizeJob(job: Job) {
   const report = job.report as { verification?: VerificationReport } | null;
   return { ...job, equal: report?.verification?.equal ?? null };
 }

@@ -3,10 +3,10 @@ import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, logTime, partitionId, term } from '@metad/foundation';
 import { CommandRejections } from '../../command/command-rejections.js';
-import { RefusedCommands, type RefusedCommand } from '../../command/refused-commands.js';
-import { EntryRing } from '../../events/entry-ring.js';
-import { KINDS } from '@metad/kinds/rules';
-import { isOfInterest, recentCommands } from './recent-commands.js';
+import { RecentRejections, type RecentRejection } from '../../command/refused-commands.js';
+import { EntryRingBuffer } from '../../events/entry-ring.js';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { isCommandOrChangeEntry, recentCommands } from './recent-commands.js';
 
 const change = { type: 'ResourceAssigned', kind: 'resource', namespace: 'prod', key: 'acme/db-1' };
 const made = { data: {}, version: 1, before: null, after: null };
@@ -25,7 +25,7 @@ const entry = (partition: number, index: number, rest: Partial<AppliedEntry> = {
   rejected: null,
   ...rest,
 });
-const refusal = (details: object, at = 50): RefusedCommand => ({
+const refusal = (details: object, at = 50): RecentRejection => ({
   at,
   namespace: 'prod',
   command: 'AssignResource',
@@ -34,7 +34,11 @@ const refusal = (details: object, at = 50): RefusedCommand => ({
 
 describe('recent commands', () => {
   it('list applied and rejected commands, newest first', () => {
-    const facts = recentCommands([entry(1, 2), entry(1, 1, { changes: [] })], [refusal({})], KINDS);
+    const facts = recentCommands(
+      [entry(1, 2), entry(1, 1, { changes: [] })],
+      [refusal({})],
+      BUILT_IN_KINDS,
+    );
     expect(facts.map(({ outcome, at }) => [outcome, at])).toEqual([
       ['refused', 50],
       ['applied', 2],
@@ -49,7 +53,7 @@ describe('recent commands', () => {
     const facts = recentCommands(
       [rejected],
       [refusal({ position: 'm1.abcdef.1.9', record })],
-      KINDS,
+      BUILT_IN_KINDS,
     );
     expect(facts).toHaveLength(1);
     expect(facts[0]).toMatchObject({
@@ -63,13 +67,15 @@ describe('recent commands', () => {
 
 describe('the ring of applied entries', () => {
   it('returns the newest entries of all partitions in arrival order, without no-ops', () => {
-    const ring = new EntryRing({ entriesMax: 4, bytesMax: 1_000, entriesMin: 4 });
+    const ring = new EntryRingBuffer({ entriesMax: 4, bytesMax: 1_000, entriesMin: 4 });
     const noop = { command: null, changes: [] };
     for (const each of [entry(1, 1), entry(2, 1), entry(1, 2, noop), entry(2, 2), entry(1, 3)]) {
       ring.push(each, 1);
     }
     const newest = (count: number) =>
-      ring.newest(count, isOfInterest).map(({ partition, index }) => `${partition}/${index}`);
+      ring
+        .newest(count, isCommandOrChangeEntry)
+        .map(({ partition, index }) => `${partition}/${index}`);
     expect(newest(10)).toEqual(['1/3', '2/2', '2/1']);
     expect(newest(2)).toEqual(['1/3', '2/2']);
   });
@@ -79,7 +85,7 @@ describe('refused commands', () => {
   it('are kept up to a limit, newest first', () => {
     const rejections = new CommandRejections({ error: () => undefined });
     let now = 0;
-    const refused = new RefusedCommands(rejections, { now: () => (now += 1) });
+    const refused = new RecentRejections(rejections, { now: () => (now += 1) });
     const rejection = { ...refusal({}, 0), body: null, via: 'nats', provedBy: null } as const;
     for (let count = 0; count < 300; count += 1) rejections.report(rejection);
     const kept = refused.newest();

@@ -1,8 +1,8 @@
 import { parsePosition } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import type { RefusedCommand } from '../../command/refused-commands.js';
+import type { RecentRejection } from '../../command/refused-commands.js';
 import type { KindRegistry } from '@metad/kinds/rules';
-import type { CommandFact } from './node-report.js';
+import type { CommandSummary } from './node-report.js';
 
 /**
  * Maximum number of applied commands in a report. Rejections have a separate limit, so that heavy
@@ -12,7 +12,7 @@ export const commandsMax = 100;
 const refusalsMax = 50;
 
 /** Returns false for entries that the command list omits, such as no-ops and membership changes. */
-export const isOfInterest = (entry: AppliedEntry): boolean =>
+export const isCommandOrChangeEntry = (entry: AppliedEntry): boolean =>
   entry.command !== null || entry.changes.length > 0;
 
 /**
@@ -21,10 +21,10 @@ export const isOfInterest = (entry: AppliedEntry): boolean =>
  */
 export function recentCommands(
   applied: readonly AppliedEntry[],
-  refused: readonly RefusedCommand[],
+  refused: readonly RecentRejection[],
   kinds: KindRegistry,
-): CommandFact[] {
-  const facts = new Map<string, CommandFact>();
+): CommandSummary[] {
+  const facts = new Map<string, CommandSummary>();
   for (const entry of applied) {
     const fact = factOf(entry);
     facts.set(fact.key, fact);
@@ -36,7 +36,7 @@ export function recentCommands(
   return [...facts.values()].sort((a, b) => b.at - a.at);
 }
 
-function factOf(entry: AppliedEntry): CommandFact {
+function factOf(entry: AppliedEntry): CommandSummary {
   const { partition, index, time, command, actor, changes, rejected } = entry;
   const first = changes[0];
   return {
@@ -55,7 +55,7 @@ function factOf(entry: AppliedEntry): CommandFact {
   };
 }
 
-function factOfRefusal(refusal: RefusedCommand, kinds: KindRegistry): CommandFact {
+function factOfRefusal(refusal: RecentRejection, kinds: KindRegistry): CommandSummary {
   const { at: time, namespace, command, error } = refusal;
   const { position } = error.details;
   /** A rejection by the state machine includes the position of its log entry. */
@@ -84,7 +84,7 @@ function factOfRefusal(refusal: RefusedCommand, kinds: KindRegistry): CommandFac
 function recordOf(
   details: Readonly<Record<string, unknown>>,
   kind: string | undefined,
-): CommandFact['record'] {
+): CommandSummary['record'] {
   const record = details['record'] as { id?: unknown } | null | undefined;
   if (kind === undefined || typeof record?.id !== 'string') return null;
   return { kind, id: record.id };

@@ -1,11 +1,11 @@
-import { troubles } from './data/judgement.js';
-import type { Live } from './data/live.js';
-import { offer } from './data/people.js';
-import type { Seen } from './data/store.js';
+import { findClusterProblems } from './data/judgement.js';
+import type { DashboardConnection } from './data/live.js';
+import { signInOptions } from './data/people.js';
+import type { DashboardState } from './data/store.js';
 import { openAccessDialog } from './dialogs/access-dialog.js';
-import { clock, duration, sentence } from './parts/format.js';
-import { Button, Dot, Hidden, Icon, Waiting } from './parts/parts.js';
-import { Top } from './parts/top.js';
+import { formatTime, formatDuration, toSentence } from './parts/format.js';
+import { Button, StatusDot, ScreenReaderOnly, Icon, LoadingIndicator } from './parts/parts.js';
+import { TopBar } from './parts/top.js';
 import { Commands } from './views/commands.js';
 import { Overview } from './views/overview.js';
 import { Partitions } from './views/partitions.js';
@@ -23,18 +23,18 @@ type ViewName = keyof typeof VIEWS;
 
 interface FrameParts {
   /** The cluster state, or null before the first snapshot arrives. */
-  readonly seen: Seen | null;
-  readonly live: Live;
+  readonly seen: DashboardState | null;
+  readonly live: DashboardConnection;
   readonly shown: ViewName;
   /** The segments of the URL fragment. */
   readonly place: readonly string[];
 }
 
 /** Renders the page layout: the header, the navigation and the current view. */
-export function Frame(parts: FrameParts) {
+export function PageLayout(parts: FrameParts) {
   const { seen, live, shown, place } = parts;
   const { View } = VIEWS[shown];
-  const found = seen ? troubles(seen) : [];
+  const found = seen ? findClusterProblems(seen) : [];
   const [worst] = found;
   const isStale = live.link.kind === 'lost' && View !== null;
   return (
@@ -53,7 +53,7 @@ export function Frame(parts: FrameParts) {
                 {name === 'overview' && worst && (
                   <span class={`count ${worst.tone}`}>
                     {found.length}
-                    <Hidden> to look at</Hidden>
+                    <ScreenReaderOnly> to look at</ScreenReaderOnly>
                   </span>
                 )}
               </a>
@@ -67,7 +67,8 @@ export function Frame(parts: FrameParts) {
         </div>
         <div class={isStale ? 'view stale' : 'view'} key={shown}>
           {View === null && <Records place={place} />}
-          {View !== null && (seen ? <View {...seen} /> : <Waiting what="the first snapshot" />)}
+          {View !== null &&
+            (seen ? <View {...seen} /> : <LoadingIndicator what="the first snapshot" />)}
         </div>
       </main>
     </>
@@ -81,22 +82,22 @@ function skip(event: Event): void {
 }
 
 const LINK_WORDS = {
-  live: [<Dot tone="ok" />, 'Live'],
-  connecting: [<Dot tone="" />, 'Connecting'],
-  lost: [<Dot tone="bad" />, 'Disconnected'],
+  live: [<StatusDot tone="ok" />, 'Live'],
+  connecting: [<StatusDot tone="" />, 'Connecting'],
+  lost: [<StatusDot tone="bad" />, 'Disconnected'],
 };
 
-const wayIn = (): string => (offer().signIn === null ? 'Enter token' : 'Sign in');
+const wayIn = (): string => (signInOptions().signIn === null ? 'Enter token' : 'Sign in');
 
 function Header({ seen, live }: FrameParts) {
   const { kind } = live.link;
   return (
-    <Top home="#/overview" access={live}>
+    <TopBar home="#/overview" access={live}>
       <span class="cluster">{seen && `${seen.cluster}, seen from ${seen.by}`}</span>
       <div id="link" class={`link ${kind}`} role="status">
         {LINK_WORDS[kind]}
       </div>
-    </Top>
+    </TopBar>
   );
 }
 
@@ -109,11 +110,11 @@ function Banner({ live }: FrameParts) {
   return (
     <div class="banner">
       <strong>
-        {needsToken ? 'No access' : 'Disconnected'} since {clock(link.since)}
+        {needsToken ? 'No access' : 'Disconnected'} since {formatTime(link.since)}
       </strong>
-      <span>{sentence(link.reason)} The data shown is from that time.</span>
+      <span>{toSentence(link.reason)} The data shown is from that time.</span>
       <span class="muted num" aria-live="off">
-        {needsToken || (left > 0 ? `next try in ${duration(left)}` : 'trying now')}
+        {needsToken || (left > 0 ? `next try in ${formatDuration(left)}` : 'trying now')}
       </span>
       <Button onClick={() => (needsToken ? openAccessDialog(live) : live.retry())}>
         {needsToken ? wayIn() : 'Try now'}

@@ -1,21 +1,21 @@
 import { render } from 'preact';
-import { whenRefused } from './data/api.js';
-import { Live } from './data/live.js';
-import { welcome } from './data/people.js';
-import { withNews, type Seen } from './data/store.js';
+import { setAccessDeniedListener } from './data/api.js';
+import { DashboardConnection } from './data/live.js';
+import { initializeSignIn } from './data/people.js';
+import { applyStreamEvent, type DashboardState } from './data/store.js';
 import { openAccessDialog } from './dialogs/access-dialog.js';
 import { messageOf } from './dialogs/dialog.js';
-import { Frame, VIEWS } from './frame.js';
-import { sentence } from './parts/format.js';
+import { PageLayout, VIEWS } from './frame.js';
+import { toSentence } from './parts/format.js';
 import { applyTheme } from './theme.js';
 
-const fault = await welcome().catch(messageOf);
-let seen: Seen | null = null;
+const fault = await initializeSignIn().catch(messageOf);
+let seen: DashboardState | null = null;
 /** The segments of the URL fragment, such as `#/records/resource/prod/acme%2Fdb-1`. */
 let place = location.hash.split('/');
-const live = new Live(
+const live = new DashboardConnection(
   '/api/v1/admin/dashboard/stream',
-  (event) => (seen = withNews(seen, event)),
+  (event) => (seen = applyStreamEvent(seen, event)),
   draw,
 );
 
@@ -24,11 +24,11 @@ function draw(): void {
   const shown = Object.hasOwn(VIEWS, name) ? (name as keyof typeof VIEWS) : 'overview';
   document.title = `${VIEWS[shown].title} · ${seen?.cluster ?? 'metad'}`;
   const page = document.querySelector('#page') as HTMLElement;
-  render(<Frame {...{ seen, live, shown, place }} />, page);
+  render(<PageLayout {...{ seen, live, shown, place }} />, page);
 }
 
 applyTheme();
-whenRefused(({ message }) => openAccessDialog(live, sentence(message)));
+setAccessDeniedListener(({ message }) => openAccessDialog(live, toSentence(message)));
 /**
  * Identifies the current view, ignoring filters, so that a filter change keeps scroll and focus.
  */
@@ -46,5 +46,5 @@ window.addEventListener('hashchange', () => {
 // No events trigger a redraw while disconnected, so redraw every second for the countdown.
 setInterval(() => live.link.kind === 'lost' && draw(), 1_000);
 draw();
-if (fault !== undefined) openAccessDialog(live, sentence(fault));
+if (fault !== undefined) openAccessDialog(live, toSentence(fault));
 void live.run();

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { EventParser } from './data/event-parser.js';
-import { bytes, duration, ms, rate } from './parts/format.js';
-import { differences, leavesOf } from './records/diff.js';
+import { formatBytes, formatDuration, formatMs, formatRate } from './parts/format.js';
+import { diffRecords, flattenRecord } from './records/diff.js';
 
 describe('the stream', () => {
   it('is parsed regardless of how it is split into chunks', () => {
@@ -24,7 +24,7 @@ describe('two versions of a record', () => {
   it('differ by leaf, whatever the nesting', () => {
     const before = { version: 1, node: 'a', labels: { zone: 'eu', tier: 'hot' }, tags: ['x'] };
     const after = { version: 2, node: 'b', labels: { zone: 'us' }, tags: ['x'], owner: 'w' };
-    expect(differences(before, after)).toEqual([
+    expect(diffRecords(before, after)).toEqual([
       { field: 'labels.tier', before: 'hot', after: undefined },
       { field: 'labels.zone', before: 'eu', after: 'us' },
       { field: 'node', before: 'a', after: 'b' },
@@ -33,28 +33,37 @@ describe('two versions of a record', () => {
   });
 
   it('show one change when an empty object gains an entry', () => {
-    const found = differences({ labels: {} }, { labels: { zone: 'eu' } });
+    const found = diffRecords({ labels: {} }, { labels: { zone: 'eu' } });
     expect(found).toEqual([{ field: 'labels.zone', before: undefined, after: 'eu' }]);
   });
 
   it('are read up to a limit', () => {
     const wide = Object.fromEntries(Array.from({ length: 2_000 }, (_, at) => [`f${at}`, at]));
-    expect(leavesOf(wide).size).toBe(500);
+    expect(flattenRecord(wide).size).toBe(500);
   });
 });
 
 describe('numbers', () => {
   it('are formatted for people', () => {
-    expect([ms(0), ms(0.4), ms(2.34), ms(740), ms(12_000)]).toEqual([
+    expect([formatMs(0), formatMs(0.4), formatMs(2.34), formatMs(740), formatMs(12_000)]).toEqual([
       '0 ms',
       '0.40 ms',
       '2.3 ms',
       '740 ms',
       '12 s',
     ]);
-    expect([bytes(12), bytes(2_048), bytes(80e9)]).toEqual(['12 B', '2.0 KiB', '75 GiB']);
-    expect([rate(null), rate(0), rate(2.25), rate(12_345)]).toEqual(['–', '0', '2.3', '12,345']);
-    expect([duration(61_000), duration(3_600_000), duration(9e7)]).toEqual([
+    expect([formatBytes(12), formatBytes(2_048), formatBytes(80e9)]).toEqual([
+      '12 B',
+      '2.0 KiB',
+      '75 GiB',
+    ]);
+    expect([formatRate(null), formatRate(0), formatRate(2.25), formatRate(12_345)]).toEqual([
+      '–',
+      '0',
+      '2.3',
+      '12,345',
+    ]);
+    expect([formatDuration(61_000), formatDuration(3_600_000), formatDuration(9e7)]).toEqual([
       '1 min 1 s',
       '1 h',
       '1 d 1 h',

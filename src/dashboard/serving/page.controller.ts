@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { extname } from 'node:path';
 import { Controller, Get, Inject, Req, Res } from '@nestjs/common';
 import { OpenIdProvider } from '../../auth/oidc/open-id-provider.js';
-import type { SignInOffer } from '../../auth/browser/sign-in.js';
+import type { SignInOptions } from '../../auth/browser/sign-in.js';
 import type { Request, Response } from 'express';
 import { pathNotFound } from '../../http/http-answer.js';
 import { PAGES, readPageFiles } from './page-files.js';
@@ -38,10 +38,10 @@ export class PageController {
    * Returns the sign-in options. It never waits for the provider, so that the page loads at once.
    */
   @Get('dashboard/sign-in.json')
-  signIn(): SignInOffer {
+  signIn(): SignInOptions {
     const signIn = this.provider?.signIn ?? null;
     const isAway = this.provider !== null && signIn === null;
-    if (isAway) void this.provider?.ask();
+    if (isAway) void this.provider?.refresh();
     return { signIn, isAway };
   }
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { Response } from 'express';
 import type { Logger } from '../../common/logger.js';
 import type { ClusterSnapshot } from '../cluster/snapshot.js';
-import { Viewers, viewersMax } from './viewers.js';
+import { DashboardStreamController, viewersMax } from './viewers.js';
 
 const snapshot: ClusterSnapshot = {
   at: 1,
@@ -45,7 +45,7 @@ function hub() {
     const partitions = [{ partition: looks, ...nobody, replicas: [], problems: [] }];
     return { ...snapshot, partitions };
   };
-  const viewers = new Viewers(
+  const viewers = new DashboardStreamController(
     { look, forget: () => (forgotten += 1) },
     {
       now: () => 0,

@@ -5,9 +5,13 @@ import { delay, type Clock } from '@metad/foundation';
 import { asMetadError } from '../../transport/incoming-request.js';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
-import { answerError } from '../../http/http-answer.js';
-import { ClusterWatch } from '../cluster/cluster-watch.js';
-import { deltaOf, toldBy, type Told } from '../cluster/snapshot-delta.js';
+import { sendJsonError } from '../../http/http-answer.js';
+import { ClusterStatusCollector } from '../cluster/cluster-watch.js';
+import {
+  snapshotDelta,
+  serializeSnapshotParts,
+  type SentSnapshotState,
+} from '../cluster/snapshot-delta.js';
 import type { ClusterSnapshot } from '../cluster/snapshot.js';
 
 /** Maximum number of open dashboards per node, to limit their load. More get OVERLOADED. */
@@ -15,7 +19,7 @@ export const viewersMax = 32;
 const intervalMs = 1_000;
 const closing = 'event: closing\ndata: {}\n\n';
 
-const NOTHING: Told = new Map();
+const NOTHING: SentSnapshotState = new Map();
 
 /**
  * Streams the cluster state to all open dashboards as server-sent events: one `snapshot`, then
@@ -24,14 +28,16 @@ const NOTHING: Told = new Map();
  * intermediate states. The route is under `admin` because it shows records of every namespace.
  */
 @Controller('api/v1/admin/dashboard')
-export class Viewers implements OnModuleDestroy {
-  private readonly viewers = new Map<Response, Told>();
-  private last: { readonly snapshot: ClusterSnapshot; readonly told: Told } | null = null;
+export class DashboardStreamController implements OnModuleDestroy {
+  private readonly viewers = new Map<Response, SentSnapshotState>();
+  private last: { readonly snapshot: ClusterSnapshot; readonly told: SentSnapshotState } | null =
+    null;
   private looking = false;
   private closed = false;
 
   constructor(
-    @Inject(ClusterWatch) private readonly watch: Pick<ClusterWatch, 'look' | 'forget'>,
+    @Inject(ClusterStatusCollector)
+    private readonly watch: Pick<ClusterStatusCollector, 'look' | 'forget'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {}
@@ -41,7 +47,7 @@ export class Viewers implements OnModuleDestroy {
     try {
       this.add(response);
     } catch (error) {
-      answerError(response, asMetadError(error));
+      sendJsonError(response, asMetadError(error));
     }
   }
 
@@ -61,7 +67,7 @@ export class Viewers implements OnModuleDestroy {
     response.setHeader('Content-Type', 'text/event-stream; charset=utf-8');
     response.setHeader('X-Accel-Buffering', 'no');
     response.flushHeaders();
-    this.tell([response]);
+    this.sendUpdates([response]);
     if (!this.looking) void this.look();
   }
 
@@ -78,8 +84,8 @@ export class Viewers implements OnModuleDestroy {
       const startedAt = this.clock.monotonic();
       try {
         const snapshot = await this.watch.look();
-        this.last = { snapshot, told: toldBy(snapshot) };
-        this.tell(this.viewers.keys());
+        this.last = { snapshot, told: serializeSnapshotParts(snapshot) };
+        this.sendUpdates(this.viewers.keys());
       } catch (error) {
         this.logger.warn({ err: error }, 'failed to collect the cluster status for the dashboard');
       }
@@ -91,16 +97,16 @@ export class Viewers implements OnModuleDestroy {
     this.watch.forget();
   }
 
-  private tell(responses: Iterable<Response>): void {
+  private sendUpdates(responses: Iterable<Response>): void {
     if (this.last === null) return;
     const { snapshot, told } = this.last;
     /** Caches the serialized delta, because most viewers have the same previous state. */
-    const texts = new Map<Told, string>();
+    const texts = new Map<SentSnapshotState, string>();
     for (const response of responses) {
       if (response.writableNeedDrain) continue;
       const before = this.viewers.get(response) ?? NOTHING;
       const event = before === NOTHING ? 'snapshot' : 'delta';
-      const data = texts.get(before) ?? JSON.stringify(deltaOf(snapshot, told, before));
+      const data = texts.get(before) ?? JSON.stringify(snapshotDelta(snapshot, told, before));
       texts.set(before, data);
       response.write(`event: ${event}\ndata: ${data}\n\n`);
       this.viewers.set(response, told);

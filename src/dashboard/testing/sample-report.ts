@@ -1,7 +1,7 @@
 import type {
-  CommandFact,
+  CommandSummary,
   NodeReport,
-  ProjectionFigures,
+  ProjectionSummary,
   ReplicaRow,
 } from '../node/node-report.js';
 
@@ -29,14 +29,17 @@ const figures: NodeReport['facts'] = {
 };
 
 /** Creates a sample replica status. By default it is in partition 1 and has applied index 10. */
-export function replica(
+export function sampleReplica(
   role: ReplicaRow[1],
   { partition = 1, term = 2, applied = 10, state = 'running', digest = 'd' } = {},
 ): ReplicaRow {
   return [partition, role, term, 10, applied, state as ReplicaRow[5], digest, 0, null];
 }
 
-export function projection(name: string, rest: Partial<ProjectionFigures> = {}): ProjectionFigures {
+export function sampleProjection(
+  name: string,
+  rest: Partial<ProjectionSummary> = {},
+): ProjectionSummary {
   return {
     name,
     version: 1,
@@ -52,7 +55,7 @@ export function projection(name: string, rest: Partial<ProjectionFigures> = {}):
   };
 }
 
-export function command(key: string, rest: Partial<CommandFact> = {}): CommandFact {
+export function sampleCommand(key: string, rest: Partial<CommandSummary> = {}): CommandSummary {
   return {
     key,
     at: 1,
@@ -70,7 +73,7 @@ export function command(key: string, rest: Partial<CommandFact> = {}): CommandFa
   };
 }
 
-export function report(node: string, rest: Partial<NodeReport> = {}): NodeReport {
+export function sampleReport(node: string, rest: Partial<NodeReport> = {}): NodeReport {
   const memberships = [{ voters: ['n1', 'n2', 'n3'], learners: [] }];
   const nothing = { replicas: [], projections: [], writers: [], jobs: [], commands: [] };
   return { node, facts: figures, memberships, ...nothing, ...rest };

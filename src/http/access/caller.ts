@@ -1,7 +1,7 @@
 import type { Request } from 'express';
 
 /** A summary of what the sender of an HTTP request is allowed to do. */
-export interface Permitted {
+export interface CallerPermissions {
   readonly mayOperate: boolean;
   /** The namespaces in which the caller may write. Null means all namespaces. */
   readonly writesIn: readonly string[] | null;
@@ -9,10 +9,10 @@ export interface Permitted {
 
 interface Caller {
   readonly name: string | null;
-  readonly permitted: Permitted;
+  readonly permitted: CallerPermissions;
 }
 
-const ALL: Permitted = { mayOperate: true, writesIn: null };
+const ALL: CallerPermissions = { mayOperate: true, writesIn: null };
 const callers = new WeakMap<Request, Caller>();
 
 /** Records the caller of a request. `name` is null if the node requires no authentication. */
@@ -27,5 +27,5 @@ export const rememberCaller = (request: Request, name: string | null, permitted 
 export const callerName = (request: Request): string | null => callers.get(request)?.name ?? null;
 
 /** Returns the caller's permissions, so that the dashboard can hide forbidden actions. */
-export const permittedTo = (request: Request): Permitted =>
+export const callerPermissions = (request: Request): CallerPermissions =>
   callers.get(request)?.permitted ?? { mayOperate: false, writesIn: [] };

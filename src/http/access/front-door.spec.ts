@@ -6,12 +6,16 @@ import { join } from 'node:path';
 import express from 'express';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { createToken } from '../../auth/tokens/create-token.js';
-import { FailedAttempts } from '../../limits/failed-attempts.js';
-import { hashOf, newToken, parseTokensFile, type Role } from '../../auth/tokens/tokens-file.js';
-import { TokenBook } from '../../auth/tokens/token-book.js';
+import { FailedAttemptCounter } from '../../limits/failed-attempts.js';
+import { hashToken, newToken, parseTokensFile, type Role } from '../../auth/tokens/tokens-file.js';
+import { TokenStore } from '../../auth/tokens/token-book.js';
 import { callerName } from './caller.js';
-import { permittedBy } from './route-access.js';
-import { FrontDoor, type FrontDoorOptions, type RefusedAccess } from './front-door.js';
+import { summarizePermissions } from './route-access.js';
+import {
+  HttpAuthenticator,
+  type HttpAuthenticatorOptions,
+  type AccessDenial,
+} from './front-door.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-tokens-'));
 const tokensFile = join(folder, 'tokens.json');
@@ -25,7 +29,7 @@ const tokens = {
 const entry = (name: keyof typeof tokens, role: Role, more: object = {}) => ({
   name,
   role,
-  sha256: hashOf(tokens[name]).toString('hex'),
+  sha256: hashToken(tokens[name]).toString('hex'),
   ...more,
 });
 const writeTokens = (entries: readonly object[]): void =>
@@ -39,15 +43,15 @@ const ALL = [
 ];
 writeTokens(ALL);
 
-const refused: RefusedAccess[] = [];
+const refused: AccessDenial[] = [];
 const told: string[] = [];
-const book = new TokenBook(tokensFile, {
+const book = new TokenStore(tokensFile, {
   onReload: (count) => told.push(`${count} tokens`),
   onTrouble: (reason) => told.push(reason),
 });
 
-function serverWith(options: Partial<FrontDoorOptions>): Promise<Server> {
-  const door = new FrontDoor({
+function serverWith(options: Partial<HttpAuthenticatorOptions>): Promise<Server> {
+  const door = new HttpAuthenticator({
     tokens: null,
     loopbackNames: null,
     isTls: false,
@@ -164,7 +168,7 @@ describe('access with tokens', () => {
     ['none', {}],
     ['one that is not known', { authorization: `Bearer ${newToken()}` }],
     ['one that has expired', withToken('expired')],
-    ['the hash of one', { authorization: `Bearer ${hashOf(tokens.operator).toString('hex')}` }],
+    ['the hash of one', { authorization: `Bearer ${hashToken(tokens.operator).toString('hex')}` }],
     ['another scheme', { authorization: `Basic ${tokens.operator}` }],
     ['an endless one', { authorization: `Bearer ${'x'.repeat(10_000)}` }],
   ])('%s is refused, and says so', async (_what, headers) => {
@@ -284,7 +288,7 @@ describe('a new token', () => {
     const { entries, faults } = parseTokensFile(made.entry);
     expect(faults).toEqual([]);
     expect(entries).toMatchObject([{ role: 'writer', namespaces: ['prod'] }]);
-    expect(entries[0]?.hash).toEqual(hashOf(made.token));
+    expect(entries[0]?.hash).toEqual(hashToken(made.token));
     expect(entries[0]?.expiresAt).toBe(90 * 86_400_000);
     expect(made.entry).not.toContain(made.token);
     expect(made.token).toMatch(/^metad_[A-Za-z0-9_-]{43}$/);
@@ -306,7 +310,7 @@ describe('a new token', () => {
 describe('failed attempts', () => {
   it('are counted for a bounded number of addresses, each for a minute', () => {
     let now = 0;
-    const attempts = new FailedAttempts(() => now);
+    const attempts = new FailedAttemptCounter(() => now);
     for (let address = 0; address < 5_000; address += 1) attempts.fail(`10.0.0.${address}`);
     expect(attempts.size).toBe(1_024);
     for (let tries = 0; tries < 20; tries += 1) expect(attempts.fail('a')).toBeNull();
@@ -330,6 +334,6 @@ describe('the permissions of a caller', () => {
     [[{ role: 'writer', namespaces: null }], { mayOperate: false, writesIn: null }],
     [[{ role: 'operator', namespaces: null }], { mayOperate: true, writesIn: null }],
   ] as const)('are reported to the dashboard for %j', (rights, permitted) => {
-    expect(permittedBy(rights)).toEqual(permitted);
+    expect(summarizePermissions(rights)).toEqual(permitted);
   });
 });

@@ -6,22 +6,22 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import express from 'express';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { hashOf, newToken } from '../../auth/tokens/tokens-file.js';
-import { TokenBook } from '../../auth/tokens/token-book.js';
-import { FrontDoor } from './front-door.js';
+import { hashToken, newToken } from '../../auth/tokens/tokens-file.js';
+import { TokenStore } from '../../auth/tokens/token-book.js';
+import { HttpAuthenticator } from './front-door.js';
 
 // A token is checked when an event stream opens, but may be revoked while the stream is open.
 
 const token = newToken();
 let folder: string;
 let now: number;
-let book: TokenBook;
-let door: FrontDoor;
+let book: TokenStore;
+let door: HttpAuthenticator;
 let server: Server;
 const reported: string[] = [];
 
 const write = (more: object | null): void => {
-  const sha256 = hashOf(token).toString('hex');
+  const sha256 = hashToken(token).toString('hex');
   const entry = { name: 'ci', role: 'reader', sha256, ...more };
   const tokens = more === null ? [] : [entry];
   writeFileSync(join(folder, 'tokens.json'), JSON.stringify({ tokens }));
@@ -32,8 +32,8 @@ beforeEach(async () => {
   now = Date.parse('2026-01-01T00:00:00Z');
   write({ expires: '2026-01-02T00:00:00Z' });
   const events = { onReload: () => undefined, onTrouble: () => undefined };
-  book = new TokenBook(join(folder, 'tokens.json'), events, () => now);
-  door = new FrontDoor({
+  book = new TokenStore(join(folder, 'tokens.json'), events, () => now);
+  door = new HttpAuthenticator({
     tokens: book,
     loopbackNames: null,
     isTls: false,

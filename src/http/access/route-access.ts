@@ -1,63 +1,69 @@
 import { ALL_NAMESPACES } from '@metad/contract';
-import type { Right } from '../../auth/tokens/tokens-file.js';
-import type { Permitted } from './caller.js';
-import { decoded } from '../../config/masked-url.js';
+import type { AccessRight } from '../../auth/tokens/tokens-file.js';
+import type { CallerPermissions } from './caller.js';
+import { decodeUrlComponent } from '../../config/masked-url.js';
 
 /** The permission that a request requires. A null `namespace` means all namespaces. */
-export type Need =
+export type RequiredPermission =
   | { readonly kind: 'nothing' }
   | { readonly kind: 'token' }
   | { readonly kind: 'read' | 'write'; readonly namespace: string | null }
   | { readonly kind: 'operate' };
 
 /** Returns true if an admin operation is read-only. All others require the operator role. */
-export type OnlyReads = (noun: string, verb: string) => boolean;
+export type IsReadOnlyOperation = (noun: string, verb: string) => boolean;
 
-export const PROBES = new Set(['/livez', '/readyz', '/startupz']);
+export const HEALTH_PROBE_PATHS = new Set(['/livez', '/readyz', '/startupz']);
 /**
  * Static pages need no token, because browsers cannot send one when navigating. They contain no
  * data; their API requests do need a token.
  */
 const PAGES = new Set(['/', '/docs', '/openapi.json', '/favicon.ico', '/favicon.svg']);
 const PAGE_FOLDERS = ['/dashboard/', '/auth/browser/', '/libs/', '/assets/'];
-const OPERATE: Need = { kind: 'operate' };
+const OPERATE: RequiredPermission = { kind: 'operate' };
 
 /** Returns the permission that a method and raw path require. Unknown paths need an operator. */
-export function needOf(method: string, path: string, onlyReads: OnlyReads): Need {
-  const looks = method === 'GET' || method === 'HEAD';
-  if (looks && PROBES.has(path)) return { kind: 'nothing' };
-  if (looks && (PAGES.has(path) || isPageFile(path))) return { kind: 'nothing' };
-  if (looks && (path === '/metrics' || path === '/api/v1/access')) return { kind: 'token' };
+export function requiredPermissionOf(
+  method: string,
+  path: string,
+  onlyReads: IsReadOnlyOperation,
+): RequiredPermission {
+  const isRead = method === 'GET' || method === 'HEAD';
+  if (isRead && HEALTH_PROBE_PATHS.has(path)) return { kind: 'nothing' };
+  if (isRead && (PAGES.has(path) || isPageFile(path))) return { kind: 'nothing' };
+  if (isRead && (path === '/metrics' || path === '/api/v1/access')) return { kind: 'token' };
   const [, api, version, area, ...rest] = path.split('/');
   if (api !== 'api' || version !== 'v1') return OPERATE;
   // Decode segments as the router does. An undecodable segment matches no namespace.
-  const [first = '', second = '', third = ''] = rest.map((segment) => decoded(segment, ''));
+  const [first = '', second = '', third = ''] = rest.map((segment) =>
+    decodeUrlComponent(segment, ''),
+  );
   if (area === 'queries') return { kind: 'read', namespace: allOr(first) };
   if (area === 'commands') return { kind: 'write', namespace: first };
   if (area === 'watch') return { kind: 'read', namespace: allOr(first) };
   if (area === 'admin' && rest.length === 3) {
     return onlyReads(second, third) ? { kind: 'read', namespace: null } : OPERATE;
   }
-  return looks ? { kind: 'read', namespace: null } : OPERATE;
+  return isRead ? { kind: 'read', namespace: null } : OPERATE;
 }
 
 /** Returns true if any of the rights grants the required permission. */
-export const permits = (rights: readonly Right[], need: Need): boolean =>
+export const hasPermission = (rights: readonly AccessRight[], need: RequiredPermission): boolean =>
   need.kind === 'nothing' || rights.some((right) => isEnough(right, need));
 
 /** Summarizes a caller's rights, so that a client can check them before sending a request. */
-export function permittedBy(rights: readonly Right[]): Permitted {
-  const mayOperate = permits(rights, OPERATE);
+export function summarizePermissions(rights: readonly AccessRight[]): CallerPermissions {
+  const mayOperate = hasPermission(rights, OPERATE);
   const writers = rights.filter(({ role }) => role === 'writer');
   const isEverywhere = mayOperate || writers.some(({ namespaces }) => namespaces === null);
   const writesIn = isEverywhere ? null : writers.flatMap(({ namespaces }) => namespaces ?? []);
   return { mayOperate, writesIn };
 }
 
-type Guarded = Exclude<Need, { readonly kind: 'nothing' }>;
+type Guarded = Exclude<RequiredPermission, { readonly kind: 'nothing' }>;
 
 /** Returns true if one right grants the permission. A writer may also read its namespaces. */
-function isEnough({ role, namespaces }: Right, need: Guarded): boolean {
+function isEnough({ role, namespaces }: AccessRight, need: Guarded): boolean {
   if (need.kind === 'token' || role === 'operator') return true;
   if (need.kind === 'operate') return false;
   if (need.kind === 'write' && role !== 'writer') return false;

@@ -8,7 +8,7 @@ const hostHeader = /^(\[[0-9a-f:.]+\]|[a-z0-9_.-]{1,253})(:\d{1,5})?$/i;
  * appears to have sent the request, and null otherwise. Pages cannot forge these headers, and
  * non-browser clients send only `Host`.
  */
-export function foreignness(method: string, headers: IncomingHttpHeaders): string | null {
+export function checkSameOrigin(method: string, headers: IncomingHttpHeaders): string | null {
   const site = headers['sec-fetch-site'];
   const changes = method !== 'GET' && method !== 'HEAD';
   const isNavigation = headers['sec-fetch-mode'] === 'navigate' && !changes;
@@ -17,7 +17,9 @@ export function foreignness(method: string, headers: IncomingHttpHeaders): strin
   }
   const { origin, host } = headers;
   if (origin === undefined || !changes) return null;
-  return hostOf(origin) === host?.toLowerCase() ? null : 'its Origin header does not match this node';
+  return hostOf(origin) === host?.toLowerCase()
+    ? null
+    : 'its Origin header does not match this node';
 }
 
 /**
@@ -25,7 +27,7 @@ export function foreignness(method: string, headers: IncomingHttpHeaders): strin
  * node, and null otherwise. Without this check, a page whose domain an attacker points at 127.0.0.1
  * would count as same-origin.
  */
-export function misaddressed(
+export function checkHostHeader(
   headers: IncomingHttpHeaders,
   names: readonly string[],
 ): string | null {

@@ -5,17 +5,24 @@ const ANYTHING = { type: 'object' };
 
 const reference = (schema: string) => ({ $ref: `#/components/schemas/${schema}` });
 
-export const commandReply = (record: object) => ({
+export const commandReplySchema = (record: object) => ({
   type: 'object',
   required: ['outcome', 'version', 'position', 'events', 'record'],
   properties: {
     outcome: { type: 'string', enum: ['applied', 'noop', 'duplicate'] },
     version: WHOLE,
-    fence: { ...WHOLE, description: 'Fencing token; the owner passes it to the systems that it writes to' },
-    position: { ...TEXT, description: 'Opaque log position; pass it to a session query to read this write' },
+    fence: {
+      ...WHOLE,
+      description: 'Fencing token; the owner passes it to the systems that it writes to',
+    },
+    position: {
+      ...TEXT,
+      description: 'Opaque log position; pass it to a session query to read this write',
+    },
     brief: {
       type: 'boolean',
-      description: 'True if only a summary of the original outcome is available, without its events and record',
+      description:
+        'True if only a summary of the original outcome is available, without its events and record',
     },
     events: { type: 'array', items: reference('CommandEvent') },
     record: { ...record, nullable: true },
@@ -23,14 +30,17 @@ export const commandReply = (record: object) => ({
 });
 
 /** Returns the schema of a query reply. `own` holds its result property: `item` or `items`. */
-export const queryReply = (own: Readonly<Record<string, object>>) => ({
+export const queryReplySchema = (own: Readonly<Record<string, object>>) => ({
   type: 'object',
   required: [...Object.keys(own), 'position', 'lagMs'],
   properties: {
     ...own,
     position: TEXT,
     lagMs: { type: 'number' },
-    cursor: { ...TEXT, description: 'Present if there is another page; pass it as `cursor` to fetch that page' },
+    cursor: {
+      ...TEXT,
+      description: 'Present if there is another page; pass it as `cursor` to fetch that page',
+    },
   },
 });
 
@@ -66,7 +76,10 @@ export const SHARED_SCHEMAS = {
       code: TEXT,
       status: { type: 'integer' },
       message: TEXT,
-      definite: { type: 'boolean', description: 'True if the command certainly did not take effect' },
+      definite: {
+        type: 'boolean',
+        description: 'True if the command certainly did not take effect',
+      },
       retryable: { type: 'boolean' },
       details: ANYTHING,
     },

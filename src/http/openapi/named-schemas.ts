@@ -5,7 +5,9 @@ import { z } from 'zod';
 type Join = (one: JsonSchema, other: JsonSchema) => JsonSchema;
 type Schemas = Readonly<Record<string, JsonSchema>>;
 
-export const refTo = (schema: string): JsonSchema => ({ $ref: `#/components/schemas/${schema}` });
+export const schemaReference = (schema: string): JsonSchema => ({
+  $ref: `#/components/schemas/${schema}`,
+});
 
 /**
  * Collects schemas in the OpenAPI 3.0 dialect. Code generators name types after schemas, so every
@@ -21,11 +23,11 @@ export class NamedSchemas {
   /** Registers a schema under a name and returns a `$ref` to it. */
   add(name: string, schema: JsonSchema): JsonSchema {
     this.all[name] = schema;
-    return refTo(name);
+    return schemaReference(name);
   }
 
   /** Converts a Zod request schema. `join` merges the alternatives of a union into one schema. */
-  of(schema: z.ZodType, join: Join = either): JsonSchema {
+  of(schema: z.ZodType, join: Join = mergeSchemas): JsonSchema {
     const options = { io: 'input', unrepresentable: 'any', target: 'openapi-3.0' } as const;
     const { definitions: _definitions, ...converted } = z.toJSONSchema(schema, options);
     return this.portable(converted, join);
@@ -35,7 +37,7 @@ export class NamedSchemas {
    * Removes constructs that code generators handle badly: unions, defaults (which make a field
    * required), and patterns that use Unicode classes or accompany a format.
    */
-  portable({ allOf, anyOf, oneOf, ...schema }: JsonSchema, join: Join = either): JsonSchema {
+  portable({ allOf, anyOf, oneOf, ...schema }: JsonSchema, join: Join = mergeSchemas): JsonSchema {
     if (schema['$ref'] !== undefined) return {}; // A recursive schema becomes "any value".
     // If `allOf` contains several patterns, only the last one is kept.
     if (allOf !== undefined) {
@@ -47,7 +49,9 @@ export class NamedSchemas {
       const orNone = values.length < choices.length && { nullable: true };
       return this.portable({ ...values.reduce(join), ...schema, ...orNone }, join);
     }
-    const words = Object.entries(schema).filter(([word, value]) => !isOdd(word, value, schema));
+    const words = Object.entries(schema).filter(
+      ([word, value]) => !isUnportableKeyword(word, value, schema),
+    );
     const { title, ...result } = Object.fromEntries(
       words.map(([word, value]) => [word, this.within(word, value, join)]),
     );
@@ -70,7 +74,7 @@ export class NamedSchemas {
 }
 
 /** Merges two schemas into one that accepts every value that either of them accepts. */
-function either(one: JsonSchema, other: JsonSchema): JsonSchema {
+function mergeSchemas(one: JsonSchema, other: JsonSchema): JsonSchema {
   const types = [one['type'], other['type']];
   if (types[0] !== types[1]) return { description: types.join(' or ') };
   const shared = Object.entries(one).filter(([word, value]) =>
@@ -79,13 +83,13 @@ function either(one: JsonSchema, other: JsonSchema): JsonSchema {
   const result: Record<string, unknown> = Object.fromEntries(shared);
   if (one['enum'] && other['enum']) result['enum'] = [one['enum'], other['enum']].flat();
   if (one['items'] && other['items']) {
-    result['items'] = either(one['items'] as JsonSchema, other['items'] as JsonSchema);
+    result['items'] = mergeSchemas(one['items'] as JsonSchema, other['items'] as JsonSchema);
   }
   if (one['properties'] && other['properties']) {
     const [fields, others] = [one['properties'], other['properties']] as [Schemas, Schemas];
     const also = Object.entries(others).map(([name, schema]) => {
       const known = fields[name];
-      return [name, known === undefined ? schema : either(known, schema)] as const;
+      return [name, known === undefined ? schema : mergeSchemas(known, schema)] as const;
     });
     const [needed = [], alsoNeeded = []] = [one['required'], other['required']] as string[][];
     const always = needed.filter((name) => alsoNeeded.includes(name));
@@ -95,7 +99,7 @@ function either(one: JsonSchema, other: JsonSchema): JsonSchema {
   return result;
 }
 
-function isOdd(word: string, value: unknown, { format }: JsonSchema): boolean {
+function isUnportableKeyword(word: string, value: unknown, { format }: JsonSchema): boolean {
   if (word === 'pattern') return format !== undefined || String(value).includes('\\p{');
   // An empty schema is the default.
   if (word === 'additionalProperties') return isDeepStrictEqual(value, {});

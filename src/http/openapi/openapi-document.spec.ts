@@ -1,10 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import type { JsonSchema } from '@metad/kinds';
-import { Interface, type Description } from '../../dashboard/page/docs/openapi/interface.js';
-import { catalogOf } from '@metad/kinds/queries';
+import {
+  OpenApiReader,
+  type OpenApiDescription,
+} from '../../dashboard/page/docs/openapi/interface.js';
+import { queryCatalogOf } from '@metad/kinds/queries';
 import { KnownKinds } from '../../consensus/known-kinds.js';
-import { apply, GPU_POOL } from '../../consensus/kinds/testing/applied.js';
+import { applyTestKind, GPU_POOL } from '../../consensus/kinds/testing/applied.js';
 import { openApiDocument } from './openapi-document.js';
 
 interface Document {
@@ -13,7 +16,7 @@ interface Document {
 }
 
 const known = new KnownKinds();
-apply(known, GPU_POOL);
+applyTestKind(known, GPU_POOL);
 const document = openApiDocument(known.now, '0') as unknown as Document;
 const schemas = document.components['schemas'] ?? {};
 const text = JSON.stringify(document);
@@ -79,7 +82,7 @@ describe('the OpenAPI document', () => {
 });
 
 describe('the API documentation page', () => {
-  const read = new Interface(document as unknown as Description, randomUUID);
+  const read = new OpenApiReader(document as unknown as OpenApiDescription, randomUUID);
   const examples = new Map(
     read.calls.map(({ name, body }) => [name, body && read.exampleOf(body)] as const),
   );
@@ -91,7 +94,7 @@ describe('the API documentation page', () => {
       const { error } = registry.command(name)?.definition.schema.safeParse(data) ?? {};
       return error ? [`${name} ${JSON.stringify(data)}: ${error.message}`] : [];
     });
-    const queries = catalogOf(known.now);
+    const queries = queryCatalogOf(known.now);
     for (const name of queries.names()) {
       const { params = {} } = examples.get(name) as { readonly params?: unknown };
       const { error } = queries.find(name)?.params.safeParse(params) ?? {};

@@ -1,8 +1,8 @@
-import { dataSchema, pascal, queryNames, recordSchema, type JsonSchema } from '@metad/kinds';
-import { catalogOf, queriesOf, type QueryDefinition } from '@metad/kinds/queries';
-import { BATCH, type AppliedKinds, type KindDefinition } from '@metad/kinds/rules';
-import { commandReply, queryReply, SHARED_SCHEMAS } from './envelope-schemas.js';
-import { ERROR_RESPONSES, operation, OTHER_PATHS } from './operations.js';
+import { dataSchema, toPascalCase, queryNames, recordSchema, type JsonSchema } from '@metad/kinds';
+import { queryCatalogOf, queriesOf, type QueryDefinition } from '@metad/kinds/queries';
+import { BATCH, type ActiveKinds, type KindDefinition } from '@metad/kinds/rules';
+import { commandReplySchema, queryReplySchema, SHARED_SCHEMAS } from './envelope-schemas.js';
+import { ERROR_RESPONSES, createPathItem, WATCH_AND_ADMIN_PATHS } from './operations.js';
 import { NamedSchemas } from './named-schemas.js';
 import { commandEnvelope, queryEnvelope } from '@metad/contract/requests';
 
@@ -13,7 +13,7 @@ const ALL_KINDS = 'all kinds';
 const ANYTHING = { type: 'object' };
 
 /** Builds the OpenAPI 3.0 document of the HTTP API from the schemas that validate requests. */
-export function openApiDocument(kinds: AppliedKinds, release: string): JsonSchema {
+export function openApiDocument(kinds: ActiveKinds, release: string): JsonSchema {
   const { paths, schemas } = new DescribedKinds(kinds);
   return {
     openapi: '3.0.3',
@@ -25,7 +25,7 @@ export function openApiDocument(kinds: AppliedKinds, release: string): JsonSchem
     servers: [{ url: '/' }],
     security: [{}, { token: [] }],
     tags: kinds.declarations.map(({ kind, about }) => ({ name: kind, description: about })),
-    paths: { ...paths, ...OTHER_PATHS },
+    paths: { ...paths, ...WATCH_AND_ADMIN_PATHS },
     components: {
       schemas: schemas.all,
       responses: ERROR_RESPONSES,
@@ -43,11 +43,11 @@ class DescribedKinds {
   );
   private readonly query = this.schemas.of(queryEnvelope);
 
-  constructor(kinds: AppliedKinds) {
+  constructor(kinds: ActiveKinds) {
     for (const kind of kinds.registry.kinds) this.addKind(kind);
-    const reply = this.schemas.add('BatchReply', commandReply(ANYTHING));
+    const reply = this.schemas.add('BatchReply', commandReplySchema(ANYTHING));
     this.addCommand(BATCH, ALL_KINDS, SHARED_SCHEMAS.BatchData, { reply });
-    const queries = catalogOf(kinds);
+    const queries = queryCatalogOf(kinds);
     for (const name of queries.names()) {
       if (this.paths[queryPath(name)] !== undefined) continue;
       this.addQuery(queries.find(name) as QueryDefinition, ALL_KINDS, ANYTHING);
@@ -57,10 +57,10 @@ class DescribedKinds {
   private addKind(kind: KindDefinition): void {
     const { schemas } = this;
     const { declaration, commands, expectation } = kind;
-    const name = pascal(kind.kind);
+    const name = toPascalCase(kind.kind);
     const record = schemas.add(`${name}Record`, this.recordOf(kind));
     const expect = schemas.add(`${name}Expectation`, schemas.of(expectation));
-    const reply = schemas.add(`${name}CommandReply`, commandReply({ allOf: [record] }));
+    const reply = schemas.add(`${name}CommandReply`, commandReplySchema({ allOf: [record] }));
     for (const command of commands) {
       const verb = declaration.commands[command.name] ?? 'rule';
       const data =
@@ -82,7 +82,7 @@ class DescribedKinds {
     // Some kinds define their record fields in code instead of in their declaration.
     const isDeclared = Object.keys(declaration.fields).length > 0;
     const said = isDeclared ? (properties['data'] as JsonSchema) : this.schemas.of(form.schema());
-    const data = this.schemas.add(`${pascal(declaration.kind)}RecordData`, said);
+    const data = this.schemas.add(`${toPascalCase(declaration.kind)}RecordData`, said);
     return { ...schema, properties: { ...properties, data } };
   }
 
@@ -94,20 +94,20 @@ class DescribedKinds {
   ): void {
     const data = this.schemas.add(`${name}Data`, said);
     const body = this.schemas.add(`${name}Command`, withProperties(this.command, { data, ...own }));
-    this.paths[`/api/v1/commands/{namespace}/${name}`] = operation(name, tag, body, reply);
+    this.paths[`/api/v1/commands/{namespace}/${name}`] = createPathItem(name, tag, body, reply);
   }
 
   private addQuery({ name, mode, params }: QueryDefinition, tag: string, item: JsonSchema): void {
     const isList = mode === 'list' || mode === 'events';
     const found = isList ? { items: { type: 'array', items: item } } : { item };
-    const reply = this.schemas.add(`${name}Reply`, queryReply(found));
+    const reply = this.schemas.add(`${name}Reply`, queryReplySchema(found));
     // Parameters are also accepted as strings. The first alternative of a union has the real type.
     const schema = this.schemas.of(params, (first) => first);
     const own = { params: this.schemas.add(`${name}Params`, schema) };
     const required = schema['required'] === undefined ? {} : { required: ['params'] };
     const asked = { ...withProperties(this.query, own), ...required };
     const body = this.schemas.add(`${name}Query`, asked);
-    this.paths[queryPath(name)] = operation(name, tag, body, reply);
+    this.paths[queryPath(name)] = createPathItem(name, tag, body, reply);
   }
 }
 

@@ -1,9 +1,9 @@
-import { madeOnce } from '@metad/foundation';
-import type { AppliedKinds } from '@metad/kinds/rules';
+import { memoizeByObject } from '@metad/foundation';
+import type { ActiveKinds } from '@metad/kinds/rules';
 import { Controller, Get, Res } from '@nestjs/common';
 import type { Response } from 'express';
 import { KnownKinds } from '../../consensus/known-kinds.js';
-import { NodeFacts } from '../../common/node-facts.js';
+import { LocalNodeInfo } from '../../common/node-facts.js';
 import { openApiDocument } from './openapi-document.js';
 
 /** Serves `/openapi.json`. The document is cached until the set of kinds changes. */
@@ -11,7 +11,7 @@ import { openApiDocument } from './openapi-document.js';
 export class OpenApiController {
   constructor(
     private readonly kinds: KnownKinds,
-    private readonly facts: NodeFacts,
+    private readonly facts: LocalNodeInfo,
   ) {}
 
   @Get('openapi.json')
@@ -19,7 +19,7 @@ export class OpenApiController {
     response.type('json').send(this.described(this.kinds.now).text);
   }
 
-  private readonly described = madeOnce((kinds: AppliedKinds) => ({
+  private readonly described = memoizeByObject((kinds: ActiveKinds) => ({
     text: JSON.stringify(openApiDocument(kinds, this.facts.version)),
   }));
 }

@@ -1,6 +1,6 @@
 import { ERROR_CODES } from '@metad/contract';
 import type { JsonSchema } from '@metad/kinds';
-import { refTo } from './named-schemas.js';
+import { schemaReference } from './named-schemas.js';
 
 const TEXT = { type: 'string' };
 const inPath = (name: string, schema: JsonSchema = TEXT) => ({
@@ -31,13 +31,13 @@ function errorResponses(): Readonly<Record<string, JsonSchema>> {
     byStatus.set(status, [...(byStatus.get(status) ?? []), code]);
   }
   const responses = [...byStatus].map(([status, codes]) => {
-    return [`Error${status}`, json(codes.join(', '), refTo('ErrorReply'))] as const;
+    return [`Error${status}`, json(codes.join(', '), schemaReference('ErrorReply'))] as const;
   });
   return Object.fromEntries(responses);
 }
 
 /** Returns the OpenAPI path item for a command or query. */
-export const operation = (name: string, tag: string, body: JsonSchema, reply: JsonSchema) => ({
+export const createPathItem = (name: string, tag: string, body: JsonSchema, reply: JsonSchema) => ({
   post: {
     operationId: name,
     tags: [tag],
@@ -54,7 +54,7 @@ const inQuery = (name: string, description: string) => ({
   schema: TEXT,
 });
 
-export const OTHER_PATHS = {
+export const WATCH_AND_ADMIN_PATHS = {
   '/api/v1/watch/{namespace}': {
     get: {
       operationId: 'watch',
@@ -62,7 +62,10 @@ export const OTHER_PATHS = {
       parameters: [
         NAMESPACE,
         inQuery('from', 'Where the watch starts: `now`, `snapshot` or a position'),
-        inQuery('kind', 'The kind of record to watch. Any other record field can also be given as a filter parameter.'),
+        inQuery(
+          'kind',
+          'The kind of record to watch. Any other record field can also be given as a filter parameter.',
+        ),
         inQuery('filter', 'The whole filter as a JSON object, instead of separate parameters'),
       ],
       responses: {
@@ -80,7 +83,10 @@ export const OTHER_PATHS = {
       tags: ['administration'],
       parameters: [inPath('node'), inPath('noun'), inPath('verb')],
       requestBody: { content: { 'application/json': { schema: { type: 'object' } } } },
-      responses: { 200: json('The result of the administrative operation', { type: 'object' }), ...ERRORS },
+      responses: {
+        200: json('The result of the administrative operation', { type: 'object' }),
+        ...ERRORS,
+      },
     },
   },
 };

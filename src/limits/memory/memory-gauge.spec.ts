@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { Logger } from '../../common/logger.js';
-import { MemoryGauge, type MeasuredMemory, type MemoryReading } from './memory-gauge.js';
+import { MemoryGauge, type MemoryUsageSource, type MemoryReading } from './memory-gauge.js';
 
 const MIB = 1_024 ** 2;
 
 /** Creates a process with a memory limit of 1,000 MiB, half of it for the V8 heap. */
-class Process implements MeasuredMemory {
+class Process implements MemoryUsageSource {
   now = 0;
   max = 1_000;
   records = 0;
@@ -97,7 +97,7 @@ describe('the memory of a process', () => {
   it('rejects commands with an error that names the limit', () => {
     node.records = 900;
     node.after(250);
-    const { code, message, details } = node.gauge.refusal();
+    const { code, message, details } = node.gauge.fullError();
     expect(code).toBe('STORAGE_FULL');
     expect(message).toContain('900MiB of 1000MiB in use, heap 0B of 500MiB');
     expect(details).toMatchObject({ limit: 'memory', max: 1_000 * MIB });

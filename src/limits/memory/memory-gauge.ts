@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
-import { byteSizeText, type Clock } from '@metad/foundation';
+import { formatByteSize, type Clock } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { ProcessMemory } from './process-memory.js';
@@ -15,7 +15,7 @@ export interface MemoryReading {
   readonly heapMaxBytes: number;
 }
 
-export interface MeasuredMemory {
+export interface MemoryUsageSource {
   read(): MemoryReading;
   /** Runs a full garbage collection, which blocks the process. */
   collect(): void;
@@ -41,7 +41,7 @@ const RESERVE_BYTES_MIN = 128 * 1_024 ** 2;
  * Extra fraction of memory that must become free before the "full" state ends, so that the state
  * does not flap.
  */
-const RELIEF = 0.08;
+const HYSTERESIS = 0.08;
 const retryAfterMs = 5_000;
 
 /**
@@ -57,7 +57,7 @@ export class MemoryGauge {
   private collectFrom = -Infinity;
 
   constructor(
-    @Inject(ProcessMemory) private readonly memory: MeasuredMemory,
+    @Inject(ProcessMemory) private readonly memory: MemoryUsageSource,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
@@ -83,8 +83,16 @@ export class MemoryGauge {
     if (isFull !== this.full) {
       this.full = isFull;
       const { use } = this;
-      if (isFull) this.logger.error({ use }, 'memory is nearly full; rejecting commands that add or enlarge records');
-      else this.logger.info({ use }, 'memory is available again; accepting commands that add or enlarge records');
+      if (isFull)
+        this.logger.error(
+          { use },
+          'memory is nearly full; rejecting commands that add or enlarge records',
+        );
+      else
+        this.logger.info(
+          { use },
+          'memory is available again; accepting commands that add or enlarge records',
+        );
     }
     return isFull;
   }
@@ -106,15 +114,15 @@ export class MemoryGauge {
   /** The last memory measurement as human-readable text. */
   get use(): string {
     const { usedBytes, maxBytes, heapUsedBytes, heapMaxBytes } = this.reading;
-    const heap = `${byteSizeText(heapUsedBytes)} of ${byteSizeText(heapMaxBytes)}`;
-    return `${byteSizeText(usedBytes)} of ${byteSizeText(maxBytes)} in use, heap ${heap}`;
+    const heap = `${formatByteSize(heapUsedBytes)} of ${formatByteSize(heapMaxBytes)}`;
+    return `${formatByteSize(usedBytes)} of ${formatByteSize(maxBytes)} in use, heap ${heap}`;
   }
 
   /**
    * Returns the STORAGE_FULL error for a command that would add or enlarge a record while memory is
    * full.
    */
-  refusal(): MetadError {
+  fullError(): MetadError {
     const message = `the memory of this node is nearly full (${this.use}): cannot add or enlarge records`;
     const details = { limit: 'memory', max: this.reading.maxBytes, retryAfterMs };
     return new MetadError('STORAGE_FULL', message, details);
@@ -122,7 +130,7 @@ export class MemoryGauge {
 
   private isShort(): boolean {
     const { usedBytes, maxBytes, heapUsedBytes, heapMaxBytes } = this.reading;
-    const relief = this.full ? RELIEF : 0;
+    const relief = this.full ? HYSTERESIS : 0;
     const reserve = reserveOf(maxBytes) + maxBytes * relief;
     return (
       usedBytes >= maxBytes - reserve || heapUsedBytes >= heapMaxBytes * (1 - RESERVE - relief)

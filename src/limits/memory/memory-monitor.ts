@@ -1,6 +1,6 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
-import { Rounds, type Clock } from '@metad/foundation';
-import { Stages } from '../../common/stages.js';
+import { PeriodicTask, type Clock } from '@metad/foundation';
+import { LifecycleHooks } from '../../common/stages.js';
 import { CLOCK } from '../../common/tokens.js';
 import { MemoryGauge } from './memory-gauge.js';
 
@@ -14,13 +14,13 @@ const intervalMs = 250;
 export class MemoryMonitor implements OnModuleInit {
   constructor(
     private readonly memory: MemoryGauge,
-    private readonly stages: Stages,
+    private readonly hooks: LifecycleHooks,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
   onModuleInit(): void {
-    const task = new Rounds(this.clock, intervalMs, () => void this.memory.isFull());
+    const task = new PeriodicTask(this.clock, intervalMs, () => void this.memory.isFull());
     task.start(0);
-    this.stages.add({ name: 'memory', stop: () => task.stop() });
+    this.hooks.add({ name: 'memory', stop: () => task.stop() });
   }
 }

@@ -4,7 +4,7 @@ import type { MemoryGauge } from './memory-gauge.js';
  * Returns the Prometheus metrics for process memory. Each name maps to its help text and a function
  * that reads the value.
  */
-export const memoryReadings = (
+export const memoryMetrics = (
   memory: MemoryGauge,
 ): Readonly<Record<string, readonly [help: string, read: () => number]>> => ({
   metad_memory_used_bytes: [

@@ -2,13 +2,13 @@ import { totalmem } from 'node:os';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { once } from '@metad/foundation';
-import type { MeasuredMemory, MemoryReading } from './memory-gauge.js';
+import type { MemoryUsageSource, MemoryReading } from './memory-gauge.js';
 
 /**
  * Returns the memory limit of this process in bytes: the container's limit, or else the machine's
  * total memory.
  */
-export function memoryMax(): number {
+export function processMemoryLimit(): number {
   const machine = totalmem();
   const container = process.constrainedMemory();
   return container > 0 ? Math.min(container, machine) : machine;
@@ -27,7 +27,7 @@ const collectGarbage = once((): (() => void) => {
  * reused instead of being returned to the operating system. Use is therefore computed as V8's
  * current count plus the other resident memory at startup.
  */
-export class ProcessMemory implements MeasuredMemory {
+export class ProcessMemory implements MemoryUsageSource {
   /**
    * Resident bytes at startup that V8 does not count: the executable, its libraries and their
    * buffers.

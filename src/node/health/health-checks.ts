@@ -1,23 +1,23 @@
 import { Injectable } from '@nestjs/common';
 import { invariant } from '@metad/foundation';
 
-export interface CheckResult {
+export interface HealthCheckResult {
   readonly ok: boolean;
   /** A one-line description of the problem or the current state, for operators. */
   readonly detail: string;
 }
 
-export type Probe = 'live' | 'ready' | 'startup';
+export type HealthProbe = 'live' | 'ready' | 'startup';
 
 interface Check {
   readonly name: string;
-  readonly probes: readonly Probe[];
-  readonly check: () => CheckResult;
+  readonly probes: readonly HealthProbe[];
+  readonly check: () => HealthCheckResult;
 }
 
 interface ProbeReport {
   readonly ok: boolean;
-  readonly checks: readonly (CheckResult & { readonly name: string })[];
+  readonly checks: readonly (HealthCheckResult & { readonly name: string })[];
 }
 
 /**
@@ -28,12 +28,12 @@ interface ProbeReport {
 export class HealthChecks {
   private readonly checks: Check[] = [];
 
-  register(name: string, probes: readonly Probe[], check: () => CheckResult): void {
+  register(name: string, probes: readonly HealthProbe[], check: () => HealthCheckResult): void {
     invariant(!this.checks.some((known) => known.name === name), 'a check is registered once');
     this.checks.push({ name, probes, check });
   }
 
-  report(probe: Probe): ProbeReport {
+  report(probe: HealthProbe): ProbeReport {
     const checks = this.checks
       .filter((check) => check.probes.includes(probe))
       .map(({ name, check }) => ({ name, ...check() }));

@@ -1,6 +1,6 @@
 import { Controller, Get, Query, Res } from '@nestjs/common';
 import type { Response } from 'express';
-import { HealthChecks, type Probe } from './health-checks.js';
+import { HealthChecks, type HealthProbe } from './health-checks.js';
 
 /**
  * Serves the health probes. `/livez` checks only this process, so that losing the quorum does not
@@ -25,7 +25,7 @@ export class HealthController {
     this.answer('startup', verbose, response);
   }
 
-  private answer(probe: Probe, verbose: string | undefined, response: Response): void {
+  private answer(probe: HealthProbe, verbose: string | undefined, response: Response): void {
     const { ok, checks } = this.checks.report(probe);
     response.status(ok ? 200 : 503).type('text/plain');
     if (verbose === undefined && ok) {

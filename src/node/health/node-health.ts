@@ -1,12 +1,12 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
-import { ClockWatch } from '../../consensus/comparison/clock-watch.js';
+import { ClockSkewMonitor } from '../../consensus/comparison/clock-watch.js';
 import { Consensus } from '../../consensus/consensus.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { MemoryGauge } from '../../limits/memory/memory-gauge.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { NatsHealth } from '../../transport/nats/nats-connection.js';
-import { Lifecycle } from '../lifecycle.js';
-import { HealthChecks, type CheckResult } from './health-checks.js';
+import { NodeLifecycle } from '../lifecycle.js';
+import { HealthChecks, type HealthCheckResult } from './health-checks.js';
 
 const loopDelayMsMax = 5_000;
 
@@ -18,11 +18,11 @@ const loopDelayMsMax = 5_000;
 export class NodeHealth implements OnModuleInit {
   constructor(
     private readonly checks: HealthChecks,
-    private readonly lifecycle: Lifecycle,
+    private readonly lifecycle: NodeLifecycle,
     private readonly nats: NatsHealth,
     private readonly consensus: Consensus,
     private readonly directory: PartitionDirectory,
-    private readonly clocks: ClockWatch,
+    private readonly clocks: ClockSkewMonitor,
     private readonly memory: MemoryGauge,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
   ) {}
@@ -51,12 +51,15 @@ export class NodeHealth implements OnModuleInit {
     }
   }
 
-  private checkEventLoop(): CheckResult {
+  private checkEventLoop(): HealthCheckResult {
     const late = this.consensus.node.stats().loopDelayMsMax;
-    return { ok: late < loopDelayMsMax, detail: `event loop delay is up to ${Math.round(late)} ms` };
+    return {
+      ok: late < loopDelayMsMax,
+      detail: `event loop delay is up to ${Math.round(late)} ms`,
+    };
   }
 
-  private checkClock(): CheckResult {
+  private checkClock(): HealthCheckResult {
     const { isOff, offsetMs } = this.clocks;
     const detail = `${offsetMs} ms from the median of all nodes`;
     return { ok: !isOff, detail: offsetMs === null ? 'too few nodes to compare with' : detail };
@@ -66,12 +69,12 @@ export class NodeHealth implements OnModuleInit {
    * Reports memory use. The check always passes, because a node that is short of memory must still
    * receive delete commands.
    */
-  private checkMemory(): CheckResult {
+  private checkMemory(): HealthCheckResult {
     const state = this.memory.isFull() ? '; nearly full: cannot add or enlarge records' : '';
     return { ok: true, detail: `${this.memory.use}${state}` };
   }
 
-  private checkPartitions(): CheckResult {
+  private checkPartitions(): HealthCheckResult {
     if (!this.directory.known) return { ok: false, detail: 'the partition map is not known yet' };
     const { node } = this.consensus;
     const stopped = node
@@ -85,13 +88,14 @@ export class NodeHealth implements OnModuleInit {
     };
   }
 
-  private checkLeaders(): CheckResult {
+  private checkLeaders(): HealthCheckResult {
     const { consensus } = this;
     const leaderless = consensus.node.partitions().filter((id) => consensus.leaderOf(id) === null);
     const listed = `${leaderless.slice(0, 10).join(', ')}${leaderless.length > 10 ? ', …' : ''}`;
     return {
       ok: leaderless.length === 0,
-      detail: leaderless.length === 0 ? 'all partitions have a leader' : `no leader known: ${listed}`,
+      detail:
+        leaderless.length === 0 ? 'all partitions have a leader' : `no leader known: ${listed}`,
     };
   }
 
@@ -99,7 +103,7 @@ export class NodeHealth implements OnModuleInit {
    * Reports the state of the projections. The check always passes, because commands and lookups by
    * key do not need the tables.
    */
-  private checkProjections(projections: ProjectionService): CheckResult {
+  private checkProjections(projections: ProjectionService): HealthCheckResult {
     const notLive = projections.list().filter((status) => status.state !== 'live');
     const names = notLive.map(({ name, state, reason }) => `${name} ${state}: ${reason ?? ''}`);
     return { ok: true, detail: names.length === 0 ? 'all live' : names.join('; ') };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { canonicalJson } from '@metad/foundation';
-import { isEqualData } from './equal-data.js';
+import { isJsonEqual } from './equal-data.js';
 
 const values: readonly unknown[] = [
   null,
@@ -26,7 +26,7 @@ describe('JSON equality', () => {
     for (const one of values) {
       for (const other of values) {
         const expected = canonicalJson(one) === canonicalJson(other);
-        expect([one, other, isEqualData(one, other)]).toEqual([one, other, expected]);
+        expect([one, other, isJsonEqual(one, other)]).toEqual([one, other, expected]);
       }
     }
   });

@@ -3,7 +3,7 @@ import { CommittedEvent, type StoredRecord } from '@metad/eventsourcing';
 import { canonicalJson } from '@metad/foundation';
 import {
   Projection,
-  READ_ONLY,
+  READ_ONLY_VIEW_JOIN,
   type ColumnType,
   type ProjectionHandler,
   type Row,
@@ -11,8 +11,8 @@ import {
   type TableShape,
 } from '@metad/projection';
 import { LEASE_COLUMN, OWNER_COLUMNS } from '@metad/kinds';
-import { HISTORY_BEGINS, withCell } from '@metad/kinds/queries';
-import { isEqualData } from './equal-data.js';
+import { HISTORY_START_EVENT, withMetadataCell } from '@metad/kinds/queries';
+import { isJsonEqual } from './equal-data.js';
 
 /** The SQL expression for a change's log time. Queries must repeat it exactly to use its index. */
 const CHANGED_AT = 'to_timestamp(valid_from / 1000.0::float8)';
@@ -21,7 +21,7 @@ const CHANGED_AT = 'to_timestamp(valid_from / 1000.0::float8)';
  * The columns that the `history` and `change` views share. Times are stored as milliseconds and
  * shown as timestamps. Event data that equals the resulting record is stored only once.
  */
-const WHAT = `type, version, owner, fence, to_timestamp(owned_until / 1000.0) AS owned_until,
+const SHARED_VIEW_COLUMNS = `type, version, owner, fence, to_timestamp(owned_until / 1000.0) AS owned_until,
     to_timestamp(expires_at / 1000.0) AS expires_at,
     to_timestamp(created_at / 1000.0) AS created_at, coalesce(data, record) AS data, record,
     command, command_id, actor, proved_by, reason, partition`;
@@ -30,7 +30,7 @@ const WHAT = `type, version, owner, fence, to_timestamp(owned_until / 1000.0) AS
  * Returns the SELECT of the `history` view. It orders by log index, since log time may decrease.
  */
 const historyView = (table: string): string => `
-  SELECT kind, namespace, record_id, valid_from_index, step, ${CHANGED_AT} AS valid_from, ${WHAT},
+  SELECT kind, namespace, record_id, valid_from_index, step, ${CHANGED_AT} AS valid_from, ${SHARED_VIEW_COLUMNS},
     lead(valid_from_index) OVER record AS valid_to_index,
     to_timestamp(lead(valid_from) OVER record / 1000.0) AS valid_to
   FROM ${table}
@@ -43,12 +43,12 @@ const historyView = (table: string): string => `
  */
 const changeView = (table: string, schema: string): readonly string[] => [
   `CREATE OR REPLACE VIEW change AS
-    SELECT ${CHANGED_AT} AS changed_at, kind, namespace, record_id, ${WHAT},
+    SELECT ${CHANGED_AT} AS changed_at, kind, namespace, record_id, ${SHARED_VIEW_COLUMNS},
       valid_from_index AS index, step,
       format('m1.%s.%s.%s',
         (SELECT min(incarnation) FROM checkpoint WHERE projection = 'history'),
         partition, valid_from_index) AS position
-    FROM ${table}, ${READ_ONLY}`,
+    FROM ${table}, ${READ_ONLY_VIEW_JOIN}`,
   ...Object.entries(CHANGE_ABOUT).map(
     ([column, about]) => `COMMENT ON COLUMN change.${column} IS '${about}'`,
   ),
@@ -73,7 +73,7 @@ const CHANGE_ABOUT = {
 const optional = true;
 
 /** The columns for a record's owner and expiry times. */
-const HELD_COLUMNS = [...OWNER_COLUMNS, LEASE_COLUMN].map(withCell);
+const OWNERSHIP_COLUMNS = [...OWNER_COLUMNS, LEASE_COLUMN].map(withMetadataCell);
 const asNumber = (type: ColumnType): ColumnType => (type === 'timestamp' ? 'bigint' : type);
 
 const HISTORY_TABLE: TableShape = {
@@ -98,7 +98,7 @@ const HISTORY_TABLE: TableShape = {
     { name: 'valid_from', type: 'bigint', about: 'Log time of the change, ms since the epoch' },
     { name: 'type', type: 'text', about: 'Name of the event' },
     { name: 'version', type: 'bigint', about: 'Of the record after the change, or of its removal' },
-    ...HELD_COLUMNS.map((column) => ({ ...column, type: asNumber(column.type) })),
+    ...OWNERSHIP_COLUMNS.map((column) => ({ ...column, type: asNumber(column.type) })),
     { name: 'created_at', type: 'bigint', optional, about: 'Of the record, ms since the epoch' },
     {
       name: 'data',
@@ -137,7 +137,7 @@ export class HistoryProjection implements ProjectionHandler {
   /** If the history begins with a snapshot, adds a row with the record's state at that point. */
   beginWith(record: StoredRecord, rows: RowSink): void {
     const { kind, namespace, key: id, version, index, updatedAt: time } = record;
-    const begins = { type: HISTORY_BEGINS, data: {}, after: record, step: 0, ...NO_CAUSE };
+    const begins = { type: HISTORY_START_EVENT, data: {}, after: record, step: 0, ...NO_CAUSE };
     rows.append(HISTORY_TABLE, rowOf({ kind, namespace, id, version, index, time, ...begins }));
   }
 }
@@ -155,9 +155,9 @@ function rowOf(event: Omit<CommittedEvent, 'before' | 'partition'>): Row {
     time,
     type,
     version,
-    ...HELD_COLUMNS.map((column) => (after ? column.cell(after) : null)),
+    ...OWNERSHIP_COLUMNS.map((column) => (after ? column.cell(after) : null)),
     after ? after.createdAt : null,
-    after && isEqualData(data, after.value) ? null : canonicalJson(data),
+    after && isJsonEqual(data, after.value) ? null : canonicalJson(data),
     after ? canonicalJson(after.value) : null,
     event.command,
     event.commandId,

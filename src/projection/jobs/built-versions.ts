@@ -1,5 +1,5 @@
 import {
-  cataloguedVersions,
+  listProjectionVersions,
   dropVersion,
   repositoryOf,
   type SqlDatabase,
@@ -8,10 +8,10 @@ import {
 } from '@metad/projection';
 import { latestRebuildId, versionsWithOpenJobs, type Job } from './job-store.js';
 
-type Made = Pick<Job, 'kind' | 'projection' | 'version'>;
+type JobVersion = Pick<Job, 'kind' | 'projection' | 'version'>;
 
 /** Drops projection versions that are no longer needed. Each version is a full copy of the rows. */
-export class BuiltVersions {
+export class ProjectionVersionCleaner {
   constructor(
     private readonly ports: {
       readonly database: SqlDatabase;
@@ -20,13 +20,13 @@ export class BuiltVersions {
   ) {}
 
   /** Drops the version that a rebuild job created, whatever its outcome, unless it is live. */
-  async drop({ kind, projection, version }: Made): Promise<void> {
+  async drop({ kind, projection, version }: JobVersion): Promise<void> {
     if (version === null || kind !== 'rebuild') return;
     await this.durably((session) => dropVersion(session, projection, version));
   }
 
   /** Like `drop`, but only reports a failure. The next rebuild drops a version still being read. */
-  async leave(made: Made): Promise<void> {
+  async tryDrop(made: JobVersion): Promise<void> {
     try {
       await this.drop(made);
     } catch (error) {
@@ -51,19 +51,21 @@ export class BuiltVersions {
    */
   async dropAbandoned(of: string): Promise<void> {
     // Read the versions before the jobs, because another node may start a rebuild in between.
-    const versions = await cataloguedVersions(this.ports.database);
+    const versions = await listProjectionVersions(this.ports.database);
     const open = await versionsWithOpenJobs(this.ports.database, of);
     for (const { projection, version, state } of versions) {
       if (projection !== of || state !== 'building') continue;
-      if (!open.has(version)) await this.leave({ kind: 'rebuild', projection, version });
+      if (!open.has(version)) await this.tryDrop({ kind: 'rebuild', projection, version });
     }
   }
 
   /** Drops all previous and outdated versions of a projection, except version `kept`. */
   async dropPrevious(of: string, kept: number | null): Promise<void> {
-    for (const { projection, version, state } of await cataloguedVersions(this.ports.database)) {
+    for (const { projection, version, state } of await listProjectionVersions(
+      this.ports.database,
+    )) {
       if (projection !== of || !['previous', 'outdated'].includes(state)) continue;
-      if (version !== kept) await this.leave({ kind: 'rebuild', projection, version });
+      if (version !== kept) await this.tryDrop({ kind: 'rebuild', projection, version });
     }
   }
 

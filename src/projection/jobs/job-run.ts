@@ -1,5 +1,5 @@
 import type { Clock } from '@metad/foundation';
-import type { Pace, RebuildRun } from '@metad/projection';
+import type { JobThrottle, RebuildRun } from '@metad/projection';
 import type { Job } from './job-store.js';
 
 /** Weight of the newest measurement in the moving average of a job's rate. */
@@ -12,7 +12,7 @@ export class JobRun {
 
   constructor(
     readonly job: Job,
-    readonly pace: Pace,
+    readonly pace: JobThrottle,
     readonly run: RebuildRun | null,
     private readonly clock: Clock,
   ) {

@@ -16,7 +16,7 @@ const FINAL: readonly JobState[] = ['done', 'failed', 'cancelled'];
 /** Progress is saved every second, so a job that was not saved for this long has lost its node. */
 const ABANDONED_AFTER = "interval '15 seconds'";
 
-export interface SavePorts {
+export interface JobStorePorts {
   readonly database: SqlDatabase;
   readonly clock: Clock;
   onTrouble(reason: string, error: unknown): void;
@@ -68,7 +68,11 @@ export async function saveJob(session: SqlSession, job: Job): Promise<Job> {
 }
 
 /** Saves the outcome of a job, and retries for as long as the database is unreachable. */
-export async function saveEnd(ports: SavePorts, job: Job, isStopped: () => boolean): Promise<void> {
+export async function saveJobOutcome(
+  ports: JobStorePorts,
+  job: Job,
+  isStopped: () => boolean,
+): Promise<void> {
   for (let attempt = 0; !isStopped(); attempt += 1) {
     try {
       await saveJob(ports.database, job);

@@ -1,11 +1,11 @@
-import { Rounds } from '@metad/foundation';
+import { PeriodicTask } from '@metad/foundation';
 import { MetadError } from '@metad/contract';
 import {
-  cataloguedVersions,
+  listProjectionVersions,
   DatabaseWentBack,
   describeFailure,
   createVersion,
-  Pace,
+  JobThrottle,
   type ProjectionDefinition,
   ProjectionVersion,
   RebuildRun,
@@ -14,16 +14,16 @@ import {
   type SqlSession,
   VerificationFailed,
 } from '@metad/projection';
-import { BuiltVersions } from './built-versions.js';
+import { ProjectionVersionCleaner } from './built-versions.js';
 import { JobRun } from './job-run.js';
 import { acquireBuildLock, insertJob, isUnfinished, loadJobs, newJob } from './job-store.js';
-import { saveEnd, saveJob, saveProgress } from './job-store.js';
+import { saveJobOutcome, saveJob, saveProgress } from './job-store.js';
 import type { Job, JobOptions } from './job-store.js';
 import type { JobsPorts } from './jobs-ports.js';
-import { RollOut, waiting } from './roll-out.js';
-import { verifyPresent } from './verify-present.js';
+import { RollingRebuild, createWaitingStep } from './roll-out.js';
+import { verifyLiveVersion } from './verify-present.js';
 
-type JobEnd = Pick<Job, 'state' | 'reason' | 'report'>;
+type JobOutcome = Pick<Job, 'state' | 'reason' | 'report'>;
 
 const historyMax = 200;
 const measureMs = 1_000;
@@ -37,21 +37,21 @@ export class ProjectionJobs {
   private readonly runs = new Map<string, JobRun>();
   /** The projections for which a new job is being stored. */
   private readonly beginning = new Set<string>();
-  private readonly rollOuts = new Map<string, RollOut>();
+  private readonly rollOuts = new Map<string, RollingRebuild>();
   private readonly working = new Set<Promise<void>>();
-  private readonly versions: BuiltVersions;
-  private readonly saving: Rounds;
+  private readonly versions: ProjectionVersionCleaner;
+  private readonly saving: PeriodicTask;
   private stopped = false;
 
   constructor(private readonly ports: JobsPorts) {
-    this.versions = new BuiltVersions(ports);
-    this.saving = new Rounds(ports.clock, measureMs, () => this.saveAll());
+    this.versions = new ProjectionVersionCleaner(ports);
+    this.saving = new PeriodicTask(ports.clock, measureMs, () => this.saveAll());
   }
 
   /** Resumes the jobs that a restart interrupted, and starts saving progress periodically. */
   async start(): Promise<void> {
     const known = new Set(this.ports.definitions().map(({ name }) => name));
-    const versions = await cataloguedVersions(this.ports.database);
+    const versions = await listProjectionVersions(this.ports.database);
     for (const job of await loadJobs(this.ports.database, historyMax)) {
       if (!isUnfinished(job) || job.node !== this.ports.node) continue;
       if (!known.has(job.projection)) {
@@ -78,7 +78,9 @@ export class ProjectionJobs {
   async stop(): Promise<void> {
     this.stopped = true;
     for (const { pace } of this.runs.values()) {
-      pace.end(new RunSuspended('the node is stopping; the job will resume when the node restarts'));
+      pace.end(
+        new RunSuspended('the node is stopping; the job will resume when the node restarts'),
+      );
     }
     for (const rollOut of this.rollOuts.values()) rollOut.suspend();
     await Promise.all([...this.working, this.saving.stop()]);
@@ -117,11 +119,11 @@ export class ProjectionJobs {
 
   /** Starts to build a new version beside the live one. Throws NOT_FOUND or RULE_VIOLATED. */
   rebuild(projection: string, wanted: JobOptions): Promise<Job> {
-    return this.beginAlone(projection, async (definition) => {
+    return this.startExclusiveJob(projection, async (definition) => {
       await this.versions.dropAbandoned(projection);
-      const isAlike = this.find(projection)?.isInStep === true;
+      const isAlike = this.find(projection)?.matchesDeclaration === true;
       const options = { ...wanted, compareWithLive: wanted.compareWithLive && isAlike };
-      return this.writeAlone(projection, async (session) => {
+      return this.withBuildLock(projection, async (session) => {
         const version = await createVersion(session, definition, options.source);
         const made = newJob(this.ports.node, 'rebuild', projection, version, options);
         return insertJob(session, made);
@@ -138,12 +140,14 @@ export class ProjectionJobs {
     if (others?.length === 0) return this.rebuild(projection, options);
     const isRolling = [...this.rollOuts.values()].some(({ job }) => job.projection === projection);
     if (!others || isRolling) {
-      const why = others ? 'is already being rebuilt on all nodes' : 'cannot be rebuilt on all nodes: this node has no peers';
+      const why = others
+        ? 'is already being rebuilt on all nodes'
+        : 'cannot be rebuilt on all nodes: this node has no peers';
       throw new MetadError('RULE_VIOLATED', `${projection} ${why}`, {
         rule: 'one-job-per-projection',
       });
     }
-    const report = { nodes: [node, ...others].sort().map(waiting) };
+    const report = { nodes: [node, ...others].sort().map(createWaitingStep) };
     const job: Job = { ...newJob(node, 'roll-out', projection, null, options), report };
     this.rollOut(await insertJob(this.ports.database, job));
     return job;
@@ -153,35 +157,39 @@ export class ProjectionJobs {
    * Activates a finished rebuild that is in the state `ready`. Throws NOT_FOUND if there is none.
    */
   activate(projection: string): Promise<Job> {
-    return this.beginAlone(projection, async () => {
+    return this.startExclusiveJob(projection, async () => {
       const ready = (await this.list()).find(
         (job) => job.projection === projection && job.state === 'ready',
       );
-      if (!ready) throw new MetadError('NOT_FOUND', `no version of ${projection} is ready to be activated`);
+      if (!ready)
+        throw new MetadError('NOT_FOUND', `no version of ${projection} is ready to be activated`);
       const options = { ...ready.options, activate: true };
       const job: Job = { ...ready, node: this.ports.node, state: 'running', options };
-      return this.writeAlone(projection, (session) => saveJob(session, job));
+      return this.withBuildLock(projection, (session) => saveJob(session, job));
     });
   }
 
   /** Updates the previous version and makes it live again. Throws NOT_FOUND or RULE_VIOLATED. */
   rollback(projection: string): Promise<Job> {
-    return this.beginAlone(projection, async () => {
-      const versions = await cataloguedVersions(this.ports.database);
+    return this.startExclusiveJob(projection, async () => {
+      const versions = await listProjectionVersions(this.ports.database);
       const previous = versions.findLast(
         (found) => found.projection === projection && found.state === 'previous',
       );
       if (!previous)
-        throw new MetadError('NOT_FOUND', `no previous version of ${projection} is kept, so it cannot be rolled back`);
+        throw new MetadError(
+          'NOT_FOUND',
+          `no previous version of ${projection} is kept, so it cannot be rolled back`,
+        );
       const options = { ...fromLog, activate: true };
       const job = newJob(this.ports.node, 'rollback', projection, previous.version, options);
-      return this.writeAlone(projection, (session) => insertJob(session, job));
+      return this.withBuildLock(projection, (session) => insertJob(session, job));
     });
   }
 
   /** Starts a job that compares the live rows with their stored digest and the state machine. */
   verify(projection: string): Promise<Job> {
-    return this.beginAlone(projection, async () => {
+    return this.startExclusiveJob(projection, async () => {
       const options = { ...fromLog, activate: false };
       const { version } = this.live(projection);
       const job = newJob(this.ports.node, 'verify', projection, version, options);
@@ -191,7 +199,7 @@ export class ProjectionJobs {
 
   async pause(jobId: string): Promise<Job> {
     const rollOut = this.rollOuts.get(jobId);
-    if (rollOut) return rollOut.tell('pause').then(() => rollOut.job);
+    if (rollOut) return rollOut.sendToCurrentNode('pause').then(() => rollOut.job);
     const run = this.mustRun(jobId);
     run.pace.pause();
     run.job.state = 'paused';
@@ -202,7 +210,7 @@ export class ProjectionJobs {
 
   async resume(jobId: string): Promise<Job> {
     const rollOut = this.rollOuts.get(jobId);
-    if (rollOut) return rollOut.tell('resume').then(() => rollOut.job);
+    if (rollOut) return rollOut.sendToCurrentNode('resume').then(() => rollOut.job);
     const run = this.mustRun(jobId);
     run.job.state = 'running';
     run.job.reason = null;
@@ -249,14 +257,18 @@ export class ProjectionJobs {
    * Starts a job unless this node already runs one for the projection. Throws NOT_FOUND or
    * RULE_VIOLATED.
    */
-  private async beginAlone(
+  private async startExclusiveJob(
     projection: string,
     make: (definition: ProjectionDefinition) => Promise<Job>,
   ): Promise<Job> {
     const definition = this.definition(projection);
     if (this.isBusy(projection)) {
       const details = { rule: 'one-job-per-projection' };
-      throw new MetadError('RULE_VIOLATED', `a job is already running for projection ${projection}`, details);
+      throw new MetadError(
+        'RULE_VIOLATED',
+        `a job is already running for projection ${projection}`,
+        details,
+      );
     }
     this.beginning.add(projection);
     try {
@@ -271,7 +283,7 @@ export class ProjectionJobs {
   /**
    * Stores a job under the build lock. Throws RULE_VIOLATED if another node builds the projection.
    */
-  private writeAlone(
+  private withBuildLock(
     projection: string,
     write: (session: SqlSession) => Promise<Job>,
   ): Promise<Job> {
@@ -283,7 +295,7 @@ export class ProjectionJobs {
   }
 
   private begin(job: Job): void {
-    const pace = new Pace(this.ports.clock, job.options.throttle);
+    const pace = new JobThrottle(this.ports.clock, job.options.throttle);
     const run = new JobRun(job, pace, this.rebuildRun(job, pace), this.ports.clock);
     this.runs.set(job.jobId, run);
     const working = this.work(run).finally(() => {
@@ -296,7 +308,7 @@ export class ProjectionJobs {
   private rollOut(job: Job): void {
     const { peers } = this.ports;
     if (!peers) return;
-    const rollOut = new RollOut(job, { ...this.ports, peers });
+    const rollOut = new RollingRebuild(job, { ...this.ports, peers });
     this.rollOuts.set(job.jobId, rollOut);
     const working = rollOut.ended.finally(() => {
       this.rollOuts.delete(job.jobId);
@@ -305,7 +317,7 @@ export class ProjectionJobs {
     this.working.add(working);
   }
 
-  private rebuildRun(job: Job, pace: Pace): RebuildRun | null {
+  private rebuildRun(job: Job, pace: JobThrottle): RebuildRun | null {
     if (job.kind === 'verify' || job.version === null) return null;
     const version = new ProjectionVersion(this.definition(job.projection), job.version);
     const { source, compareWithLive } = job.options;
@@ -318,19 +330,19 @@ export class ProjectionJobs {
     const ended = await this.perform(run);
     if (ended === null) return;
     run.measure();
-    await saveEnd(this.ports, { ...job, ...ended }, () => this.stopped);
+    await saveJobOutcome(this.ports, { ...job, ...ended }, () => this.stopped);
     Object.assign(job, ended);
   }
 
   /** Runs a job and returns its outcome, or null if it will resume when the tables are reopened. */
-  private async perform(run: JobRun): Promise<JobEnd | null> {
+  private async perform(run: JobRun): Promise<JobOutcome | null> {
     const { job } = run;
     try {
       return run.run ? await this.build(job, run.run) : await this.check(run);
     } catch (error) {
       if (error instanceof RunSuspended || this.stopped) return null;
       if (error instanceof RunCancelled) {
-        await this.versions.leave(job);
+        await this.versions.tryDrop(job);
         return { state: 'cancelled', reason: null, report: null };
       }
       const reason = describeFailure(error);
@@ -343,7 +355,7 @@ export class ProjectionJobs {
     }
   }
 
-  private async build(job: Job, run: RebuildRun): Promise<JobEnd> {
+  private async build(job: Job, run: RebuildRun): Promise<JobOutcome> {
     await run.build();
     const live = this.find(job.projection);
     // A projection's first version is built directly from the state, so it is not verified.
@@ -353,16 +365,16 @@ export class ProjectionJobs {
     }
     const replaced = live?.version ?? null;
     const equalsLive = await run.activate();
-    this.ports.hints?.tell({ what: 'switched', partitions: [] });
+    this.ports.hints?.publish({ what: 'switched', partitions: [] });
     await this.dropOlder(job, replaced);
     const report = { verification, equalsLive, activated: true, replaced };
     return { state: 'done', reason: null, report };
   }
 
-  private async check({ job, pace }: JobRun): Promise<JobEnd> {
+  private async check({ job, pace }: JobRun): Promise<JobOutcome> {
     const live = (): ProjectionVersion => this.live(job.projection);
     const run = new RebuildRun(this.ports, live(), pace, job.options);
-    const verification = await run.patiently(() => verifyPresent(this.ports, live, pace));
+    const verification = await run.withRetry(() => verifyLiveVersion(this.ports, live, pace));
     const lacks = verification.missingIndexes.length > 0 ? 'indexes are missing' : null;
     const reason = verification.equal ? lacks : 'rows differ';
     return { state: 'done', reason, report: { verification } };

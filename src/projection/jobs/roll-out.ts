@@ -2,18 +2,28 @@ import { MetadError } from '@metad/contract';
 import { delay } from '@metad/foundation';
 import { describeFailure } from '@metad/projection';
 import type { PeerNodes } from '../projection-ports.js';
-import { isUnfinished, saveEnd, saveJob, type Job, type SavePorts } from './job-store.js';
+import {
+  isUnfinished,
+  saveJobOutcome,
+  saveJob,
+  type Job,
+  type JobStorePorts,
+} from './job-store.js';
 
-type RollOutPorts = SavePorts & { readonly peers: PeerNodes };
+type RollOutPorts = JobStorePorts & { readonly peers: PeerNodes };
 
 /** One node's progress in a roll-out. It is stored in the job's report to survive a restart. */
-export interface NodeStep {
+export interface NodeRebuildProgress {
   readonly node: string;
   jobId: string | null;
   state: string;
 }
 
-export const waiting = (node: string): NodeStep => ({ node, jobId: null, state: 'waiting' });
+export const createWaitingStep = (node: string): NodeRebuildProgress => ({
+  node,
+  jobId: null,
+  state: 'waiting',
+});
 
 /** The state of a rebuild job as another node reports it. */
 type NodeJob = Pick<Job, 'jobId' | 'kind' | 'projection' | 'state' | 'done' | 'total' | 'rate'> & {
@@ -21,14 +31,14 @@ type NodeJob = Pick<Job, 'jobId' | 'kind' | 'projection' | 'state' | 'done' | 't
   readonly createdAt: string;
 };
 
-const askMs = 500;
+const pollIntervalMs = 500;
 
 /**
  * Rebuilds a projection on every node, one node at a time, while the others keep serving from their
  * own tables. Stops at the first node whose rebuild fails. If a node does not respond, the roll-out
  * names it in the job's `reason` and waits until it responds or the job is cancelled.
  */
-export class RollOut {
+export class RollingRebuild {
   private isSuspended = false;
   private isCancelled = false;
   readonly ended: Promise<void>;
@@ -48,24 +58,24 @@ export class RollOut {
   /** Cancels the rebuild that is currently running. Nodes that have finished keep their tables. */
   async cancel(): Promise<void> {
     this.isCancelled = true;
-    await this.tell('cancel');
+    await this.sendToCurrentNode('cancel');
     await this.ended;
   }
 
   /** Pauses, resumes or cancels the current node's rebuild. Throws any error from that node. */
-  async tell(verb: 'pause' | 'resume' | 'cancel'): Promise<void> {
-    const step = this.steps.find(({ jobId, state }) => jobId !== null && isAtWork(state));
+  async sendToCurrentNode(verb: 'pause' | 'resume' | 'cancel'): Promise<void> {
+    const step = this.steps.find(({ jobId, state }) => jobId !== null && isPendingState(state));
     if (step) await this.ports.peers.ask(step.node, 'job', verb, { jobId: step.jobId });
   }
 
-  private get steps(): NodeStep[] {
-    return (this.job.report as { readonly nodes: NodeStep[] }).nodes;
+  private get steps(): NodeRebuildProgress[] {
+    return (this.job.report as { readonly nodes: NodeRebuildProgress[] }).nodes;
   }
 
   private async run(): Promise<void> {
     const { job } = this;
     for (const step of this.steps) {
-      while (isAtWork(step.state) && !this.isSuspended && !this.isCancelled) {
+      while (isPendingState(step.state) && !this.isSuspended && !this.isCancelled) {
         await this.advance(step);
       }
       if (this.isSuspended) return;
@@ -74,13 +84,13 @@ export class RollOut {
     const failed = this.steps.find(({ state }) => state !== 'done' && state !== 'ready');
     job.state = this.isCancelled ? 'cancelled' : failed ? 'failed' : 'done';
     if (job.state === 'cancelled') job.reason = null;
-    await saveEnd(this.ports, job, () => this.isSuspended);
+    await saveJobOutcome(this.ports, job, () => this.isSuspended);
   }
 
   /**
    * Starts or polls one node's rebuild, and then waits for the poll interval if it is unfinished.
    */
-  private async advance(step: NodeStep): Promise<void> {
+  private async advance(step: NodeRebuildProgress): Promise<void> {
     try {
       if (step.jobId === null) step.jobId = await this.begin(step.node);
       const part = await this.show(step);
@@ -89,9 +99,9 @@ export class RollOut {
       await saveJob(this.ports.database, this.job);
     } catch (error) {
       this.job.reason = `${step.node}: ${describeFailure(error)}`;
-      if (isRefusal(error)) step.state = 'failed';
+      if (isPermanentError(error)) step.state = 'failed';
     }
-    if (isAtWork(step.state)) await delay(this.ports.clock, askMs);
+    if (isPendingState(step.state)) await delay(this.ports.clock, pollIntervalMs);
   }
 
   /**
@@ -106,7 +116,7 @@ export class RollOut {
       (one) =>
         one.kind === 'rebuild' &&
         one.projection === projection &&
-        isAtWork(one.state) &&
+        isPendingState(one.state) &&
         one.createdAt >= createdAt,
     );
     if (known) return known.jobId;
@@ -114,14 +124,14 @@ export class RollOut {
     return (await this.ports.peers.ask<NodeJob>(node, 'projection', 'rebuild', body)).jobId;
   }
 
-  private show({ node, jobId }: NodeStep): Promise<NodeJob> {
+  private show({ node, jobId }: NodeRebuildProgress): Promise<NodeJob> {
     return this.ports.peers.ask<NodeJob>(node, 'job', 'show', { jobId });
   }
 
   private measure(part: NodeJob): void {
     const { job, steps } = this;
-    const before = steps.filter(({ state }) => !isAtWork(state)).length;
-    const isOver = !isAtWork(part.state);
+    const before = steps.filter(({ state }) => !isPendingState(state)).length;
+    const isOver = !isPendingState(part.state);
     job.total = part.total * steps.length;
     job.done = part.total * (isOver ? before - 1 : before) + part.done;
     job.rate = part.rate;
@@ -136,8 +146,9 @@ export class RollOut {
   }
 }
 
-const isAtWork = (state: string): boolean => isUnfinished({ state } as Job) || state === 'waiting';
+const isPendingState = (state: string): boolean =>
+  isUnfinished({ state } as Job) || state === 'waiting';
 
 /** True if the node rejected the request with an error that a retry would repeat. */
-const isRefusal = (error: unknown): boolean =>
+const isPermanentError = (error: unknown): boolean =>
   error instanceof MetadError && ['INVALID_ARGUMENT', 'NOT_FOUND'].includes(error.code);

@@ -2,16 +2,16 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import {
   backOffDelay,
   DatabaseWentBack,
-  type Pace,
+  type JobThrottle,
   type ProjectionVersion,
-  type RecordsAt,
+  type RecordsAtIndex,
   verifyVersion,
   type VerificationReport,
 } from '@metad/projection';
-import { isSchemaGone } from '../schema/read-model-schema.js';
+import { isMissingSchemaObjectError } from '../schema/read-model-schema.js';
 import type { JobsPorts } from './jobs-ports.js';
 
-const lookMs = 500;
+const pollIntervalMs = 500;
 /** An attempt number for which `backOffDelay` waits its maximum of 2 s. */
 const longest = 6;
 
@@ -20,27 +20,29 @@ const longest = 6;
  * wait, tables that lack the end of the log would pass. A stopped version is verified at its
  * current checkpoint. Throws `DatabaseWentBack` if the tables hold less than was written.
  */
-export async function verifyPresent(
+export async function verifyLiveVersion(
   ports: Pick<JobsPorts, 'database' | 'source' | 'clock' | 'partitions' | 'processor' | 'present'>,
   live: () => ProjectionVersion,
-  pace: Pace,
+  pace: JobThrottle,
 ): Promise<VerificationReport> {
   const { partitions, source, processor } = ports;
   const heads = partitions().map((one): [PartitionId, LogIndex] => [one, source.head(one)]);
   const isMoving = (): boolean => live().fault === null;
   for (const [partition, head] of heads) {
     const watermark = processor.watermark(live().name);
-    while (isMoving() && !(await watermark?.wait(partition, head, lookMs))) await pace.turn();
+    while (isMoving() && !(await watermark?.wait(partition, head, pollIntervalMs)))
+      await pace.turn();
   }
   const { database, clock } = ports;
   const turn = (): Promise<void> => pace.turn();
   const version = live();
   // Rows that another node wrote may be ahead of what this one has applied.
-  const recordsAt = async (partition: PartitionId, index: LogIndex): Promise<RecordsAt> => {
+  const recordsAt = async (partition: PartitionId, index: LogIndex): Promise<RecordsAtIndex> => {
     while (source.head(partition) < index) {
       // This log will never reach rows from a different log. They are rebuilt after this job ends.
       const { fault } = version;
-      if (fault?.kind === 'foreign') throw new Error(`cannot verify the projection: ${fault.reason}`);
+      if (fault?.kind === 'foreign')
+        throw new Error(`cannot verify the projection: ${fault.reason}`);
       await pace.turn().then(() => backOffDelay(clock, 0));
     }
     if (source.head(partition) === index) {
@@ -58,17 +60,19 @@ export async function verifyPresent(
   try {
     report = await verifyVersion({ database, source: known, clock, turn }, version);
   } catch (error) {
-    if (!isSchemaGone(error)) throw error;
+    if (!isMissingSchemaObjectError(error)) throw error;
     // Another node may have replaced and dropped this version. Wait for the new one to be opened.
     await backOffDelay(clock, longest);
     if (live() === version) throw error;
-    return verifyPresent(ports, live, pace);
+    return verifyLiveVersion(ports, live, pace);
   }
   for (const [partition, head] of isMoving() ? heads : []) {
     const held = report.partitions.find((found) => found.partition === partition)?.index ?? 0;
     if (held >= head) continue;
     const tables = `the tables of ${report.projection} hold index ${held}`;
-    throw new DatabaseWentBack(`${tables} of partition ${partition}, but index ${head} was written`);
+    throw new DatabaseWentBack(
+      `${tables} of partition ${partition}, but index ${head} was written`,
+    );
   }
   return report;
 }

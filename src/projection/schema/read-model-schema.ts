@@ -1,4 +1,9 @@
-import { quoted, silenceLimits, sqlStateOf, urlOf } from '@metad/projection';
+import {
+  quoteIdentifier,
+  clientTimeoutOptions,
+  sqlStateOf,
+  resolveDatabaseUrl,
+} from '@metad/projection';
 import type { PgDatabaseOptions } from '@metad/projection';
 import type { Pool } from 'pg';
 import type { DataSource, QueryRunner, Repository } from 'typeorm';
@@ -34,7 +39,7 @@ export async function requiredRelease(
  * Returns true for an undefined table, schema, column or function, which means that part of the
  * migrated schema has been dropped or replaced.
  */
-export const isSchemaGone = (error: unknown): boolean =>
+export const isMissingSchemaObjectError = (error: unknown): boolean =>
   ['42P01', '3F000', '42703', '42883'].includes(sqlStateOf(error) ?? '');
 
 type ReadModelOptions = Omit<PgDatabaseOptions, 'applicationName' | 'connectionsMax'>;
@@ -56,7 +61,7 @@ export async function migrateReadModel(options: ReadModelOptions): Promise<void>
   const { DataSource, MigrationExecutor } = await import('typeorm');
   const source = new DataSource({
     type: 'postgres',
-    url: urlOf(options),
+    url: resolveDatabaseUrl(options),
     schema: options.schema,
     entities: [SchemaRequirementEntity],
     migrations: [...MIGRATIONS],
@@ -64,16 +69,16 @@ export async function migrateReadModel(options: ReadModelOptions): Promise<void>
     synchronize: false,
     applicationName: 'metad schema',
     poolErrorHandler: () => undefined,
-    extra: silenceLimits(options),
+    extra: clientTimeoutOptions(options),
   });
   try {
     await source.initialize();
-    hearErrors(source);
+    ignoreConnectionErrors(source);
     const runner = source.createQueryRunner();
     await runner.startTransaction();
     await runner.query('SELECT pg_advisory_xact_lock($1)', [MIGRATION_LOCK]);
     await openSchema(runner, options.schema);
-    await refuseNewer(runner, options.schema);
+    await rejectNewerSchema(runner, options.schema);
     await new MigrationExecutor(source, runner).executePendingMigrations();
     await runner.commitTransaction();
     await runner.release();
@@ -87,20 +92,20 @@ export async function migrateReadModel(options: ReadModelOptions): Promise<void>
 async function openSchema(runner: QueryRunner, schema: string): Promise<void> {
   const text = 'SELECT FROM pg_namespace WHERE nspname = $1';
   const found = (await runner.query(text, [schema])) as unknown[];
-  if (found.length === 0) await runner.query(`CREATE SCHEMA ${quoted(schema)}`);
-  await runner.query(`SET LOCAL search_path = ${quoted(schema)}`);
+  if (found.length === 0) await runner.query(`CREATE SCHEMA ${quoteIdentifier(schema)}`);
+  await runner.query(`SET LOCAL search_path = ${quoteIdentifier(schema)}`);
 }
 
 /**
  * Attaches an error listener to every new connection, so that one which closes early cannot crash
  * the process. TypeORM attaches its own listener only when it hands the connection out.
  */
-function hearErrors(source: DataSource): void {
+function ignoreConnectionErrors(source: DataSource): void {
   const { master } = source.driver as unknown as { readonly master: Pool };
   master.on('connect', (client) => client.on('error', () => undefined));
 }
 
-async function refuseNewer(runner: QueryRunner, schema: string): Promise<void> {
+async function rejectNewerSchema(runner: QueryRunner, schema: string): Promise<void> {
   const text = `SELECT FROM pg_tables WHERE schemaname = $1 AND tablename = 'schema_needs'`;
   const exists = (await runner.query(text, [schema])) as unknown[];
   if (exists.length === 0) return;

@@ -1,4 +1,4 @@
-import { Rounds, type Clock, type PartitionId } from '@metad/foundation';
+import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import { databaseTime, PgDatabase, repositoryOf, type SqlDatabase } from '@metad/projection';
 import { In } from 'typeorm/find-options/operator/In.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
@@ -11,7 +11,7 @@ import { SchemaOwnerEntity } from './schema-owner.entity.js';
 import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 
 /** Identifies a cluster's log. Positions and rows are valid only for the log they came from. */
-export interface History {
+export interface LogIdentity {
   readonly clusterId: string;
   readonly incarnation: string;
   /** The incarnations from which this one descends. */
@@ -58,7 +58,7 @@ const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
  * During a rolling upgrade, nodes that declare a table differently share the schema. The tables
  * stay unchanged, and are written by the nodes that match them, until the last such node has left.
  */
-export class SchemaRegister {
+export class SchemaMembership {
   /** Whether this node's declarations match the live tables. */
   private fits = false;
   /** For every other live node, by name, whether its declarations match the live tables. */
@@ -68,28 +68,28 @@ export class SchemaRegister {
   private paused: ReadonlySet<string> = new Set();
   /** Counts this node's pauses and resumes, so that a read that began before one is discarded. */
   private pauseChanges = 0;
-  private readonly rounds: Rounds;
+  private readonly rounds: PeriodicTask;
 
   private constructor(
     private readonly database: SqlDatabase,
-    private readonly history: History,
+    private readonly history: LogIdentity,
     private readonly ports: RegisterPorts,
   ) {
     const onTrouble = (error: unknown): void =>
       ports.onTrouble('failed to read which nodes share the schema', error);
-    this.rounds = new Rounds(ports.clock, refreshIntervalMs, () => this.refresh(), onTrouble);
+    this.rounds = new PeriodicTask(ports.clock, refreshIntervalMs, () => this.refresh(), onTrouble);
   }
 
   /** Claims the schema and registers this node. Rejects if another cluster owns the schema. */
   static async join(
     database: SqlDatabase,
     schema: string,
-    history: History,
+    history: LogIdentity,
     ports: RegisterPorts,
-  ): Promise<SchemaRegister> {
+  ): Promise<SchemaMembership> {
     const owner = await claimSchema(database, history);
     if (owner !== history.incarnation) throw new SchemaOfAnother(schema, owner);
-    const register = new SchemaRegister(database, history, ports);
+    const register = new SchemaMembership(database, history, ports);
     await register.refresh();
     return register;
   }
@@ -103,7 +103,7 @@ export class SchemaRegister {
   }
 
   /** Publishes whether this node's declarations match the live tables. */
-  async tell(fits: boolean): Promise<void> {
+  async publishMatch(fits: boolean): Promise<void> {
     if (this.fits === fits) return;
     this.fits = fits;
     await this.refresh();
@@ -184,7 +184,10 @@ export class SchemaRegister {
 }
 
 /** Makes this cluster the owner of the schema, even if another cluster owns it. */
-export async function adoptSchema(settings: ProjectionSettings, history: History): Promise<void> {
+export async function adoptSchema(
+  settings: ProjectionSettings,
+  history: LogIdentity,
+): Promise<void> {
   const database = new PgDatabase({
     ...settings,
     connectionsMax: 1,
@@ -203,7 +206,7 @@ export async function adoptSchema(settings: ProjectionSettings, history: History
  */
 function claimSchema(
   database: SqlDatabase,
-  { clusterId: cluster, incarnation, former = [] }: History,
+  { clusterId: cluster, incarnation, former = [] }: LogIdentity,
   force = false,
 ): Promise<string> {
   return database.transaction(async (session) => {

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import {
-  openVersions,
-  quoted,
+  openLiveVersions,
+  quoteIdentifier,
   type ProjectionDefinition,
   type SqlDatabase,
   type SqlResult,
@@ -22,7 +22,7 @@ interface SchemaScriptOptions {
 /**
  * Parses the `--schema` and `--role` flags. Throws UnknownFlagError if the arguments are invalid.
  */
-export function schemaFlags(
+export function parseSchemaFlags(
   args: readonly string[],
   environment: NodeJS.ProcessEnv,
 ): SchemaScriptOptions {
@@ -52,8 +52,8 @@ export async function schemaScript(
   for (const migration of MIGRATIONS) {
     await new migration().up(runner as unknown as QueryRunner);
   }
-  await openVersions(empty, definitions, true);
-  const name = quoted(schema);
+  await openLiveVersions(empty, definitions, true);
+  const name = quoteIdentifier(schema);
   const statements = [
     'BEGIN',
     `CREATE SCHEMA IF NOT EXISTS ${name}`,
@@ -62,7 +62,7 @@ export async function schemaScript(
     'SET LOCAL check_function_bodies = off',
     ...migrated(),
     ...empty.statements,
-    ...(role === null ? [] : granted(name, quoted(role))),
+    ...(role === null ? [] : granted(name, quoteIdentifier(role))),
     'COMMIT',
   ];
   return statements.map((one) => `${one.trim()};`).join('\n');

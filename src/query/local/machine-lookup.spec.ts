@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { partitionId } from '@metad/foundation';
 import type { PartitionDirectory } from '../../consensus/partition-directory.js';
-import type { PartitionMachines } from '../../consensus/partition-machines.js';
-import { MachineLog } from '@metad/state-machine/testing';
-import { KINDS } from '@metad/kinds/rules';
-import { MachineLookup } from './machine-lookup.js';
+import type { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { StateMachineHarness } from '@metad/state-machine/testing';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { StateMachineLookup } from './machine-lookup.js';
 
 const one = partitionId(1);
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
@@ -13,9 +13,9 @@ const db1 = { tenantId: 'acme', resourceId: 'db-1' };
  * Creates a log of commands in the namespace `prod`, and a function that looks up a command's
  * outcome.
  */
-function nodeOver(log = new MachineLog(KINDS)) {
-  const lookup = new MachineLookup(
-    { user: () => log.machine } as unknown as PartitionMachines,
+function nodeOver(log = new StateMachineHarness(BUILT_IN_KINDS)) {
+  const lookup = new StateMachineLookup(
+    { user: () => log.machine } as unknown as PartitionStateMachines,
     { cluster: () => ({ incarnation: 'c7f3' }) } as unknown as PartitionDirectory,
   );
   return {
@@ -68,7 +68,7 @@ describe('the outcome of a command', () => {
   });
 
   it('is returned in full at first, and later in a form that is marked as brief', () => {
-    const log = new MachineLog(KINDS);
+    const log = new StateMachineHarness(BUILT_IN_KINDS);
     log.settings({ outcomesInFullMax: 2 });
     const { told } = nodeOver(log);
     const [done, refused] = [log.freshId(), log.freshId()];

@@ -3,14 +3,14 @@ import { MetadError, type RecordBody } from '@metad/contract';
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
-import { PartitionMachines } from '../../consensus/partition-machines.js';
+import { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import { toCommandReply, toRecordBody } from '@metad/state-machine';
 
 /** Looks up records by key in this node's own state machines. */
 @Injectable()
-export class MachineLookup {
+export class StateMachineLookup {
   constructor(
-    private readonly machines: PartitionMachines,
+    private readonly machines: PartitionStateMachines,
     private readonly directory: PartitionDirectory,
   ) {}
 

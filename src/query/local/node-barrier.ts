@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import { searchMsMax } from '../../command/leader-search.js';
+import { leaderSearchMsMax } from '../../command/leader-search.js';
 import { CLOCK } from '../../common/tokens.js';
 import { Consensus } from '../../consensus/consensus.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
@@ -22,7 +22,7 @@ const sampleMs = 25;
  * read.
  */
 @Injectable()
-export class NodeBarrier {
+export class LocalReadBarrier {
   /**
    * By partition, the monotonic time at which the last successful linearizable read barrier
    * started.
@@ -54,7 +54,7 @@ export class NodeBarrier {
    * but no longer than a command would. Throws NO_LEADER.
    */
   readIndex(partition: PartitionId, timeoutMs: number): Promise<LogIndex> {
-    return this.consensus.readIndex(partition, Math.min(timeoutMs, searchMsMax));
+    return this.consensus.readIndex(partition, Math.min(timeoutMs, leaderSearchMsMax));
   }
 
   /** Resolves when this node has applied `index`. Throws POSITION_NOT_REACHED. */

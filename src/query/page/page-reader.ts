@@ -1,6 +1,6 @@
 import { ALL_NAMESPACES, LIMITS } from '@metad/contract';
 import type { LogIndex } from '@metad/foundation';
-import type { Bind, Item, ListQuery, SqlRow } from '@metad/kinds/queries';
+import type { BindSqlParameter, QueryResultItem, ListQuery, SqlRow } from '@metad/kinds/queries';
 import { decodeCursor, encodeCursor, queryHash } from '@metad/kinds/queries';
 import type { Checkpoints, ReadModel } from '../query-ports.js';
 
@@ -12,7 +12,7 @@ interface PageRequest {
 }
 
 export interface Page {
-  readonly items: readonly Item[];
+  readonly items: readonly QueryResultItem[];
   /** The cursor for the next page. It is absent on the last page. */
   readonly cursor?: string;
 }
@@ -43,12 +43,12 @@ export async function readPage(
   const { cursor } = request;
   const types = query.order.map((column) => query.integers?.[column] ?? 'text');
   let after = cursor === undefined ? null : decodeCursor(cursor, hash, types);
-  const items: Item[] = [];
+  const items: QueryResultItem[] = [];
   let bytes = 0;
   let at: Checkpoints | null = null;
   for (;;) {
     const wanted = Math.min(chunkRows, request.limit + 1 - items.length);
-    const { text, values } = pageStatement(query, request, after, wanted);
+    const { text, values } = buildPageStatement(query, request, after, wanted);
     const read = await model.select(query.projection, text, values);
     at = at ? lower(at, read.at) : read.at;
     for (const row of read.rows) {
@@ -76,17 +76,18 @@ const lower = (one: Checkpoints, other: Checkpoints): Checkpoints =>
  * Builds the SQL statement for one chunk of a page. Identifiers come from the query definition, and
  * all values are bound parameters.
  */
-export function pageStatement(
+export function buildPageStatement(
   query: Omit<ListQuery, 'mode'>,
   { namespace, params }: Pick<PageRequest, 'namespace' | 'params'>,
   after: readonly (string | number)[] | null,
   rows: number,
 ): { readonly text: string; readonly values: readonly unknown[] } {
   const values: unknown[] = [];
-  const bind: Bind = (value) => `$${values.push(value)}`;
+  const bind: BindSqlParameter = (value) => `$${values.push(value)}`;
   const conditions: string[] = [];
   if (namespace !== ALL_NAMESPACES) conditions.push(`namespace = ${bind(namespace)}`);
-  const filters: Readonly<Record<string, (value: never, bind: Bind) => string>> = query.filters;
+  const filters: Readonly<Record<string, (value: never, bind: BindSqlParameter) => string>> =
+    query.filters;
   for (const [name, value] of Object.entries(params)) {
     const condition = value === undefined ? '' : filters[name]?.(value as never, bind);
     if (condition) conditions.push(condition);

@@ -1,6 +1,6 @@
-import type { NodeShares } from '../../limits/node-shares.js';
+import type { NamespaceLimiters } from '../../limits/node-shares.js';
 
 /** Limits that grant a database connection to every query. */
-export const freeConnections = {
+export const unlimitedConnections = {
   open: () => ({ during: (_namespace: string, work: () => unknown) => work() }),
-} as unknown as NodeShares;
+} as unknown as NamespaceLimiters;

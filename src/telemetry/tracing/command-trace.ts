@@ -1,5 +1,5 @@
 /** The recorded timestamps and result of one traced command. */
-export type CommandMoments = Readonly<
+export type CommandTimings = Readonly<
   Omit<CommandTrace, 'proposed' | 'committed' | 'applied' | 'end'>
 >;
 
@@ -26,7 +26,7 @@ export class CommandTrace {
 
   constructor(
     readonly traceparent: string,
-    private readonly onEnd: (moments: CommandMoments) => void,
+    private readonly onEnd: (moments: CommandTimings) => void,
   ) {}
 
   /** Records that the command passed validation and that this node, as leader, is proposing it. */

@@ -8,7 +8,7 @@ const sampled = 1;
  * Parses the caller's span context from a W3C `traceparent` header. Returns null if the header is
  * invalid.
  */
-export function parentContext(traceparent: string): SpanContext | null {
+export function parseTraceparent(traceparent: string): SpanContext | null {
   const [, traceId = '', spanId = '', flags = ''] = TRACEPARENT.exec(traceparent) ?? [];
   if (isZero(traceId) || isZero(spanId)) return null;
   return { traceId, spanId, traceFlags: parseInt(flags, 16) & sampled, isRemote: true };
@@ -19,7 +19,7 @@ export function parentContext(traceparent: string): SpanContext | null {
  * without communicating. Returns null if the command is not sampled. Sampling also depends only on
  * the id, so all nodes sample the same commands.
  */
-export function commandContext(commandId: string, ratio: number): SpanContext | null {
+export function commandSpanContext(commandId: string, ratio: number): SpanContext | null {
   if (!UUID.test(commandId)) return null;
   const traceId = commandId.replaceAll('-', '').toLowerCase();
   const spanId = traceId.slice(16);

@@ -1,7 +1,7 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Link, SpanContext, SpanOptions } from '@opentelemetry/api';
-import { commandContext, parentContext } from './trace-context.js';
-import { CommandTrace, type CommandMoments } from './command-trace.js';
+import { commandSpanContext, parseTraceparent } from './trace-context.js';
+import { CommandTrace, type CommandTimings } from './command-trace.js';
 
 /**
  * Writes a finished span and returns its context. A null `parent` starts a new trace. Times are
@@ -41,12 +41,12 @@ export class Tracing {
    * header is absent.
    */
   receive(traceparent: string): CommandTrace {
-    return new CommandTrace(traceparent, (moments) => this.writeCommand(moments));
+    return new CommandTrace(traceparent, (timings) => this.writeCommand(timings));
   }
 
   /** Records the time at which this node applied an entry, which starts its project span. */
   applied({ commandId }: AppliedEntry): void {
-    if (commandId === null || commandContext(commandId, this.ratio) === null) return;
+    if (commandId === null || commandSpanContext(commandId, this.ratio) === null) return;
     if (this.unprojected.size >= unprojectedMax) {
       const [oldest] = this.unprojected.keys();
       this.unprojected.delete(oldest ?? '');
@@ -63,7 +63,7 @@ export class Tracing {
       if (commandId === null || startTime === undefined) continue;
       this.unprojected.delete(commandId);
       const attributes = attributesOf({ command: command ?? '', commandId, partition, index });
-      this.write('project', commandContext(commandId, this.ratio), endTime, {
+      this.write('project', commandSpanContext(commandId, this.ratio), endTime, {
         startTime,
         attributes,
       });
@@ -75,16 +75,16 @@ export class Tracing {
     return this.close();
   }
 
-  private writeCommand(moments: CommandMoments): void {
-    const { commandId, receivedAt, proposedAt, committedAt, appliedAt, endedAt } = moments;
-    const { error: failure } = moments;
-    const own = commandId === null ? null : commandContext(commandId, this.ratio);
-    const caller = parentContext(moments.traceparent);
+  private writeCommand(timings: CommandTimings): void {
+    const { commandId, receivedAt, proposedAt, committedAt, appliedAt, endedAt } = timings;
+    const { error: failure } = timings;
+    const own = commandId === null ? null : commandSpanContext(commandId, this.ratio);
+    const caller = parseTraceparent(timings.traceparent);
     // Skip a command that is not sampled, or that was forwarded, in which case the leader writes
     // the spans.
     if (caller === null && own === null && (commandId !== null || failure === null)) return;
     const links: Link[] = caller !== null && own !== null ? [{ context: own }] : [];
-    const attributes = attributesOf(moments);
+    const attributes = attributesOf(timings);
     const options = { kind: SERVER, startTime: receivedAt, attributes, links, failure };
     const received = this.write('receive', caller ?? own, endedAt, options);
     if (proposedAt === 0) return;
@@ -103,7 +103,7 @@ export class Tracing {
 const SERVER = 1;
 
 function attributesOf(
-  of: Pick<CommandMoments, 'command' | 'partition' | 'index'> & { commandId: string | null },
+  of: Pick<CommandTimings, 'command' | 'partition' | 'index'> & { commandId: string | null },
 ): Record<string, string | number> {
   const { command, commandId, partition, index } = of;
   if (commandId === null) return {};

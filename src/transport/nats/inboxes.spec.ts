@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { Inboxes, newNodeInbox } from './inboxes.js';
+import { InboxPolicy, newNodeInbox } from './inboxes.js';
 
-const anywhere = new Inboxes(null);
-const elsewhere = new Inboxes('acme.inbox');
-const apart = new Inboxes('_INBOX.{namespace}');
+const anywhere = new InboxPolicy(null);
+const elsewhere = new InboxPolicy('acme.inbox');
+const apart = new InboxPolicy('_INBOX.{namespace}');
 
 describe('an allowed reply subject', () => {
   it.each(['_INBOX.a.1', '_INBOX_ops.x', '_R_.Gm3dUa.TzqT2b', '_R_.Gm3dUa', 'acme.inbox.7'])(
@@ -34,7 +34,7 @@ describe('an allowed reply subject', () => {
   });
 
   it('must be a real inbox for the events of a watch', () => {
-    expect(anywhere.isOfClient('_R_.Gm3dUa.TzqT2b', 'prod')).toBe(false);
+    expect(anywhere.isClientInbox('_R_.Gm3dUa.TzqT2b', 'prod')).toBe(false);
   });
 
   it('may be the inbox of a node only on subjects that nodes use', () => {
@@ -50,15 +50,15 @@ describe('an allowed reply subject', () => {
 
 describe('a per-namespace inbox prefix', () => {
   it('is the only allowed prefix for requests to that namespace', () => {
-    expect(apart.isOfClient('_INBOX.prod.7', 'prod')).toBe(true);
+    expect(apart.isClientInbox('_INBOX.prod.7', 'prod')).toBe(true);
     for (const other of ['_INBOX.test.7', '_INBOX.production.7', '_INBOX.7', '_INBOX_prod.7']) {
-      expect(apart.isOfClient(other, 'prod')).toBe(false);
+      expect(apart.isClientInbox(other, 'prod')).toBe(false);
     }
     expect(apart.isAnswerable('_R_.Gm3dUa', 'prod')).toBe(true);
   });
 
   it('does not restrict requests without a namespace', () => {
-    const own = new Inboxes('acme.{namespace}');
+    const own = new InboxPolicy('acme.{namespace}');
     for (const subject of ['_INBOX.ops.7', 'acme.ops.7']) {
       expect(own.isAnswerable(subject, null)).toBe(true);
       expect(own.isAnswerable(subject, 'prod')).toBe(false);
@@ -66,7 +66,7 @@ describe('a per-namespace inbox prefix', () => {
   });
 
   it('is named in the description of the allowed inboxes', () => {
-    expect([anywhere, elsewhere, apart].map((inboxes) => inboxes.placesOf('prod'))).toEqual([
+    expect([anywhere, elsewhere, apart].map((inboxes) => inboxes.describeAllowed('prod'))).toEqual([
       '_INBOX.…',
       '_INBOX.… or acme.inbox.…',
       '_INBOX.prod.…',

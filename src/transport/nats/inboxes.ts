@@ -1,16 +1,16 @@
 import { randomBytes } from 'node:crypto';
-import { inboxPrefixOf, isByNamespace } from '@metad/contract';
+import { inboxPrefixOf, hasNamespacePlaceholder } from '@metad/contract';
 
 /**
  * Prefix of the NATS inboxes on which nodes receive replies. `$node` is not a valid namespace name,
  * so it cannot collide with one.
  */
-export const NODE_INBOXES = '_INBOX.$node';
+export const NODE_INBOX_PREFIX = '_INBOX.$node';
 
 /**
  * Returns a random inbox prefix for a node. Only the recipients of the node's requests learn it.
  */
-export const newNodeInbox = (): string => `${NODE_INBOXES}.${randomBytes(16).toString('hex')}`;
+export const newNodeInbox = (): string => `${NODE_INBOX_PREFIX}.${randomBytes(16).toString('hex')}`;
 
 const INBOX = /^_INBOX[A-Za-z0-9_-]{0,64}\.[^\s*>]{1,200}$/;
 /**
@@ -28,7 +28,7 @@ const isBelow = (subject: string, prefix: string): boolean =>
  * request, but not its reply subject. Without this check, a client could make the node publish to
  * any subject with the node's permissions, or forge a reply to another node's inbox.
  */
-export class Inboxes {
+export class InboxPolicy {
   /**
    * True if a client's inbox must be under the prefix of the namespace that its request addresses.
    */
@@ -38,7 +38,7 @@ export class Inboxes {
 
   /** `prefix` is the value of METAD_INBOX_PREFIX, or null if it is not set. */
   constructor(prefix: string | null) {
-    this.areByNamespace = prefix !== null && isByNamespace(prefix);
+    this.areByNamespace = prefix !== null && hasNamespacePlaceholder(prefix);
     this.common = prefix && inboxPrefixOf(prefix, null);
   }
 
@@ -46,16 +46,16 @@ export class Inboxes {
    * Returns true if a client may receive events on `subject`. `namespace` is null for a request
    * without a namespace.
    */
-  isOfClient(subject: string, namespace: string | null): boolean {
+  isClientInbox(subject: string, namespace: string | null): boolean {
     const { common, areByNamespace } = this;
-    if (subject.startsWith(`${NODE_INBOXES}.`)) return false;
+    if (subject.startsWith(`${NODE_INBOX_PREFIX}.`)) return false;
     if (areByNamespace && namespace !== null) return isBelow(subject, `${common}.${namespace}`);
     return INBOX.test(subject) || (common !== null && isBelow(subject, common));
   }
 
   /** Returns true if a reply to a client may be sent to the subject `reply`. */
   isAnswerable(reply: string, namespace: string | null): boolean {
-    return this.isOfClient(reply, namespace) || IMPORTED.test(reply);
+    return this.isClientInbox(reply, namespace) || IMPORTED.test(reply);
   }
 
   /** Returns true if `reply` is a valid reply subject for either a client or another node. */
@@ -64,7 +64,7 @@ export class Inboxes {
   }
 
   /** Describes the allowed inbox subjects, for use in error and log messages. */
-  placesOf(namespace: string): string {
+  describeAllowed(namespace: string): string {
     if (this.areByNamespace) return `${this.common}.${namespace}.…`;
     return this.common === null ? '_INBOX.…' : `_INBOX.… or ${this.common}.…`;
   }

@@ -3,7 +3,7 @@ import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import fc from 'fast-check';
-import { makeLean, oneHeader } from './lean-wire.js';
+import { installFastPublish, createSingleHeader } from './lean-wire.js';
 
 const payloadBytesMax = 1_000_000;
 const info = { version: '2.9.10', proto: 1, headers: true, max_payload: payloadBytesMax };
@@ -54,41 +54,44 @@ const step = fc.record({
   endsTurn: fc.boolean(),
 });
 
-const headerByLibrary: typeof oneHeader = (name, value) => {
+const headerByLibrary: typeof createSingleHeader = (name, value) => {
   const made = headers();
   made.set(name, value);
   return made;
 };
 
 describe('a connection with the fast publish path', () => {
-  it.each([headerByLibrary, oneHeader])('sends the same bytes as the library, with %p', async (own) => {
-    const sides = [
-      { ...(await recorded()), headerOf: headerByLibrary },
-      { ...(await recorded(makeLean)), headerOf: own },
-    ] as const;
-    const same = fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
-      for (const { connection, headerOf } of sides) {
-        for (const { subject, payload, reply, header, subscribes, endsTurn } of steps) {
-          const more = header === null ? {} : { headers: headerOf('A-Name', header) };
-          connection.publish(subject, payload, { reply, ...more });
-          if (subscribes) connection.subscribe(subject).unsubscribe();
-          if (endsTurn) await Promise.resolve();
+  it.each([headerByLibrary, createSingleHeader])(
+    'sends the same bytes as the library, with %p',
+    async (own) => {
+      const sides = [
+        { ...(await recorded()), headerOf: headerByLibrary },
+        { ...(await recorded(installFastPublish)), headerOf: own },
+      ] as const;
+      const same = fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
+        for (const { connection, headerOf } of sides) {
+          for (const { subject, payload, reply, header, subscribes, endsTurn } of steps) {
+            const more = header === null ? {} : { headers: headerOf('A-Name', header) };
+            connection.publish(subject, payload, { reply, ...more });
+            if (subscribes) connection.subscribe(subject).unsubscribe();
+            if (endsTurn) await Promise.resolve();
+          }
         }
-      }
-      return (await sides[0].take()) === (await sides[1].take());
-    });
-    await fc.assert(same);
-    expect(sides[1].connection.stats()).toEqual(sides[0].connection.stats());
-  });
+        return (await sides[0].take()) === (await sides[1].take());
+      });
+      await fc.assert(same);
+      expect(sides[1].connection.stats()).toEqual(sides[0].connection.stats());
+    },
+  );
 
   it('sends without being flushed', async () => {
-    const { connection, socket } = await recorded(makeLean);
+    const { connection, socket } = await recorded(installFastPublish);
     connection.publish('a', 'b');
     expect(await once(socket, 'data')).toEqual(['PUB a 1\r\nb\r\n']);
   });
 
   it('does not overwrite bytes that are still queued in a full socket', async () => {
-    const { connection, take } = await recorded(makeLean);
+    const { connection, take } = await recorded(installFastPublish);
     const payloads = Array.from({ length: 1_000 }, (_, at) => `${at}`.padEnd(20_000, '.'));
     for (const payload of payloads) connection.publish('a', payload);
     const expected = payloads.map((payload) => `PUB a 20000\r\n${payload}\r\n`).join('');
@@ -96,14 +99,14 @@ describe('a connection with the fast publish path', () => {
   });
 
   it('rejects a message above the limit of the broker, and sends no part of it', async () => {
-    const { connection, take } = await recorded(makeLean);
+    const { connection, take } = await recorded(installFastPublish);
     const large = 'é'.repeat(payloadBytesMax / 2 + 1);
     expect(() => connection.publish('a', large)).toThrow(/max_payload/);
     expect(await take()).toBe('PING\r\n');
   });
 
   it('keeps working after the broker has closed the connection', async () => {
-    const { connection, take, socket } = await recorded(makeLean);
+    const { connection, take, socket } = await recorded(installFastPublish);
     const statuses = connection.status();
     socket.destroy();
     for await (const { type } of statuses) if (type === 'reconnect') break;

@@ -34,7 +34,7 @@ interface Protocol {
  * Replaces the connection's `publish` with a faster one that sends the same bytes in the same
  * order.
  */
-export function makeLean(connection: NatsConnection): NatsConnection {
+export function installFastPublish(connection: NatsConnection): NatsConnection {
   const { protocol } = connection as unknown as { protocol?: Protocol };
   invariant(protocol?.outbound !== undefined, 'the NATS client is of the pinned version');
   const outbound = new Outbound();
@@ -65,7 +65,7 @@ export function makeLean(connection: NatsConnection): NatsConnection {
  * Creates NATS headers with a single entry. The name and value are not validated, so they must not
  * come from user input.
  */
-export const oneHeader = (name: string, value: string): MsgHdrs =>
+export const createSingleHeader = (name: string, value: string): MsgHdrs =>
   new HeaderText(`NATS/1.0\r\n${name}: ${value}\r\n\r\n`) as unknown as MsgHdrs;
 
 /** Pre-encoded NATS headers. Implements only the methods of `MsgHdrs` that publishing calls. */

@@ -12,8 +12,8 @@ import { requiresTls } from '@metad/foundation';
 import { newNodeInbox } from './inboxes.js';
 import type { NatsSettings } from '../../config/configuration.js';
 import type { Logger } from '../../common/logger.js';
-import { brokerLogin, brokerUrls, type BrokerLogin } from '../../config/broker-url.js';
-import { makeLean } from './lean-wire.js';
+import { parseBrokerLogin, splitBrokerUrls, type BrokerLogin } from '../../config/broker-url.js';
+import { installFastPublish } from './lean-wire.js';
 
 const reconnectWaitMs = 250;
 const pingIntervalMs = 5_000;
@@ -39,7 +39,7 @@ export async function connectNats(
   try {
     const connection = await connect(options);
     void explainOutages(connection, options, logger);
-    return makeLean(connection);
+    return installFastPublish(connection);
   } finally {
     stopWarning();
   }
@@ -108,13 +108,13 @@ function followLogin(
   let usable = urls;
   let hasWarned = false;
   return () => {
-    const current = latest === null ? usable : brokerUrls(latest());
+    const current = latest === null ? usable : splitBrokerUrls(latest());
     if (isTlsRequired || !requiresTls(current)) usable = current;
     else if (!hasWarned) {
       hasWarned = true;
       logger.warn('NATS_URL_FILE has changed to a tls:// URL: restart the node to use it');
     }
-    return brokerLogin(usable);
+    return parseBrokerLogin(usable);
   };
 }
 
@@ -124,7 +124,7 @@ function connectionOptions(
   logger: Pick<Logger, 'warn'>,
 ): NodeConnectionOptions {
   const { credsFile, nkeyFile, tls, latest } = settings;
-  const urls = latest === null ? settings.servers : brokerUrls(latest());
+  const urls = latest === null ? settings.servers : splitBrokerUrls(latest());
   const isTlsRequired = requiresTls(urls) || tls.ca !== null || tls.cert !== null;
   const login = followLogin(urls, latest, isTlsRequired, logger);
   const { servers, user, token } = login();

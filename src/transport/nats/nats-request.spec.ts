@@ -2,9 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import { LIMITS, MetadError } from '@metad/contract';
 import type { Msg } from '@nats-io/transport-node';
 import { EndpointStatistics } from './endpoint-statistics.js';
-import { handleList, type Endpoint, type NatsRequest } from './nats-request.js';
+import { handleRequestList, type NatsEndpoint, type NatsRequest } from './nats-request.js';
 
-type Handler = Endpoint['handle'];
+type Handler = NatsEndpoint['handle'];
 
 interface Sent {
   readonly body: unknown;
@@ -15,7 +15,7 @@ interface Sent {
 function send(text: string, handle: Handler) {
   const sent: Sent[] = [];
   const statistics = new EndpointStatistics();
-  const endpoint: Endpoint = {
+  const endpoint: NatsEndpoint = {
     settings: { requestBytesMax: 64, logger: { error: () => undefined } },
     handle,
     takesLists: true,
@@ -30,9 +30,9 @@ function send(text: string, handle: Handler) {
         status: failure?.status ?? null,
       }),
   };
-  handleList(endpoint, { data: Buffer.from(text), reply: '_INBOX.a' } as unknown as Msg);
+  handleRequestList(endpoint, { data: Buffer.from(text), reply: '_INBOX.a' } as unknown as Msg);
   const ask = (): void =>
-    handleList(endpoint, { data: Buffer.from('[]'), reply: '_INBOX.a' } as unknown as Msg);
+    handleRequestList(endpoint, { data: Buffer.from('[]'), reply: '_INBOX.a' } as unknown as Msg);
   return { sent, statistics, ask };
 }
 

@@ -1,22 +1,22 @@
-import { invalidField, LIMITS, listElements, MetadError } from '@metad/contract';
+import { invalidField, LIMITS, splitJsonArray, MetadError } from '@metad/contract';
 import type { Msg } from '@nats-io/transport-node';
-import { IncomingRequest, type Address, type RequestSettings } from '../incoming-request.js';
+import { IncomingRequest, type RequestAddress, type RequestSettings } from '../incoming-request.js';
 import { encodeJson } from '../json-text.js';
-import { listReply } from '../list-reply.js';
+import { encodeListReply } from '../list-reply.js';
 import type { EndpointStatistics } from './endpoint-statistics.js';
 
 /** The error of a reply, as it appears in the NATS service error headers. */
-export interface Failure {
+export interface ReplyError {
   readonly text: string;
   readonly status: number;
 }
 
 /** The settings and state that all messages of one NATS subscription share. */
-export interface Endpoint {
+export interface NatsEndpoint {
   readonly settings: RequestSettings;
   /** Passes a request to its controller and answers it. Never throws. */
   readonly handle: (request: NatsRequest) => void;
-  readonly addressOf: (subject: string) => Address;
+  readonly addressOf: (subject: string) => RequestAddress;
   /** When the subscription was opened, on the `performance.now()` clock. */
   readonly since: number;
   /**
@@ -33,11 +33,11 @@ export interface Endpoint {
    */
   readonly unanswered: Set<{ readonly at: number }>;
   /** Sends a reply. Never throws. */
-  readonly publish: (replyTo: string, payload: string, failure: Failure | null) => void;
+  readonly publish: (replyTo: string, payload: string, failure: ReplyError | null) => void;
 }
 
 /** Sends the encoded answer to one request. */
-type Send = (payload: string, failure: Failure | null) => void;
+type Send = (payload: string, failure: ReplyError | null) => void;
 
 const failureCharsMax = 200;
 
@@ -47,7 +47,7 @@ export class NatsRequest extends IncomingRequest {
 
   constructor(
     settings: RequestSettings,
-    address: Address,
+    address: RequestAddress,
     data: Uint8Array,
     private readonly message: Msg,
     private readonly send: Send,
@@ -82,7 +82,7 @@ export class NatsRequest extends IncomingRequest {
 /**
  * Creates the request for a NATS message that holds a single request, and counts it as in flight.
  */
-export function singleRequest(endpoint: Endpoint, message: Msg): NatsRequest {
+export function createSingleRequest(endpoint: NatsEndpoint, message: Msg): NatsRequest {
   const arrival = { at: performance.now() };
   endpoint.statistics.inFlight += 1;
   endpoint.unanswered.add(arrival);
@@ -95,10 +95,10 @@ export function singleRequest(endpoint: Endpoint, message: Msg): NatsRequest {
 }
 
 /** Handles each request of a list on its own, and sends all answers in one list, in order. */
-export function handleList(endpoint: Endpoint, message: Msg): void {
-  const bodies = listElements(message.data, LIMITS.listRequestsMax);
+export function handleRequestList(endpoint: NatsEndpoint, message: Msg): void {
+  const bodies = splitJsonArray(message.data, LIMITS.listRequestsMax);
   if (bodies === null || bodies.length > LIMITS.listRequestsMax) {
-    return singleRequest(endpoint, message).reject(listError(bodies === null));
+    return createSingleRequest(endpoint, message).reject(listError(bodies === null));
   }
   if (bodies.length === 0) return answerProbe(endpoint, message);
 
@@ -115,7 +115,7 @@ export function handleList(endpoint: Endpoint, message: Msg): void {
       unanswered -= 1;
       if (unanswered > 0) return;
       endpoint.unanswered.delete(arrival);
-      endpoint.publish(message.reply ?? '', listReply(answers), null);
+      endpoint.publish(message.reply ?? '', encodeListReply(answers), null);
     });
     endpoint.handle(request);
   });
@@ -125,7 +125,7 @@ export function handleList(endpoint: Endpoint, message: Msg): void {
  * Answers an empty list, which a client sends when replies are overdue. The answer tells the client
  * whether this leader can still hold its requests, or whether they went to an earlier leader.
  */
-function answerProbe(endpoint: Endpoint, message: Msg): void {
+function answerProbe(endpoint: NatsEndpoint, message: Msg): void {
   const now = performance.now();
   const [oldest = { at: now }] = endpoint.unanswered;
   const listensForMs = Math.round(now - endpoint.since);
@@ -138,5 +138,8 @@ function listError(isMalformed: boolean): MetadError {
   const max = LIMITS.listRequestsMax;
   return isMalformed
     ? invalidField('', `must be a JSON list of at most ${max} requests (${limit})`)
-    : new MetadError('TOO_LARGE', `the list has more than ${max} requests (${limit})`, { limit, max });
+    : new MetadError('TOO_LARGE', `the list has more than ${max} requests (${limit})`, {
+        limit,
+        max,
+      });
 }

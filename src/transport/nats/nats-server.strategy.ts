@@ -1,20 +1,25 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { Server, type CustomTransportStrategy, type MessageHandler } from '@nestjs/microservices';
-import { isList, MetadError, type Subjects } from '@metad/contract';
+import { startsWithJsonArray, MetadError, type Subjects } from '@metad/contract';
 import { invariant } from '@metad/foundation';
 import { headers, type Msg, type NatsConnection, type Subscription } from '@nats-io/transport-node';
 import { isObservable, lastValueFrom } from 'rxjs';
 import { EXTENSIONS, type Extensions } from '../../common/extensions.js';
 import type { Logger } from '../../common/logger.js';
-import { CONFIGURATION, CONNECTION, LOGGER, SUBJECTS } from '../../common/tokens.js';
-import { within } from '../../common/within.js';
+import { CONFIGURATION, NATS_CONNECTION, LOGGER, SUBJECTS } from '../../common/tokens.js';
+import { waitAtMost } from '../../common/within.js';
 import type { Configuration } from '../../config/configuration.js';
-import { FailedAttempts } from '../../limits/failed-attempts.js';
-import { PATTERNS, type Pattern } from '../patterns.js';
+import { FailedAttemptCounter } from '../../limits/failed-attempts.js';
+import { MESSAGE_PATTERNS, type MessagePatternName } from '../patterns.js';
 import { EndpointStatistics } from './endpoint-statistics.js';
-import { Inboxes } from './inboxes.js';
-import { handleList, singleRequest, type Endpoint, type NatsRequest } from './nats-request.js';
-import { subjectReader } from './subject-reader.js';
+import { InboxPolicy } from './inboxes.js';
+import {
+  handleRequestList,
+  createSingleRequest,
+  type NatsEndpoint,
+  type NatsRequest,
+} from './nats-request.js';
+import { createSubjectParser } from './subject-reader.js';
 
 const QUEUE = 'metad';
 /** How long to wait for the broker to confirm an unsubscribe or a flush. It may be unreachable. */
@@ -22,8 +27,15 @@ const shutdownMsMax = 1_000;
 /** Delay before subscribing again to a subject that the broker has denied. */
 const resubscribeMs = 1_000;
 
-const CLIENT_PATTERNS: readonly Pattern[] = [PATTERNS.command, PATTERNS.query, PATTERNS.watch];
-const LEADER_PATTERNS: readonly Pattern[] = [PATTERNS.leaderCommand, PATTERNS.leaderQuery];
+const CLIENT_PATTERNS: readonly MessagePatternName[] = [
+  MESSAGE_PATTERNS.command,
+  MESSAGE_PATTERNS.query,
+  MESSAGE_PATTERNS.watch,
+];
+const LEADER_PATTERNS: readonly MessagePatternName[] = [
+  MESSAGE_PATTERNS.leaderCommand,
+  MESSAGE_PATTERNS.leaderQuery,
+];
 
 /** A transport that only collects the handlers that Nest creates for the controllers. */
 class HandlerRegistry extends Server implements CustomTransportStrategy {
@@ -56,46 +68,46 @@ export class NatsServerStrategy extends HandlerRegistry {
    */
   readonly peerTransport: CustomTransportStrategy & Server = new HandlerRegistry();
   /** Request counts by pattern, for service discovery and metrics. */
-  readonly statistics = new Map<Pattern, EndpointStatistics>();
+  readonly statistics = new Map<MessagePatternName, EndpointStatistics>();
   /** Number of requests that were ignored because their reply subject is not allowed. */
   unanswerable = 0;
   private readonly subscriptions = new Map<string, Subscription>();
   /** True once the node has stopped serving. No subject is opened afterwards. */
   private isShut = false;
-  private readonly inboxes: Inboxes;
-  private readonly warnings = new FailedAttempts(() => performance.now());
+  private readonly inboxes: InboxPolicy;
+  private readonly warnings = new FailedAttemptCounter(() => performance.now());
 
   constructor(
-    @Inject(CONNECTION) private readonly connection: NatsConnection,
+    @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
     @Inject(CONFIGURATION) private readonly configuration: Configuration,
     @Inject(EXTENSIONS) private readonly extensions: Extensions,
     @Inject(LOGGER) private readonly log: Logger,
   ) {
     super();
-    this.inboxes = new Inboxes(configuration.nats.inboxPrefix);
+    this.inboxes = new InboxPolicy(configuration.nats.inboxPrefix);
   }
 
   /** Subscribes to the subjects that any node answers. Called when the node is ready to serve. */
   openShared(): void {
-    this.subscribe(this.subjects.commands, QUEUE, PATTERNS.command);
-    this.subscribe(this.subjects.commandsBy, QUEUE, PATTERNS.command);
-    this.subscribe(this.subjects.queries, QUEUE, PATTERNS.query);
-    this.subscribe(this.subjects.watches, QUEUE, PATTERNS.watch);
-    this.subscribe(this.subjects.adminOf('_any'), QUEUE, PATTERNS.admin);
+    this.subscribe(this.subjects.commands, QUEUE, MESSAGE_PATTERNS.command);
+    this.subscribe(this.subjects.commandsBy, QUEUE, MESSAGE_PATTERNS.command);
+    this.subscribe(this.subjects.queries, QUEUE, MESSAGE_PATTERNS.query);
+    this.subscribe(this.subjects.watches, QUEUE, MESSAGE_PATTERNS.watch);
+    this.subscribe(this.subjects.adminOf('_any'), QUEUE, MESSAGE_PATTERNS.admin);
   }
 
   /** Subscribes to this node's own administrative subjects, which work before it is ready. */
   openAdmin(): void {
     const { node } = this.configuration;
-    this.subscribe(this.subjects.adminOf(node), null, PATTERNS.admin);
-    this.subscribe(this.subjects.peerOf(node), null, PATTERNS.peer);
+    this.subscribe(this.subjects.adminOf(node), null, MESSAGE_PATTERNS.admin);
+    this.subscribe(this.subjects.peerOf(node), null, MESSAGE_PATTERNS.peer);
   }
 
   openLeader(partition: number): void {
-    this.subscribe(this.subjects.leaderCommand(partition), QUEUE, PATTERNS.leaderCommand);
-    this.subscribe(this.subjects.provedCommands(partition), QUEUE, PATTERNS.leaderCommand);
-    this.subscribe(this.subjects.leaderQuery(partition), QUEUE, PATTERNS.leaderQuery);
+    this.subscribe(this.subjects.leaderCommand(partition), QUEUE, MESSAGE_PATTERNS.leaderCommand);
+    this.subscribe(this.subjects.provedCommands(partition), QUEUE, MESSAGE_PATTERNS.leaderCommand);
+    this.subscribe(this.subjects.leaderQuery(partition), QUEUE, MESSAGE_PATTERNS.leaderQuery);
   }
 
   closeLeader(partition: number): void {
@@ -117,7 +129,8 @@ export class NatsServerStrategy extends HandlerRegistry {
   pending(): number {
     let pending = 0;
     for (const [pattern, { inFlight }] of this.statistics) {
-      if (pattern !== PATTERNS.admin && pattern !== PATTERNS.peer) pending += inFlight;
+      if (pattern !== MESSAGE_PATTERNS.admin && pattern !== MESSAGE_PATTERNS.peer)
+        pending += inFlight;
     }
     return pending;
   }
@@ -126,7 +139,7 @@ export class NatsServerStrategy extends HandlerRegistry {
   override async close(): Promise<void> {
     await Promise.all([...this.subscriptions.keys()].map((subject) => this.unsubscribe(subject)));
     this.isShut = true;
-    await within(shutdownMsMax, this.connection.flush()).catch(() => undefined);
+    await waitAtMost(shutdownMsMax, this.connection.flush()).catch(() => undefined);
   }
 
   /**
@@ -142,16 +155,16 @@ export class NatsServerStrategy extends HandlerRegistry {
     return this.connection as T;
   }
 
-  private receive(endpoint: Endpoint, message: Msg): void {
+  private receive(endpoint: NatsEndpoint, message: Msg): void {
     if (!this.isAnswerable(endpoint, message)) {
       this.unanswerable += 1;
     } else if (this.isShut) {
       const stopped = new MetadError('NO_LEADER', 'this node has stopped; ask another');
-      singleRequest(endpoint, message).reject(stopped);
-    } else if (endpoint.takesLists && isList(message.data)) {
-      handleList(endpoint, message);
+      createSingleRequest(endpoint, message).reject(stopped);
+    } else if (endpoint.takesLists && startsWithJsonArray(message.data)) {
+      handleRequestList(endpoint, message);
     } else {
-      endpoint.handle(singleRequest(endpoint, message));
+      endpoint.handle(createSingleRequest(endpoint, message));
     }
   }
 
@@ -170,7 +183,7 @@ export class NatsServerStrategy extends HandlerRegistry {
   private subscribe(
     subject: string,
     queue: string | null,
-    pattern: Pattern,
+    pattern: MessagePatternName,
     isRetry = false,
   ): void {
     if (this.isShut || this.subscriptions.has(subject)) return;
@@ -188,8 +201,8 @@ export class NatsServerStrategy extends HandlerRegistry {
     this.subscriptions.set(subject, subscription);
   }
 
-  private createEndpoint(subject: string, pattern: Pattern): Endpoint {
-    const transport = pattern === PATTERNS.peer ? this.peerTransport : this;
+  private createEndpoint(subject: string, pattern: MessagePatternName): NatsEndpoint {
+    const transport = pattern === MESSAGE_PATTERNS.peer ? this.peerTransport : this;
     const handler = transport.getHandlers().get(pattern);
     invariant(handler !== undefined, 'every message pattern has a controller');
     const statistics = this.statistics.get(pattern) ?? new EndpointStatistics();
@@ -197,7 +210,7 @@ export class NatsServerStrategy extends HandlerRegistry {
     return {
       settings: { requestBytesMax: this.configuration.limits.requestBytesMax, logger: this.log },
       handle: (request) => void this.dispatch(handler, request),
-      addressOf: subjectReader(this.subjects, subject),
+      addressOf: createSubjectParser(this.subjects, subject),
       since: performance.now(),
       isForClients: CLIENT_PATTERNS.includes(pattern),
       takesLists: LEADER_PATTERNS.includes(pattern),
@@ -211,7 +224,11 @@ export class NatsServerStrategy extends HandlerRegistry {
    * Retries a subscription that the broker denied. The client library drops it for good, even
    * across reconnects, so the node would receive nothing after its permissions were restored.
    */
-  private resubscribe(denied: Subscription, queue: string | null, pattern: Pattern): void {
+  private resubscribe(
+    denied: Subscription,
+    queue: string | null,
+    pattern: MessagePatternName,
+  ): void {
     const subject = denied.getSubject();
     const retry = (): void => {
       if (this.subscriptions.get(subject) !== denied) return; // The subject was closed meanwhile.
@@ -229,24 +246,27 @@ export class NatsServerStrategy extends HandlerRegistry {
     const subscription = this.subscriptions.get(subject);
     this.subscriptions.delete(subject);
     if (subscription === undefined) return;
-    await within(shutdownMsMax, subscription.drain()).catch(() => undefined);
+    await waitAtMost(shutdownMsMax, subscription.drain()).catch(() => undefined);
   }
 
   /** Returns whether the reply subject is one that the sender is allowed to receive replies on. */
-  private isAnswerable({ isForClients, addressOf }: Endpoint, message: Msg): boolean {
+  private isAnswerable({ isForClients, addressOf }: NatsEndpoint, message: Msg): boolean {
     const { inboxes } = this;
     const { subject, reply = '' } = message;
     if (!isForClients) return inboxes.isAnswerableToNodes(reply);
     const [namespace = ''] = inboxes.areByNamespace ? addressOf(subject).names : [];
     if (inboxes.isAnswerable(reply, namespace)) return true;
     if (this.warnings.fail(namespace) === null) {
-      const places = inboxes.placesOf(namespace);
-      this.log.warn({ subject, reply, places }, 'ignored a request because its reply subject is not an allowed inbox');
+      const places = inboxes.describeAllowed(namespace);
+      this.log.warn(
+        { subject, reply, places },
+        'ignored a request because its reply subject is not an allowed inbox',
+      );
     }
     return false;
   }
 
-  private readonly publish: Endpoint['publish'] = (reply, payload, failure) => {
+  private readonly publish: NatsEndpoint['publish'] = (reply, payload, failure) => {
     if (this.connection.isClosed()) return;
     try {
       if (failure === null) return this.connection.publish(reply, payload);

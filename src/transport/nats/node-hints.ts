@@ -6,14 +6,14 @@ import type { z } from 'zod';
  * authenticated or acknowledged and may be lost, so a receiver may use one only to do sooner what
  * it would do anyway.
  */
-export class NodeHints<Hint> {
+export class HintBroadcaster<Hint> {
   constructor(
     private readonly connection: NatsConnection,
     private readonly subject: string,
     private readonly schema: z.ZodType<Hint>,
   ) {}
 
-  tell(hint: Hint): void {
+  publish(hint: Hint): void {
     if (!this.connection.isClosed()) this.connection.publish(this.subject, JSON.stringify(hint));
   }
 
@@ -21,7 +21,7 @@ export class NodeHints<Hint> {
    * Subscribes to hints and returns a function that unsubscribes. Malformed messages are ignored,
    * because no node sends them.
    */
-  hear(listener: (hint: Hint) => void): () => void {
+  subscribe(listener: (hint: Hint) => void): () => void {
     const subscription = this.connection.subscribe(this.subject, {
       callback: (error, message) => {
         const hint = error ? null : this.read(message.string());

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { subjectsUnder } from '@metad/contract';
-import { subjectReader } from './subject-reader.js';
+import { createSubjects } from '@metad/contract';
+import { createSubjectParser } from './subject-reader.js';
 
-const subjects = subjectsUnder('metad.v1');
+const subjects = createSubjects('metad.v1');
 const { commands, commandsBy, leaderCommand, provedCommands } = subjects;
 
 describe('the subject of a message', () => {
@@ -24,7 +24,7 @@ describe('the subject of a message', () => {
     [provedCommands(3), 'metad.v1.p.3.cmd.by.ann', expect.anything(), null],
     [provedCommands(3), 'metad.v1.p.3.cmd.by.%E0%A4%A', expect.anything(), null],
   ] as const)('%s: %s', (subscribed, subject, names, provedBy) => {
-    expect(subjectReader(subjects, subscribed)(subject)).toEqual({
+    expect(createSubjectParser(subjects, subscribed)(subject)).toEqual({
       names,
       provedBy,
     });

@@ -1,15 +1,20 @@
-import { isProvedName, provedName, subjectText, type Subjects } from '@metad/contract';
-import type { Address } from '../incoming-request.js';
+import {
+  isAuthenticatedIdentity,
+  formatIdentity,
+  decodeSubjectToken,
+  type Subjects,
+} from '@metad/contract';
+import type { RequestAddress } from '../incoming-request.js';
 
 /**
  * Returns a function that parses the names and the caller from the subjects of one subscription. A
  * subscription without wildcards is parsed only once. The broker controls who may publish to a
  * subject, so a user name in the subject counts as authenticated.
  */
-export function subjectReader(
+export function createSubjectParser(
   subjects: Subjects,
   subscribed: string,
-): (subject: string) => Address {
+): (subject: string) => RequestAddress {
   const skipped = subscribed.indexOf('.', subjects.prefix.length + 1) + 1;
   const namesIn = (subject: string): string[] => subject.slice(skipped).split('.');
   const fixed = { names: namesIn(subscribed), provedBy: null };
@@ -19,14 +24,14 @@ export function subjectReader(
       const [user = '', ...names] = namesIn(subject);
       // The user is appended to the names so that `CommandSubmission.read` can reject an invalid
       // one.
-      return { names: [...names, user], provedBy: provedName('nats', user) };
+      return { names: [...names, user], provedBy: formatIdentity('nats', user) };
     };
   }
   if (subscribed.endsWith(PROVED_COMMANDS)) {
     return (subject) => {
       const names = namesIn(subject);
-      const provedBy = subjectText(names.at(-1) ?? '');
-      return { names, provedBy: isProvedName(provedBy) ? provedBy : null };
+      const provedBy = decodeSubjectToken(names.at(-1) ?? '');
+      return { names, provedBy: isAuthenticatedIdentity(provedBy) ? provedBy : null };
     };
   }
   return (subject) => ({ names: namesIn(subject), provedBy: null });

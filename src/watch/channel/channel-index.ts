@@ -1,5 +1,5 @@
-import type { ChangeText } from '../change-text.js';
-import { passesFields, type WatchFilter } from '@metad/kinds/queries';
+import type { EncodedChange } from '../change-text.js';
+import { changeMatchesFields, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchChannel } from './watch-channel.js';
 
 /** Bit flags for the fields that a filter specifies. Each of the eight combinations has a map. */
@@ -39,7 +39,7 @@ export class ChannelIndex {
   }
 
   /** Calls `visit` for every channel whose filter matches the change. */
-  forEachPassed(text: ChangeText, visit: (channel: WatchChannel) => void): void {
+  forEachMatching(text: EncodedChange, visit: (channel: WatchChannel) => void): void {
     const { change } = text;
     for (let shape = 0; shape < this.byShape.length; shape += 1) {
       const table = this.byShape[shape] as Map<string, Set<WatchChannel>>;
@@ -47,7 +47,8 @@ export class ChannelIndex {
       const id = (shape & ID) === 0 ? '' : change.key;
       const channels = table.get(keyOf(shape, change.namespace, change.kind, id));
       if (channels === undefined) continue;
-      for (const channel of channels) if (passesFields(channel.filter, change)) visit(channel);
+      for (const channel of channels)
+        if (changeMatchesFields(channel.filter, change)) visit(channel);
     }
   }
 

@@ -3,9 +3,9 @@ import type { Subjects } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { Logger } from '../../common/logger.js';
-import { CONNECTION, LOGGER, SUBJECTS } from '../../common/tokens.js';
+import { NATS_CONNECTION, LOGGER, SUBJECTS } from '../../common/tokens.js';
 import { Consensus } from '../../consensus/consensus.js';
-import { oneHeader } from '../../transport/nats/lean-wire.js';
+import { createSingleHeader } from '../../transport/nats/lean-wire.js';
 import type { EventSource } from '../../events/event-source.js';
 import { LiveEventSource } from '../../events/live-event-source.js';
 import { WatchMessages } from '../watch-message.js';
@@ -28,7 +28,8 @@ export class EventFeed {
     @Inject(LiveEventSource) private readonly source: EventSource,
     @Inject(Consensus) private readonly consensus: Pick<Consensus, 'serves'>,
     private readonly messages: WatchMessages,
-    @Inject(CONNECTION) private readonly connection: Pick<NatsConnection, 'isClosed' | 'publish'>,
+    @Inject(NATS_CONNECTION)
+    private readonly connection: Pick<NatsConnection, 'isClosed' | 'publish'>,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {}
@@ -57,7 +58,7 @@ export class EventFeed {
     for (const change of entry.changes) {
       const text = this.messages.liveText(entry, change);
       const subject = this.subjects.event(change.namespace, change.kind, change.key);
-      const headers = oneHeader('Metad-Position', text.position);
+      const headers = createSingleHeader('Metad-Position', text.position);
       this.connection.publish(subject, text.plain, { headers });
     }
   }

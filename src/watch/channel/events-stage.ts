@@ -1,5 +1,5 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
-import { Stages } from '../../common/stages.js';
+import { LifecycleHooks } from '../../common/stages.js';
 import { CONFIGURATION } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { EventFeed } from './event-feed.js';
@@ -7,11 +7,11 @@ import { WatchHub } from './watch-hub.js';
 
 /** Starts and stops the consumers of live events: the watch hub and, if enabled, the event feed. */
 @Injectable()
-export class EventsStage implements OnModuleInit {
+export class EventConsumersLifecycle implements OnModuleInit {
   constructor(
     private readonly feed: EventFeed,
     private readonly hub: WatchHub,
-    private readonly stages: Stages,
+    private readonly stages: LifecycleHooks,
     @Inject(CONFIGURATION) private readonly configuration: Pick<Configuration, 'hasEventFeed'>,
   ) {}
 

@@ -1,7 +1,7 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import type { WatchFilter } from '@metad/kinds/queries';
-import type { ChangeText } from '../change-text.js';
+import type { EncodedChange } from '../change-text.js';
 import type { WatchMessages } from '../watch-message.js';
 import type { Watcher } from '../session/watcher.js';
 
@@ -22,14 +22,14 @@ export class WatchChannel {
   }
 
   /** Sends the matching events of one entry to every live watcher in the channel. */
-  offer(entry: AppliedEntry, texts: readonly ChangeText[]): void {
+  offer(entry: AppliedEntry, texts: readonly EncodedChange[]): void {
     const { partition, index } = entry;
     const previous = this.passed.get(partition) ?? 0;
     this.passed.set(partition, index);
     let encoded: Uint8Array[] | null = null;
     for (const watcher of this.members) {
       if (watcher.takes(partition, index, previous)) {
-        encoded ??= encodeEntry(this.messages, entry, texts, previous);
+        encoded ??= encodeEntryMessages(this.messages, entry, texts, previous);
         for (const message of encoded) watcher.send(message);
       } else if (watcher.behind.size > 0 && !watcher.catchingUp) this.onBehind(watcher);
     }
@@ -48,10 +48,10 @@ export class WatchChannel {
 }
 
 /** Encodes an entry's events as messages, each linked to the one before by its `previous` field. */
-export function encodeEntry(
+export function encodeEntryMessages(
   messages: WatchMessages,
   { partition, index }: AppliedEntry,
-  texts: readonly ChangeText[],
+  texts: readonly EncodedChange[],
   previous: number,
 ): Uint8Array[] {
   return texts.map((text, at) => {

@@ -5,10 +5,10 @@ import type { Logger } from '../../common/logger.js';
 import { PositionCompacted, type EventSource } from '../../events/event-source.js';
 import { ChannelIndex } from './channel-index.js';
 import { WatchChannel } from './watch-channel.js';
-import { partitionsOf, type WatchFilter } from '@metad/kinds/queries';
+import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import { LOGGER } from '../../common/tokens.js';
 import { LiveEventSource } from '../../events/live-event-source.js';
-import type { ChangeText } from '../change-text.js';
+import type { EncodedChange } from '../change-text.js';
 import { LocalRecords } from '../local-records.js';
 import { WatchMessages } from '../watch-message.js';
 import type { WatchedPartitions } from '../watch-ports.js';
@@ -68,7 +68,7 @@ export class WatchHub {
 
   /** Returns a watcher's position in all partitions that its filter can match. */
   positionOf(watcher: Watcher): string {
-    const partitions = partitionsOf(watcher.filter, this.partitions);
+    const partitions = partitionsForFilter(watcher.filter, this.partitions);
     return this.messages.positions(
       partitions.map((one) => [one, watcher.positionIn(one, this.cursorOf(one))] as const),
     );
@@ -139,7 +139,10 @@ export class WatchHub {
       const after = logIndex(this.cursorOf(partition));
       try {
         const entries = await this.source.read(partition, after, entriesPerRead);
-        if (entries.length === 0) throw new Error('the event source returned no entries although the cursor is behind the head');
+        if (entries.length === 0)
+          throw new Error(
+            'the event source returned no entries although the cursor is behind the head',
+          );
         if (history !== this.history) return;
         for (const entry of entries) this.dispatch(entry);
       } catch (error) {
@@ -158,20 +161,20 @@ export class WatchHub {
     this.cursors.set(partition, index);
   }
 
-  private deliver(entry: AppliedEntry, texts: readonly ChangeText[]): void {
+  private deliver(entry: AppliedEntry, texts: readonly EncodedChange[]): void {
     const [first] = texts;
     if (texts.length === 1 && first !== undefined) {
       // Fast path for the usual entry with a single event, which needs no grouping by channel.
-      this.index.forEachPassed(first, (channel) => channel.offer(entry, texts));
+      this.index.forEachMatching(first, (channel) => channel.offer(entry, texts));
       return;
     }
     for (const [channel, passed] of this.passedBy(texts)) channel.offer(entry, passed);
   }
 
-  private passedBy(texts: readonly ChangeText[]): Map<WatchChannel, ChangeText[]> {
-    const byChannel = new Map<WatchChannel, ChangeText[]>();
+  private passedBy(texts: readonly EncodedChange[]): Map<WatchChannel, EncodedChange[]> {
+    const byChannel = new Map<WatchChannel, EncodedChange[]>();
     for (const text of texts) {
-      this.index.forEachPassed(text, (channel) => {
+      this.index.forEachMatching(text, (channel) => {
         const passed = byChannel.get(channel);
         if (passed === undefined) byChannel.set(channel, [text]);
         else passed.push(text);
@@ -182,10 +185,13 @@ export class WatchHub {
 
   private loseTrack(partition: PartitionId, after: LogIndex, error: unknown): void {
     if (!(error instanceof PositionCompacted)) {
-      this.logger.error({ err: error, partition }, 'failed to read applied log entries for watches');
+      this.logger.error(
+        { err: error, partition },
+        'failed to read applied log entries for watches',
+      );
     }
     for (const channel of this.channels.values()) {
-      const followed = partitionsOf(channel.filter, this.partitions);
+      const followed = partitionsForFilter(channel.filter, this.partitions);
       if (followed.includes(partition)) channel.loseTrack(partition, after);
     }
     this.cursors.set(partition, this.source.head(partition));

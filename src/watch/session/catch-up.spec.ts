@@ -1,21 +1,21 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { WatchedLog } from '../testing/watched-log.js';
-import { WatchedNode, type Consumer } from '../testing/watched-node.js';
+import { FakeWatchLog } from '../testing/watched-log.js';
+import { WatchTestNode, type TestWatchConsumer } from '../testing/watched-node.js';
 
 const entries = 600;
 const narrow = { window: { messagesMax: 16, bytesMax: 1e6 } };
 const keyOf = (at: number): string => `r${String(at)}`;
-const keys = (consumer: Consumer) =>
+const keys = (consumer: TestWatchConsumer) =>
   consumer.received.filter((one) => one.event === 'change').map((one) => one['id']);
 const after = (index: number): string[] =>
   Array.from({ length: entries - index }, (_, at) => keyOf(index + at + 1));
 
-let log: WatchedLog;
-let node: WatchedNode;
+let log: FakeWatchLog;
+let node: WatchTestNode;
 
 beforeEach(() => {
-  log = new WatchedLog(2);
-  node = new WatchedNode(log, narrow, { replays: 3 });
+  log = new FakeWatchLog(2);
+  node = new WatchTestNode(log, narrow, { replays: 3 });
   for (let at = 1; at <= entries; at += 1) log.append(1, { key: keyOf(at), value: { at } });
   log.replayUpTo(1, entries - 10);
 });
@@ -24,11 +24,11 @@ async function settleUntil(isDone: () => boolean): Promise<void> {
   for (let turn = 0; turn < 500 && !isDone(); turn += 1) await node.settle();
 }
 
-const watchFrom = (index: number, answers = true): Consumer =>
+const watchFrom = (index: number, answers = true): TestWatchConsumer =>
   node.watch(`m1.aa.1.${String(index)},2.0`, {}, 'prod', answers);
 
 /** Makes the consumer acknowledge all messages so far, and every later one. */
-function take(consumer: Consumer): void {
+function take(consumer: TestWatchConsumer): void {
   consumer.answers = true;
   consumer.watcher?.answered(consumer.marks.at(-1) as number);
 }

@@ -1,26 +1,26 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, type PartitionId } from '@metad/foundation';
 import type { EventSource } from '../../events/event-source.js';
-import { encodeEntry } from '../channel/watch-channel.js';
-import { changePasses, type WatchFilter } from '@metad/kinds/queries';
+import { encodeEntryMessages } from '../channel/watch-channel.js';
+import { changeMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchHub } from '../channel/watch-hub.js';
-import type { ChangeText } from '../change-text.js';
+import type { EncodedChange } from '../change-text.js';
 import type { WatchMessages } from '../watch-message.js';
-import type { Shares } from '../../limits/shares.js';
-import { ReplayTurns } from './replay-turns.js';
-import type { Behind, Watcher } from './watcher.js';
+import type { ConcurrencyLimiter } from '../../limits/shares.js';
+import { ReplayScheduler } from './replay-turns.js';
+import type { CatchUpPosition, Watcher } from './watcher.js';
 
 const entriesPerRead = 128;
 /** Maximum number of lagging watchers that read the log at the same time. The others wait. */
 const readersMax = 16;
 
 /** Reads the log for each lagging watcher, from its own cursor, until the hub can take over. */
-export class CatchUp {
+export class WatchCatchUpReader {
   private reading = 0;
   /** Number of watchers that are currently catching up. */
   private served = 0;
   private readonly queue: (() => void)[] = [];
-  private readonly turns: ReplayTurns;
+  private readonly turns: ReplayScheduler;
 
   /**
    * Creates the catch-up reader. `now` returns monotonic milliseconds. `onFailed` ends a watch
@@ -31,10 +31,10 @@ export class CatchUp {
     private readonly source: EventSource,
     private readonly messages: WatchMessages,
     now: () => number,
-    replays: Shares,
+    replays: ConcurrencyLimiter,
     private readonly onFailed: (watcher: Watcher, error: unknown) => void,
   ) {
-    this.turns = new ReplayTurns(now, replays);
+    this.turns = new ReplayScheduler(now, replays);
     hub.onBehind = (watcher) => this.begin(watcher);
   }
 
@@ -49,7 +49,7 @@ export class CatchUp {
         watcher.catchingUp = false;
         this.served -= 1;
         if (watcher.behind.size > 0) this.begin(watcher);
-        if (this.served === 0) this.messages.forgetKept();
+        if (this.served === 0) this.messages.clearCache();
       });
   }
 
@@ -111,7 +111,7 @@ export class CatchUp {
     const cursor = logIndex(from.cursor);
     const entries = await this.source.read(partition, cursor, entriesPerRead, watcher);
     if (watcher.ended) return;
-    let at: Behind = from;
+    let at: CatchUpPosition = from;
     for (const entry of entries) {
       if (!watcher.hasRoom) break;
       at = this.deliver(watcher, entry, at);
@@ -121,18 +121,22 @@ export class CatchUp {
     if (at.cursor >= hubCursor) watcher.becomeLive(partition, hubCursor);
   }
 
-  private deliver(watcher: Watcher, entry: AppliedEntry, { previous }: Behind): Behind {
+  private deliver(
+    watcher: Watcher,
+    entry: AppliedEntry,
+    { previous }: CatchUpPosition,
+  ): CatchUpPosition {
     const passed = this.passing(watcher.filter, entry);
     if (passed.length === 0) return { cursor: entry.index, previous };
-    const encoded = encodeEntry(this.messages, entry, passed, previous);
+    const encoded = encodeEntryMessages(this.messages, entry, passed, previous);
     for (const message of encoded) watcher.send(message);
     return { cursor: entry.index, previous: entry.index };
   }
 
-  private passing(filter: WatchFilter, entry: AppliedEntry): ChangeText[] {
+  private passing(filter: WatchFilter, entry: AppliedEntry): EncodedChange[] {
     return entry.changes
-      .filter((change) => changePasses(filter, change))
-      .map((change) => this.messages.keptText(entry, change));
+      .filter((change) => changeMatchesFilter(filter, change))
+      .map((change) => this.messages.cachedText(entry, change));
   }
 
   private enter(): Promise<void> {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
 import { logIndex, partitionId } from '@metad/foundation';
-import type { ChangeText } from '../change-text.js';
-import { WatchedLog } from '../testing/watched-log.js';
+import type { EncodedChange } from '../change-text.js';
+import { FakeWatchLog } from '../testing/watched-log.js';
 import { WatchMessages } from '../watch-message.js';
 
 const one = partitionId(1);
@@ -10,16 +10,16 @@ const limits = { textsMax: 8, bytesMax: 40_000 };
 
 /** Sets up a message encoder over a log in which one record changes repeatedly. */
 async function messagesOver(changes: number, valueBytes: number) {
-  const log = new WatchedLog(1);
+  const log = new FakeWatchLog(1);
   const note = 'x'.repeat(valueBytes);
   for (let at = 0; at < changes; at += 1) log.append(1, { key: 'a', value: { note } });
   const entries = await log.read(one, logIndex(0), changes);
   const messages = new WatchMessages(log, limits);
-  const keptText = (at: number): ChangeText => {
+  const keptText = (at: number): EncodedChange => {
     const entry = entries[at] as AppliedEntry;
-    return messages.keptText(entry, entry.changes[0] as RecordChange);
+    return messages.cachedText(entry, entry.changes[0] as RecordChange);
   };
-  const make = (at: number): ChangeText => {
+  const make = (at: number): EncodedChange => {
     const text = keptText(at);
     messages.change(text, one, at, false);
     return text;
@@ -57,7 +57,7 @@ describe('the cache of encoded changes for lagging watchers', () => {
 
   it('is cleared, with its byte count, when no watcher lags', async () => {
     const { messages, isKept, make } = await messagesOver(7, 3_000);
-    messages.forgetKept();
+    messages.clearCache();
     expect(isKept(6)).toBe(false);
     const [first, second] = [make(0), make(1)];
     expect(make(0)).toBe(first);

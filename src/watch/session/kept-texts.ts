@@ -1,17 +1,17 @@
 import type { RecordChange } from '@metad/eventsourcing';
-import type { ChangeText } from '../change-text.js';
+import type { EncodedChange } from '../change-text.js';
 
-export interface KeptTextsLimits {
+export interface EncodedChangeCacheLimits {
   readonly textsMax: number;
   /** Maximum total size of the encoded messages. The changes themselves add about 50%. */
   readonly bytesMax: number;
 }
 
 /** Bytes are limited too: a change can hold three 64 KiB records, and is cached in two forms. */
-const defaultLimits: KeptTextsLimits = { textsMax: 4_096, bytesMax: 16 * 1024 * 1024 };
+const defaultLimits: EncodedChangeCacheLimits = { textsMax: 4_096, bytesMax: 16 * 1024 * 1024 };
 
-interface Kept {
-  readonly text: ChangeText;
+interface CacheEntry {
+  readonly text: EncodedChange;
   bytes: number;
 }
 
@@ -19,17 +19,17 @@ interface Kept {
  * Caches the encoded changes that lagging watchers need, so that each is encoded only once. At the
  * size limit the oldest are evicted, and they are encoded again on demand.
  */
-export class KeptTexts {
-  private readonly kept = new Map<RecordChange, Kept>();
+export class EncodedChangeCache {
+  private readonly kept = new Map<RecordChange, CacheEntry>();
   private bytes = 0;
 
-  constructor(private readonly limits: KeptTextsLimits = defaultLimits) {}
+  constructor(private readonly limits: EncodedChangeCacheLimits = defaultLimits) {}
 
-  of(change: RecordChange): ChangeText | undefined {
+  of(change: RecordChange): EncodedChange | undefined {
     return this.kept.get(change)?.text;
   }
 
-  add(text: ChangeText): void {
+  add(text: EncodedChange): void {
     const bytes = text.bytesHeld;
     this.kept.set(text.change, { text, bytes });
     this.bytes += bytes;
@@ -37,7 +37,7 @@ export class KeptTexts {
   }
 
   /** Updates the cache's byte count after a message was encoded from a text that may be cached. */
-  madeFrom(text: ChangeText): void {
+  updateSize(text: EncodedChange): void {
     const kept = this.kept.get(text.change);
     if (kept?.text !== text) return;
     const bytes = text.bytesHeld;

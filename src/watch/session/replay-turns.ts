@@ -1,4 +1,4 @@
-import type { Shares } from '../../limits/shares.js';
+import type { ConcurrencyLimiter } from '../../limits/shares.js';
 import type { Watcher } from './watcher.js';
 
 /** A watcher that accepts no messages for this long loses its replay slot if others are waiting. */
@@ -15,7 +15,7 @@ interface Waiting {
  * even if its window is briefly full. With more slots than cached replays, the watchers would keep
  * evicting and restarting each other's replays.
  */
-export class ReplayTurns {
+export class ReplayScheduler {
   /** The watchers that hold a replay slot, each with the time of its last progress. */
   private readonly holders = new Map<Watcher, number>();
   private readonly waiting = new Map<Watcher, Waiting>();
@@ -23,7 +23,7 @@ export class ReplayTurns {
   /** Creates the replay scheduler. `now` returns monotonic milliseconds. */
   constructor(
     private readonly now: () => number,
-    private readonly replays: Shares,
+    private readonly replays: ConcurrencyLimiter,
   ) {}
 
   has(watcher: Watcher): boolean {

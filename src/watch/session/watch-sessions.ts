@@ -2,38 +2,38 @@ import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { Clock } from '@metad/foundation';
 import { MetadError } from '@metad/contract';
 import { PositionCompacted, type EventSource } from '../../events/event-source.js';
-import { CatchUp } from './catch-up.js';
-import { partitionsOf, type WatchFilter } from '@metad/kinds/queries';
+import { WatchCatchUpReader } from './catch-up.js';
+import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { LiveEventSource } from '../../events/live-event-source.js';
 import { WatchHub } from '../channel/watch-hub.js';
 import { LocalRecords } from '../local-records.js';
-import { WatchMessages, type ResetReason } from '../watch-message.js';
+import { WatchMessages, type WatchResetReason } from '../watch-message.js';
 import type { WatchedPartitions, WatchedRecords, WatchSink } from '../watch-ports.js';
-import { startIn, type WatchStart } from '../watch-request.js';
-import { WatchShares } from './watch-shares.js';
+import { watchStartIndex, type WatchStart } from '../watch-request.js';
+import { WatchConcurrencyLimits } from './watch-shares.js';
 import { sendSnapshot } from './watch-snapshot.js';
 import { Watcher } from './watcher.js';
-import { defaultWindowLimits } from './watch-window.js';
+import { defaultFlowControlLimits } from './watch-window.js';
 
-export const defaultSessionLimits = {
+export const defaultWatchSessionLimits = {
   /** Interval between progress messages. Checked every second, it meets the promised 5 s. */
   progressMs: 3_500,
   /** A watch is reset if an acknowledgement is outstanding for this long. */
   silenceMs: 15_000,
-  window: defaultWindowLimits,
+  window: defaultFlowControlLimits,
 };
 
-export type SessionLimits = Readonly<typeof defaultSessionLimits>;
+export type WatchSessionLimits = Readonly<typeof defaultWatchSessionLimits>;
 
 /** Manages this node's open watches: starts them, sends progress messages, and ends them. */
 @Injectable()
 export class WatchSessions {
   /** Number of watches that were reset, by reason. */
-  readonly resets = new Map<ResetReason, number>();
+  readonly resets = new Map<WatchResetReason, number>();
   private readonly watchers = new Set<Watcher>();
-  private readonly catchUp: CatchUp;
+  private readonly catchUp: WatchCatchUpReader;
   private incarnation: string | null = null;
 
   constructor(
@@ -42,14 +42,19 @@ export class WatchSessions {
     @Inject(LocalRecords) private readonly partitions: WatchedPartitions,
     @Inject(LocalRecords) private readonly records: WatchedRecords,
     private readonly messages: WatchMessages,
-    private readonly shares: WatchShares,
+    private readonly shares: WatchConcurrencyLimits,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
     @Inject(LOGGER) private readonly logger: Logger,
-    @Optional() private readonly limits: SessionLimits = defaultSessionLimits,
+    @Optional() private readonly limits: WatchSessionLimits = defaultWatchSessionLimits,
   ) {
     const now = (): number => clock.monotonic();
-    this.catchUp = new CatchUp(hub, source, messages, now, shares.replays, (watcher, error) =>
-      this.fail(watcher, error),
+    this.catchUp = new WatchCatchUpReader(
+      hub,
+      source,
+      messages,
+      now,
+      shares.replays,
+      (watcher, error) => this.fail(watcher, error),
     );
     partitions.onChange(() => this.onPartitions());
   }
@@ -64,7 +69,7 @@ export class WatchSessions {
    */
   open(filter: WatchFilter, from: WatchStart, sink: WatchSink): Watcher {
     const { partitions, shares, clock, limits } = this;
-    if (partitionsOf(filter, partitions).length === 0) throw starting();
+    if (partitionsForFilter(filter, partitions).length === 0) throw starting();
     const watcher = new Watcher(filter, sink, () => clock.monotonic(), limits.window);
     const { watches, snapshots } = shares;
     watches.take(watcher.namespace);
@@ -119,8 +124,8 @@ export class WatchSessions {
 
   private begin(watcher: Watcher, from: WatchStart): void {
     const { hub, partitions } = this;
-    for (const partition of partitionsOf(watcher.filter, partitions)) {
-      const index = startIn(partition, from);
+    for (const partition of partitionsForFilter(watcher.filter, partitions)) {
+      const index = watchStartIndex(partition, from);
       if (index === null) hub.cursorOf(partition);
       else watcher.behind.set(partition, { cursor: index, previous: index });
     }
@@ -151,7 +156,7 @@ export class WatchSessions {
   }
 
   /** Ends a watch with a reset message that tells its consumer the reason. */
-  reset(watcher: Watcher, reason: ResetReason): void {
+  reset(watcher: Watcher, reason: WatchResetReason): void {
     this.resets.set(reason, (this.resets.get(reason) ?? 0) + 1);
     // After a lost connection, this node cannot know which messages arrived.
     const resumable = reason === 'SLOW_CONSUMER' || reason === 'NODE_STOPPING';

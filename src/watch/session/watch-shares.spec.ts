@@ -1,16 +1,16 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { WatchedLog } from '../testing/watched-log.js';
-import { WatchedNode } from '../testing/watched-node.js';
+import { FakeWatchLog } from '../testing/watched-log.js';
+import { WatchTestNode } from '../testing/watched-node.js';
 import type { Watcher } from './watcher.js';
 
-let log: WatchedLog;
+let log: FakeWatchLog;
 beforeEach(() => {
-  log = new WatchedLog(2);
+  log = new FakeWatchLog(2);
 });
 
 describe('a namespace', () => {
   it('has a limit on open watches, and a closed watch frees its slot', () => {
-    const node = new WatchedNode(log, {}, { watches: 2 });
+    const node = new WatchTestNode(log, {}, { watches: 2 });
     const [first] = [node.watch('now'), node.watch('now')];
     const details = expect.objectContaining({ limit: 'watches', max: 2, namespace: 'prod' });
     const refused = { code: 'OVERLOADED', details };
@@ -22,7 +22,11 @@ describe('a namespace', () => {
   });
 
   it('receives a limited number of snapshots concurrently, and the others afterwards', async () => {
-    const node = new WatchedNode(log, { window: { messagesMax: 1, bytesMax: 1e6 } }, { lists: 1 });
+    const node = new WatchTestNode(
+      log,
+      { window: { messagesMax: 1, bytesMax: 1e6 } },
+      { lists: 1 },
+    );
     for (const namespace of ['prod', 'test']) log.append(1, { key: 'a', value: {}, namespace });
     log.append(1, { key: 'b', value: {} });
     const slow = node.watch('snapshot', {}, 'prod', false);

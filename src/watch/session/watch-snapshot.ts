@@ -1,5 +1,5 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
-import { partitionsOf, recordPasses } from '@metad/kinds/queries';
+import { partitionsForFilter, recordMatchesFilter } from '@metad/kinds/queries';
 import type { WatchMessages } from '../watch-message.js';
 import type { WatchedPartitions, WatchedRecords } from '../watch-ports.js';
 import type { Watcher } from './watcher.js';
@@ -18,12 +18,12 @@ export async function sendSnapshot(
 ): Promise<void> {
   const { filter } = watcher;
   const reached = new Map<PartitionId, LogIndex>();
-  for (const partition of partitionsOf(filter, partitions)) {
+  for (const partition of partitionsForFilter(filter, partitions)) {
     const image = records.capture(partition, filter.namespace, filter.kind);
     let sinceYield = 0;
     for (const record of image.records) {
       if (filter.id !== null && record.key !== filter.id) continue;
-      if (!recordPasses(filter, record)) continue;
+      if (!recordMatchesFilter(filter, record)) continue;
       if (!watcher.hasRoom) await watcher.untilRoom();
       if (watcher.ended) return;
       watcher.send(messages.snapshot(record, partition, image.index));

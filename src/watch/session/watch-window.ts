@@ -1,6 +1,6 @@
 /** Default limits on the messages and bytes that a watcher has not yet acknowledged. */
-export const defaultWindowLimits = { messagesMax: 256, bytesMax: 256 * 1024 };
-export type WindowLimits = Readonly<typeof defaultWindowLimits>;
+export const defaultFlowControlLimits = { messagesMax: 256, bytesMax: 256 * 1024 };
+export type FlowControlLimits = Readonly<typeof defaultFlowControlLimits>;
 
 /** Acknowledgements requested per window, so that a responsive consumer's window never fills. */
 const marksPerWindow = 4;
@@ -10,7 +10,7 @@ const marksPerWindow = 4;
  * acknowledgement has been outstanding. A mark is a message that the consumer must acknowledge. The
  * events of one entry, and control messages, may exceed the window.
  */
-export class WatchWindow {
+export class FlowControlWindow {
   private sentMessages = 0;
   private sentBytes = 0;
   private takenMessages = 0;
@@ -20,7 +20,7 @@ export class WatchWindow {
   /** The totals sent up to each unacknowledged mark, oldest first. */
   private marks: { readonly messages: number; readonly bytes: number; readonly at: number }[] = [];
 
-  constructor(private readonly limits: WindowLimits = defaultWindowLimits) {}
+  constructor(private readonly limits: FlowControlLimits = defaultFlowControlLimits) {}
 
   get isOpen(): boolean {
     return (

@@ -2,10 +2,10 @@ import { ALL_NAMESPACES } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { WatchFilter } from '@metad/kinds/queries';
 import type { WatchSink } from '../watch-ports.js';
-import { WatchWindow, type WindowLimits } from './watch-window.js';
+import { FlowControlWindow, type FlowControlLimits } from './watch-window.js';
 
 /** A watcher's position in a partition in which it is still catching up. */
-export interface Behind {
+export interface CatchUpPosition {
   /** The log index up to which all matching events have been sent. */
   readonly cursor: number;
   /** The index of the last matching event, or the index at which the watch started. */
@@ -18,10 +18,10 @@ export interface Behind {
  * full it falls behind, and the missed events are later read from the log.
  */
 export class Watcher {
-  readonly behind = new Map<PartitionId, Behind>();
+  readonly behind = new Map<PartitionId, CatchUpPosition>();
   /** The watcher's index in live partitions where it is ahead of the hub, to avoid duplicates. */
   private readonly ahead = new Map<PartitionId, number>();
-  private readonly window: WatchWindow;
+  private readonly window: FlowControlWindow;
   private wake: (() => void) | null = null;
   private hasEnded = false;
   /** True while a catch-up is running for this watcher. */
@@ -37,9 +37,9 @@ export class Watcher {
     readonly filter: WatchFilter,
     private readonly sink: WatchSink,
     private readonly now: () => number,
-    limits?: WindowLimits,
+    limits?: FlowControlLimits,
   ) {
-    this.window = new WatchWindow(limits);
+    this.window = new FlowControlWindow(limits);
     this.progressAt = now();
   }
 

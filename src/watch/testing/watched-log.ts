@@ -3,13 +3,13 @@ import { logIndex, partitionId, type LogIndex, type PartitionId } from '@metad/f
 import { PositionCompacted, type EventSource } from '../../events/event-source.js';
 import { Replayer } from '../../events/replayer.js';
 import type { ReplayPorts } from '../../events/replay-ports.js';
-import type { RecordImage } from '../local-records.js';
+import type { PartitionRecordSnapshot } from '../local-records.js';
 import type { WatchedPartitions, WatchedRecords } from '../watch-ports.js';
 
 const PLAIN = { kind: 'command', data: new Uint8Array(), change: null } as const;
 
 /** A test's description of a change to one record, from which a log entry is built. */
-interface Happening {
+interface TestChange {
   readonly type?: string;
   readonly kind?: string;
   readonly namespace?: string;
@@ -19,7 +19,7 @@ interface Happening {
 }
 
 /** An in-memory fake of a node's partitions, records and applied entries, for watch tests. */
-export class WatchedLog implements EventSource, WatchedPartitions, WatchedRecords {
+export class FakeWatchLog implements EventSource, WatchedPartitions, WatchedRecords {
   private readonly logs = new Map<PartitionId, AppliedEntry[]>();
   private readonly stored = new Map<string, StoredRecord & { partition: PartitionId }>();
   private readonly advanced = new Set<(partition: PartitionId) => void>();
@@ -42,7 +42,7 @@ export class WatchedLog implements EventSource, WatchedPartitions, WatchedRecord
   }
 
   /** Appends one entry with the given changes, or a no-op if there are none. Returns its index. */
-  append(partition: number, ...happenings: readonly Happening[]): number {
+  append(partition: number, ...happenings: readonly TestChange[]): number {
     const id = partitionId(partition);
     const log = this.logs.get(id) as AppliedEntry[];
     const index = logIndex(log.length + 1);
@@ -140,7 +140,11 @@ export class WatchedLog implements EventSource, WatchedPartitions, WatchedRecord
     listener();
   }
 
-  capture(partition: PartitionId, namespace: string | null, kind: string | null): RecordImage {
+  capture(
+    partition: PartitionId,
+    namespace: string | null,
+    kind: string | null,
+  ): PartitionRecordSnapshot {
     const records = [...this.stored.values()].filter(
       (record) =>
         record.partition === partition &&
@@ -182,7 +186,7 @@ export class WatchedLog implements EventSource, WatchedPartitions, WatchedRecord
     };
   }
 
-  private apply(partition: PartitionId, index: LogIndex, happening: Happening): RecordChange {
+  private apply(partition: PartitionId, index: LogIndex, happening: TestChange): RecordChange {
     const { kind = 'resource', namespace = 'prod', key, value } = happening;
     const place = `${kind} ${namespace} ${key}`;
     const before = this.stored.get(place) ?? null;

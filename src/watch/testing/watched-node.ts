@@ -1,25 +1,25 @@
 import type { NatsConnection } from '@nats-io/transport-node';
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import { DEFAULT_QUOTA, type NamespaceQuota } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
-import { NodeShares } from '../../limits/node-shares.js';
+import { NamespaceLimiters } from '../../limits/node-shares.js';
 import { systemClock } from '@metad/client';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { ReadEventsHandler } from '../read-events.handler.js';
 import { EventFeed } from '../channel/event-feed.js';
 import { WatchHub } from '../channel/watch-hub.js';
 import {
-  defaultSessionLimits,
+  defaultWatchSessionLimits,
   WatchSessions,
-  type SessionLimits,
+  type WatchSessionLimits,
 } from '../session/watch-sessions.js';
-import { WatchShares } from '../session/watch-shares.js';
+import { WatchConcurrencyLimits } from '../session/watch-shares.js';
 import type { Watcher } from '../session/watcher.js';
-import { parseFilter } from '@metad/kinds/queries';
+import { parseWatchFilter } from '@metad/kinds/queries';
 import { WatchMessages } from '../watch-message.js';
 import type { WatchSink } from '../watch-ports.js';
-import { parseStart } from '../watch-request.js';
-import type { WatchedLog } from './watched-log.js';
+import { parseWatchStart } from '../watch-request.js';
+import type { FakeWatchLog } from './watched-log.js';
 
 interface Received {
   readonly event: string;
@@ -27,7 +27,7 @@ interface Received {
 }
 
 /** A test consumer that stores its messages and acknowledges marks unless `answers` is false. */
-export class Consumer implements WatchSink {
+export class TestWatchConsumer implements WatchSink {
   readonly received: Received[] = [];
   readonly marks: number[] = [];
   watcher: Watcher | null = null;
@@ -52,7 +52,7 @@ export class Consumer implements WatchSink {
 }
 
 /** One node's watch components over a fake log. Its clock advances only when a test sets it. */
-export class WatchedNode {
+export class WatchTestNode {
   now = 0;
   readonly published: { subject: string; body: Received; position: string }[] = [];
   readonly unexpected: unknown[] = [];
@@ -65,12 +65,14 @@ export class WatchedNode {
   readonly catchup: ReadEventsHandler;
 
   constructor(
-    readonly log: WatchedLog,
-    limits: Partial<SessionLimits> = {},
+    readonly log: FakeWatchLog,
+    limits: Partial<WatchSessionLimits> = {},
     quota: Partial<NamespaceQuota> = {},
   ) {
     const own = { ...DEFAULT_QUOTA, ...quota };
-    const shares = new WatchShares(new NodeShares({ of: () => own }, systemClock));
+    const shares = new WatchConcurrencyLimits(
+      new NamespaceLimiters({ of: () => own }, systemClock),
+    );
     const messages = new WatchMessages(log);
     const logger = { error: (about: unknown) => this.unexpected.push(about) } as unknown as Logger;
     const connection: Pick<NatsConnection, 'isClosed' | 'publish'> = {
@@ -84,25 +86,25 @@ export class WatchedNode {
       },
     };
     const consensus = { serves: () => this.leads };
-    const subjects = subjectsUnder('metad.v1');
+    const subjects = createSubjects('metad.v1');
     const feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
     this.catchup = new ReadEventsHandler(log, log, messages, this.kinds, shares);
     this.hub = new WatchHub(log, log, messages, logger);
     const clock = { monotonic: () => this.now };
     this.sessions = new WatchSessions(this.hub, log, log, log, messages, shares, clock, logger, {
-      ...defaultSessionLimits,
+      ...defaultWatchSessionLimits,
       ...limits,
     });
     this.hub.start();
     feed.start();
   }
 
-  watch(from: string, filter: object = {}, namespace = 'prod', answers = true): Consumer {
-    const consumer = new Consumer();
+  watch(from: string, filter: object = {}, namespace = 'prod', answers = true): TestWatchConsumer {
+    const consumer = new TestWatchConsumer();
     consumer.answers = answers;
-    const start = parseStart(from, this.log.incarnation());
+    const start = parseWatchStart(from, this.log.incarnation());
     consumer.watcher = this.sessions.open(
-      parseFilter(namespace, filter, this.kinds),
+      parseWatchFilter(namespace, filter, this.kinds),
       start,
       consumer,
     );
@@ -111,8 +113,8 @@ export class WatchedNode {
 
   /** Opens a watch that delivers its messages to the test's own sink. */
   watchOn(from: string, filter: object, namespace: string, sink: WatchSink): Watcher {
-    const start = parseStart(from, this.log.incarnation());
-    return this.sessions.open(parseFilter(namespace, filter, this.kinds), start, sink);
+    const start = parseWatchStart(from, this.log.incarnation());
+    return this.sessions.open(parseWatchFilter(namespace, filter, this.kinds), start, sink);
   }
 
   /** Runs the event loop until pending watch work has finished. */

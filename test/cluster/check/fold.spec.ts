@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { foldLog, UNTOLD } from './fold.js';
+import { foldLog, UNDETERMINED_RECORD } from './fold.js';
 import type { LoggedEntry, SentCommand } from './fold.js';
 import type { Json } from './json.js';
 import type { RecordOutput } from './record-model.js';
@@ -94,6 +94,6 @@ describe('foldLog', () => {
     expect(told.faults).toEqual([]);
     const { output: _answer, ...silent } = expecting;
     const untold = foldLog(1, log(null, 'a', 'b', 'c'), all.set('c', silent), 'chaos');
-    expect(untold.records.get('resource/acme/db-1')).toBe(UNTOLD);
+    expect(untold.records.get('resource/acme/db-1')).toBe(UNDETERMINED_RECORD);
   });
 });

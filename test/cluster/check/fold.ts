@@ -1,4 +1,4 @@
-import { afterAnswer, effectOf, recordModel } from './record-model.js';
+import { stateAfterReply, effectOf, recordModel } from './record-model.js';
 import type { RecordInput, RecordOutput, RecordState } from './record-model.js';
 
 /** One entry of a partition's log, as returned by the `log.read` admin request. */
@@ -19,7 +19,7 @@ export interface SentCommand {
 }
 
 /** Marks a record whose state cannot be determined from the replies that clients received. */
-export const UNTOLD: RecordState = { ...recordModel.initial, version: -1 };
+export const UNDETERMINED_RECORD: RecordState = { ...recordModel.initial, version: -1 };
 
 export interface FoldResult {
   readonly faults: readonly string[];
@@ -88,14 +88,15 @@ class Fold implements FoldResult {
   private apply(command: SentCommand, index: number): void {
     const { key, input, output } = command;
     const known = this.records.get(key) ?? recordModel.initial;
-    const before = known === UNTOLD ? UNTOLD : withReadVersion(known, command);
-    if (before === UNTOLD) {
-      this.records.set(key, UNTOLD);
+    const before =
+      known === UNDETERMINED_RECORD ? UNDETERMINED_RECORD : withReadVersion(known, command);
+    if (before === UNDETERMINED_RECORD) {
+      this.records.set(key, UNDETERMINED_RECORD);
       return;
     }
     const effect = effectOf(before, input);
     const accepted = output?.kind === 'accepted' ? output : null;
-    const seen = accepted && effect.outcome !== 'refused' && afterAnswer(effect, accepted);
+    const seen = accepted && effect.outcome !== 'refused' && stateAfterReply(effect, accepted);
     const after = seen || effect.state;
     this.records.set(key, after);
     if (output) this.compare(command, index, effect.outcome, seen === null);
@@ -137,6 +138,6 @@ class Fold implements FoldResult {
 function withReadVersion(state: RecordState, { input, output }: SentCommand): RecordState {
   const version = input.expect?.['version'];
   if (state.isVersionKnown || typeof version !== 'number' || version <= state.version) return state;
-  if (output === undefined) return UNTOLD;
+  if (output === undefined) return UNDETERMINED_RECORD;
   return output.kind === 'refused' ? state : { ...state, version, isVersionKnown: true };
 }

@@ -113,13 +113,13 @@ function afterCommand(
   // A duplicate stands for the original outcome, which may have been `applied` or `noop`.
   const fits = output.outcome === 'duplicate' || output.outcome === effect.outcome;
   if (effect.outcome === 'refused' || !fits) return null;
-  return afterAnswer(effect, output);
+  return stateAfterReply(effect, output);
 }
 
 /**
  * Returns the state updated with a reply's version and fence, or null if the reply is impossible.
  */
-export function afterAnswer(
+export function stateAfterReply(
   { state, grants }: Effect,
   { version, fence }: Extract<RecordOutput, { kind: 'accepted' }>,
 ): RecordState | null {

@@ -11,7 +11,7 @@ export type Fault =
   | { readonly kind: 'pause'; readonly nodes: readonly number[] }
   | { readonly kind: 'restart-broker'; readonly broker: number }
   /** Disrupts the routes between the brokers in `side` and the other brokers. */
-  | { readonly kind: 'split'; readonly manner: LinkManner; readonly side: readonly number[] }
+  | { readonly kind: 'split'; readonly manner: LinkFaultMode; readonly side: readonly number[] }
   /** Pins the voters of all partitions to these nodes until the fault ends. */
   | { readonly kind: 'move-votes'; readonly voters: readonly number[] }
   | { readonly kind: 'restart-database' }
@@ -24,7 +24,7 @@ export type FaultKind = Fault['kind'];
  * The way in which a network link fails. TCP never drops bytes in the middle of a stream, so packet
  * loss appears as a stalled, delayed or broken connection.
  */
-export type LinkManner =
+export type LinkFaultMode =
   /** Data is held back and delivered when the fault ends. */
   | 'stall'
   /** Only data sent towards the brokers in `side` is held back. */
@@ -35,7 +35,13 @@ export type LinkManner =
   /** Connections are closed periodically. */
   | 'flaky';
 
-export const LINK_MANNERS: readonly LinkManner[] = ['stall', 'one-way', 'delay', 'reset', 'flaky'];
+export const LINK_FAULT_MODES: readonly LinkFaultMode[] = [
+  'stall',
+  'one-way',
+  'delay',
+  'reset',
+  'flaky',
+];
 
 export interface PlannedFault {
   /** Start time of the fault, in milliseconds from the start of the run. */

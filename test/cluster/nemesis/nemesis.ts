@@ -3,7 +3,7 @@ import { eventually } from '../process/child.js';
 import type { Cluster } from '../topology/cluster.js';
 import type { Administration } from '../verify/administration.js';
 import { describeFault } from './fault.js';
-import type { Fault, FaultKind, LinkManner, PlannedFault } from './fault.js';
+import type { Fault, FaultKind, LinkFaultMode, PlannedFault } from './fault.js';
 
 type Undo = () => unknown;
 
@@ -119,7 +119,7 @@ export class Nemesis {
     }
   }
 
-  private split(manner: LinkManner, side: ReadonlySet<number>): Undo {
+  private split(manner: LinkFaultMode, side: ReadonlySet<number>): Undo {
     const cut = this.cluster.routes.filter(({ from, to }) => side.has(from) !== side.has(to));
     for (const { to, proxy } of cut) {
       proxy.misbehave(manner, side.has(to) ? 'forward' : 'backward');

@@ -1,5 +1,5 @@
 import type { Random } from '@metad/foundation';
-import { LINK_MANNERS } from './fault.js';
+import { LINK_FAULT_MODES } from './fault.js';
 import type { Fault, FaultKind, PlannedFault } from './fault.js';
 
 export interface PlanOptions {
@@ -59,7 +59,7 @@ function draw(random: Random, kind: FaultKind, nodes: number): Fault {
     case 'restart-broker':
       return { kind, broker: random.below(nodes) };
     case 'split': {
-      const manner = LINK_MANNERS[random.below(LINK_MANNERS.length)] ?? 'stall';
+      const manner = LINK_FAULT_MODES[random.below(LINK_FAULT_MODES.length)] ?? 'stall';
       return { kind, manner, side: someOf(random, nodes, 1 + random.below(nodes - 1)) };
     }
     case 'step-clock': {

@@ -23,6 +23,7 @@ export async function load(url: string, context: object, nextLoad: NextLoad): Pr
 }
 
 function plant(source: string, { module, find, replace }: Mutation): string {
-  if (!source.includes(find)) throw new Error(`cannot apply the mutation; ${module} no longer contains: ${find}`);
+  if (!source.includes(find))
+    throw new Error(`cannot apply the mutation; ${module} no longer contains: ${find}`);
   return source.replace(find, replace);
 }

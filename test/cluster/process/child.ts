@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RunAs } from '../../../tools/dev-cluster/postgres/unprivileged-user.js';
+import type { ProcessUserIds } from '../../../tools/dev-cluster/postgres/unprivileged-user.js';
 
 /**
  * Options for a child process of the benchmark or the cluster test. Each child is stopped by its
@@ -17,7 +17,7 @@ export interface ChildOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
   /** The unprivileged user to run as. PostgreSQL refuses to run as root. */
-  readonly user?: RunAs;
+  readonly user?: ProcessUserIds;
 }
 
 const running = new Set<Child>();

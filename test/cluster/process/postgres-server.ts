@@ -3,7 +3,10 @@ import { chmodSync, existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import pg from 'pg';
 import { findPostgres } from '../../../tools/dev-cluster/index.js';
-import { giveTo, unprivilegedUser } from '../../../tools/dev-cluster/postgres/unprivileged-user.js';
+import {
+  chownToUser,
+  unprivilegedUser,
+} from '../../../tools/dev-cluster/postgres/unprivileged-user.js';
 import { Child, eventually, listening } from './child.js';
 
 const startMsMax = 60_000;
@@ -88,7 +91,7 @@ async function initialise(bin: string, directory: string): Promise<void> {
   const user = unprivilegedUser();
   mkdirSync(directory, { recursive: true });
   chmodSync(directory, 0o700);
-  await giveTo(user, directory);
+  await chownToUser(user, directory);
   const flags = ['-D', directory, '-A', 'trust', '-U', 'postgres', '-N'];
   execFileSync(join(bin, 'initdb'), flags, { ...user, stdio: 'ignore', cwd: '/' });
 }

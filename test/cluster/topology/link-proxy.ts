@@ -1,6 +1,6 @@
 import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
-import type { LinkManner } from '../nemesis/fault.js';
+import type { LinkFaultMode } from '../nemesis/fault.js';
 
 /**
  * Direction of traffic on a route. `forward` is away from the broker that opened the connection.
@@ -48,7 +48,7 @@ export class LinkProxy {
   }
 
   /** Starts a link fault. `towards` is the direction that a `one-way` fault stalls. */
-  misbehave(manner: LinkManner, towards: Direction): void {
+  misbehave(manner: LinkFaultMode, towards: Direction): void {
     this.heal();
     if (manner === 'stall') this.stalled = new Set<Direction>(['forward', 'backward']);
     else if (manner === 'one-way') this.stalled = new Set<Direction>([towards]);

@@ -4,7 +4,7 @@ import { checkLinearizable } from '../check/linearizability.js';
 import type { Operation } from '../check/linearizability.js';
 import { recordModel } from '../check/record-model.js';
 import type { RecordInput, RecordOutput, RecordState } from '../check/record-model.js';
-import type { History, Performed } from '../workload/history.js';
+import type { History, RecordedOperation } from '../workload/history.js';
 import { idOf, namespace } from '../workload/subject.js';
 import type { LogCollector } from './log-collector.js';
 
@@ -16,12 +16,16 @@ export function checkHistory(history: History): { violations: string[]; doubts: 
   const doubts: string[] = [];
   for (const [subject, performed] of history.bySubject) {
     const verdict = checkLinearizable(recordModel, relevant(performed));
-    if (verdict.kind === 'undecided') doubts.push(`${idOf(subject)}: the linearizability check reached its step limit`);
+    if (verdict.kind === 'undecided')
+      doubts.push(`${idOf(subject)}: the linearizability check reached its step limit`);
     if (verdict.kind !== 'violation') continue;
     const { stuckAt, longest } = verdict;
     violations.push(
       `${idOf(subject)} (partition ${subject.partition}) is not linearizable; last operations:\n` +
-        [...longest.slice(-4).map(tell), `cannot be followed by ${stuckAt ? tell(stuckAt) : 'the end'}`]
+        [
+          ...longest.slice(-4).map(tell),
+          `cannot be followed by ${stuckAt ? tell(stuckAt) : 'the end'}`,
+        ]
           .map((line) => `    ${line}`)
           .join('\n'),
     );
@@ -30,7 +34,7 @@ export function checkHistory(history: History): { violations: string[]; doubts: 
 }
 
 /** Drops operations that cannot affect the check: those rejected before the log and lost reads. */
-function relevant(performed: readonly Performed[]): RecordOperation[] {
+function relevant(performed: readonly RecordedOperation[]): RecordOperation[] {
   return performed.filter(
     ({ status, input }) => status === 'answered' || (status === 'unknown' && input.kind !== 'read'),
   );
@@ -42,7 +46,7 @@ function tell({ input, output, calledAt, returnedAt }: RecordOperation): string 
   return `${span} ${kind} ${JSON.stringify(what)} → ${output ? JSON.stringify(output) : 'unknown'}`;
 }
 
-export interface Folded {
+export interface LogCheckResult {
   readonly violations: string[];
   readonly records: Map<string, RecordState>;
   readonly entries: number;
@@ -50,8 +54,12 @@ export interface Folded {
 }
 
 /** Replays every partition's log through the model and compares it with the client replies. */
-export function checkLogs(history: History, logs: LogCollector, partitions: number): Folded {
-  const folded: Folded = {
+export function checkLogs(
+  history: History,
+  logs: LogCollector,
+  partitions: number,
+): LogCheckResult {
+  const folded: LogCheckResult = {
     violations: [...logs.faults],
     records: new Map(),
     entries: 0,
@@ -74,7 +82,7 @@ export function checkLogs(history: History, logs: LogCollector, partitions: numb
   return { ...folded, entries, repeated };
 }
 
-function toSent({ subject, input, output, status, index }: Performed): SentCommand {
+function toSent({ subject, input, output, status, index }: RecordedOperation): SentCommand {
   if (input.kind !== 'command') throw new Error('expected a command, but got a read');
   const answer = status === 'answered' && output ? { output } : {};
   return { key: idOf(subject), input, index, ...answer };

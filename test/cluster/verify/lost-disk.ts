@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { eventually } from '../process/child.js';
 import type { Cluster } from '../topology/cluster.js';
 import type { Administration } from './administration.js';
-import { settle } from './settled.js';
+import { awaitConvergence } from './settled.js';
 
 const waitsMsMax = 60_000;
 
@@ -29,14 +29,14 @@ export async function loseADisk(
     const isAsking = async (): Promise<boolean> => /metactl member replace/.test(lost.tail());
     await eventually(`${lost.name} to log instructions for its lost disk`, isAsking, waitsMsMax);
     await Promise.all(others.map((node) => node.ready()));
-    const found = await settle(administration, others.length, acknowledged);
+    const found = await awaitConvergence(administration, others.length, acknowledged);
     if (found.length > 0) return found;
     await eventually(`${lost.name} to be replaced`, async () => {
       await administration.ask(0, 'member', 'replace', { node: lost.name });
       return true;
     });
     await lost.ready();
-    return await settle(administration, nodes.length, acknowledged);
+    return await awaitConvergence(administration, nodes.length, acknowledged);
   } catch (error) {
     return [`after a lost disk: ${String(error)}`];
   }

@@ -7,7 +7,7 @@ const settleMsMax = 90_000;
  * Waits until every node has applied all acknowledged commands and all nodes are at the same index
  * in every partition, then compares their digests. Returns the violations, or throws on timeout.
  */
-export async function settle(
+export async function awaitConvergence(
   administration: Administration,
   nodes: number,
   acknowledged: ReadonlyMap<number, number>,

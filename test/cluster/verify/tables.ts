@@ -1,6 +1,6 @@
 import pg from 'pg';
 import { canonical } from '../check/json.js';
-import { UNTOLD } from '../check/fold.js';
+import { UNDETERMINED_RECORD } from '../check/fold.js';
 import type { RecordState } from '../check/record-model.js';
 import { eventually } from '../process/child.js';
 import { namespace } from '../workload/subject.js';
@@ -114,7 +114,7 @@ async function compareFold(
   }
   const faults: string[] = [];
   for (const [key, record] of records) {
-    if (record === UNTOLD) found.delete(key);
+    if (record === UNDETERMINED_RECORD) found.delete(key);
     const kind = key.slice(0, key.indexOf('/'));
     if (!['tenant', 'resource', 'instance'].includes(kind) || record.value === null) continue;
     const row = found.get(key);

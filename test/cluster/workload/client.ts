@@ -4,9 +4,9 @@ import { parsePosition } from '@metad/contract';
 import type { ErrorBody, RecordBody } from '@metad/contract';
 import type { RecordInput, RecordOutput } from '../check/record-model.js';
 import { internalFault } from './history.js';
-import type { Performed } from './history.js';
+import type { RecordedOperation } from './history.js';
 import { KINDS, namespace, subjects } from './subject.js';
-import type { Subject } from './subject.js';
+import type { WorkloadRecord } from './subject.js';
 
 /** Error codes decided when a log entry is applied. Other definite errors occur before the log. */
 const DECIDED = new Set([
@@ -25,7 +25,7 @@ export type Attempt =
   | { readonly kind: 'lost'; readonly code: string };
 
 /** Whether a request is sent directly to the partition leader or to any node. */
-export type Door = 'leader' | 'anyNode';
+export type RequestTarget = 'leader' | 'anyNode';
 
 /**
  * A client connected to one broker, which uses the public NATS protocol without the client library.
@@ -45,9 +45,9 @@ export class WorkloadClient {
   }
 
   async attempt(
-    subject: Subject,
+    subject: WorkloadRecord,
     input: RecordInput,
-    door: Door,
+    door: RequestTarget,
     timeoutMs: number,
   ): Promise<Attempt> {
     const { to, body } =
@@ -73,7 +73,10 @@ function withoutAnswer(error: unknown): Attempt {
   return { kind: 'lost', code: 'timeout' };
 }
 
-function readOf({ kind, names, partition }: Subject, door: Door): { to: string; body: object } {
+function readOf(
+  { kind, names, partition }: WorkloadRecord,
+  door: RequestTarget,
+): { to: string; body: object } {
   const query = KINDS[kind].query ?? '';
   const body = { params: names, consistency: 'linearizable' };
   if (door === 'anyNode') return { to: subjects.query(namespace, query), body };
@@ -81,16 +84,16 @@ function readOf({ kind, names, partition }: Subject, door: Door): { to: string; 
 }
 
 function sendOf(
-  { partition }: Subject,
+  { partition }: WorkloadRecord,
   { commandId, command, data, expect }: Extract<RecordInput, { kind: 'command' }>,
-  door: Door,
+  door: RequestTarget,
 ): { to: string; body: object } {
   const body = { commandId, data, ...(expect ? { expect } : {}) };
   if (door === 'anyNode') return { to: subjects.command(namespace, command), body };
   return { to: subjects.leaderCommand(partition), body: { ...body, namespace, command } };
 }
 
-function understand(message: Msg, subject: Subject, input: RecordInput): Attempt {
+function understand(message: Msg, subject: WorkloadRecord, input: RecordInput): Attempt {
   const body = JSON.parse(message.string()) as Partial<ErrorBody> & Record<string, unknown>;
   if (body.error) return refusal(body.error, input);
   if (input.kind === 'read') {
@@ -125,7 +128,7 @@ function indexOf(position: unknown): number | null {
   return index;
 }
 
-function seen(record: RecordBody | null, { kind }: Subject) {
+function seen(record: RecordBody | null, { kind }: WorkloadRecord) {
   if (record === null) return null;
   const { data, owner, version, fence = null } = record;
   const known = { ...data, ...(owner !== undefined && { owner }) } as Record<string, unknown>;
@@ -136,7 +139,7 @@ function seen(record: RecordBody | null, { kind }: Subject) {
 /**
  * Derives an operation's status. It is `failed` only if every attempt was rejected before the log.
  */
-export function statusOf(attempts: readonly Attempt[]): Performed['status'] {
+export function statusOf(attempts: readonly Attempt[]): RecordedOperation['status'] {
   const last = attempts[attempts.length - 1];
   if (last?.kind === 'answer') return 'answered';
   return attempts.every(({ kind }) => kind === 'refusedAtTheDoor') ? 'failed' : 'unknown';

@@ -1,16 +1,16 @@
 import type { Random } from '@metad/foundation';
 import type { Json } from '../check/json.js';
 import type { RecordInput } from '../check/record-model.js';
-import type { Kind, Subject } from './subject.js';
+import type { Kind, WorkloadRecord } from './subject.js';
 
 /** A record's last observed version and owner, used to generate preconditions that may hold. */
-export interface Remembered {
+export interface LastSeenRecord {
   version: number;
   owner: string | null;
 }
 
 type Command = { readonly command: string; readonly data: Json };
-type Draw = (random: Random, names: Json, remembered: Remembered) => Command;
+type Draw = (random: Random, names: Json, remembered: LastSeenRecord) => Command;
 
 const readShare = 0.35;
 const expectShare = 0.3;
@@ -55,8 +55,8 @@ const DRAW: { readonly [K in Kind]: Draw } = {
 /** Generates a random read or command. Some commands have a precondition that may fail. */
 export function drawInput(
   random: Random,
-  subject: Subject,
-  remembered: Remembered,
+  subject: WorkloadRecord,
+  remembered: LastSeenRecord,
   readable: boolean,
 ): RecordInput {
   if (readable && random.fraction() < readShare) return { kind: 'read' };
@@ -69,7 +69,7 @@ export function drawInput(
   return { ...base, expect: version === 0 ? { absent: true } : { version } };
 }
 
-function drawResource(random: Random, names: Json, remembered: Remembered): Command {
+function drawResource(random: Random, names: Json, remembered: LastSeenRecord): Command {
   const from = remembered.owner ?? owner(random);
   switch (random.below(7)) {
     case 0:

@@ -1,18 +1,18 @@
 import {
   getPartitionKey,
   getPrefixPartitionKey,
-  subjectsUnder,
+  createSubjects,
   type PartitionMap,
 } from '@metad/contract';
 import type { Json } from '../check/json.js';
 
 export const namespace = 'chaos';
-export const subjects = subjectsUnder('metad.v1');
+export const subjects = createSubjects('metad.v1');
 
 export type Kind = 'tenant' | 'resource' | 'instance' | 'shard-map' | 'routing-table';
 
 /** A record that the workload operates on. Its key is derived from `serial` and never reused. */
-export interface Subject {
+export interface WorkloadRecord {
   readonly kind: Kind;
   readonly serial: number;
   readonly partition: number;
@@ -74,12 +74,16 @@ export const KINDS: { readonly [K in Kind]: KindShape } = {
 export const ALL_KINDS = Object.keys(KINDS) as Kind[];
 
 /** Creates a workload record. Requires `loadHasher()`. `serial` must be unique and below 10⁹. */
-export function subjectOf(kind: Kind, serial: number, map: PartitionMap): Subject {
+export function createWorkloadRecord(
+  kind: Kind,
+  serial: number,
+  map: PartitionMap,
+): WorkloadRecord {
   const names = KINDS[kind].names(serial);
   const { key, prefix } = KINDS[kind].routing(names);
   const point = prefix ? getPrefixPartitionKey(key) : getPartitionKey(key);
   return { kind, serial, names, partition: map.ownerOf(point) };
 }
 
-export const idOf = ({ kind, names }: Subject): string =>
+export const idOf = ({ kind, names }: WorkloadRecord): string =>
   `${kind}/${Object.values(names).map(String).join('/')}`;

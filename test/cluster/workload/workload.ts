@@ -2,10 +2,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { seededRandom, type Random } from '@metad/foundation';
 import type { PartitionMap } from '@metad/contract';
 import type { RecordInput } from '../check/record-model.js';
-import { statusOf, WorkloadClient, type Attempt, type Door } from './client.js';
-import { drawInput, type Remembered } from './generate.js';
+import { statusOf, WorkloadClient, type Attempt, type RequestTarget } from './client.js';
+import { drawInput, type LastSeenRecord } from './generate.js';
 import { History } from './history.js';
-import { KINDS, subjectOf, type Kind, type Subject } from './subject.js';
+import { KINDS, createWorkloadRecord, type Kind, type WorkloadRecord } from './subject.js';
 
 export interface WorkloadOptions {
   readonly seed: number;
@@ -29,8 +29,8 @@ const impatientOneIn = 12;
 const impatientMs = 5;
 
 interface Active {
-  readonly subject: Subject;
-  readonly remembered: Remembered;
+  readonly subject: WorkloadRecord;
+  readonly remembered: LastSeenRecord;
   operations: number;
   unknowns: number;
 }
@@ -96,7 +96,7 @@ export class Workload {
     // Retries reuse the command id, so the command must not be applied twice.
     const attemptsWanted = input.kind === 'read' ? 1 : 1 + random.below(attemptsMax);
     while (attempts.length < attemptsWanted && attempts.at(-1)?.kind !== 'answer') {
-      const door: Door = random.below(2) === 0 ? 'leader' : 'anyNode';
+      const door: RequestTarget = random.below(2) === 0 ? 'leader' : 'anyNode';
       const patience = random.below(impatientOneIn) === 0 ? impatientMs : this.options.timeoutMs;
       attempts.push(await client.attempt(active.subject, input, door, patience));
       if (attempts.at(-1)?.kind !== 'answer') await sleep(50 + random.below(200));
@@ -132,7 +132,7 @@ export class Workload {
     const { kinds, map } = this.options;
     const kind = kinds[this.random.below(kinds.length)] as Kind;
     this.serial += 1;
-    const subject = subjectOf(kind, this.serial, map);
+    const subject = createWorkloadRecord(kind, this.serial, map);
     return { subject, remembered: { version: 0, owner: null }, operations: 0, unknowns: 0 };
   }
 }
@@ -145,7 +145,7 @@ function rivalOf(random: Random, { subject, remembered }: Active, input: RecordI
 }
 
 function remember(
-  remembered: Remembered,
+  remembered: LastSeenRecord,
   input: RecordInput,
   output: Extract<Attempt, { kind: 'answer' }>['output'],
 ): void {

@@ -2,13 +2,13 @@ import { expect } from '@jest/globals';
 import { logIndex, nodeName, seededRandom, type PartitionId } from '@metad/foundation';
 import {
   DEFAULT_NODE_LIMITS,
-  immediateTurns,
+  setImmediateScheduler,
   type Archive,
   type Entry,
   type SnapshotMeta,
   type StateMachine,
 } from '@metad/raft';
-import { MemoryHub, type SimulatedDisk } from '@metad/raft/testing';
+import { MemoryNetwork, type SimulatedDisk } from '@metad/raft/testing';
 import { openPartition } from '../../../libs/raft/src/node/partition/open-partition.js';
 import { everything, snapshotAt } from '../log-material.js';
 import {
@@ -55,9 +55,9 @@ export async function startReplica(storage: Storage, id: PartitionId): Promise<R
     snapshots,
     clock: impatientClock,
     random: seededRandom(1),
-    transport: new MemoryHub(impatientClock).transport(self),
+    transport: new MemoryNetwork(impatientClock).transport(self),
     stateMachine: () => machine,
-    turns: immediateTurns,
+    turns: setImmediateScheduler,
     onFatal: (fault: Error) => {
       throw fault;
     },

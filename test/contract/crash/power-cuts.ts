@@ -1,15 +1,18 @@
 import { PowerLoss } from '@metad/raft/testing';
-import type { CrashFate, DiskOperation, SimulatedDisk } from '@metad/raft/testing';
+import type { CrashOutcome, DiskOperation, SimulatedDisk } from '@metad/raft/testing';
 
 /**
  * The ways a node can crash: only the process dies, or the machine loses power and unsynced writes
  * may be lost.
  */
-export const ENDS: readonly (readonly [what: string, fate: CrashFate | null])[] = [
+export const ENDS: readonly (readonly [what: string, fate: CrashOutcome | null])[] = [
   ['the process is killed', null],
   ['all unsynced writes are lost', { data: 'lost', names: 'lost' }],
   ['all unsynced writes survive', { data: 'kept', names: 'kept' }],
-  ['unsynced data survives but unsynced directory entries are lost', { data: 'kept', names: 'lost' }],
+  [
+    'unsynced data survives but unsynced directory entries are lost',
+    { data: 'kept', names: 'lost' },
+  ],
   ['unsynced directory entries survive but unsynced data is lost', { data: 'lost', names: 'kept' }],
   ['unsynced writes survive at random', { data: 'chance', names: 'chance' }],
 ];
@@ -25,7 +28,7 @@ export const isPowerLoss = (fault: unknown): boolean =>
 export async function cutDuring(
   disk: SimulatedDisk,
   step: number,
-  fate: CrashFate | null,
+  fate: CrashOutcome | null,
   live: () => Promise<unknown>,
 ): Promise<DiskOperation | null> {
   disk.cutPowerAfter(step);

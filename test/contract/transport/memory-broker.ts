@@ -1,4 +1,4 @@
-import type { NatsConnectionPort, NatsMessage, Turns } from '@metad/raft';
+import type { NatsConnectionPort, NatsMessage, TurnScheduler } from '@metad/raft';
 
 type Callback = (error: Error | null, message: NatsMessage) => void;
 interface Subscription {
@@ -12,7 +12,7 @@ export class MemoryBroker {
   onMessage: (message: NatsMessage) => boolean = () => true;
   private readonly subscriptions = new Set<Subscription>();
 
-  constructor(private readonly turns: Turns) {}
+  constructor(private readonly turns: TurnScheduler) {}
 
   connect(): NatsConnectionPort {
     return {

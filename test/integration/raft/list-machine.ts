@@ -1,6 +1,6 @@
 import { logIndex } from '@metad/foundation';
 import type { LogIndex } from '@metad/foundation';
-import type { Entry, StateImage, StateMachine } from '@metad/raft';
+import type { Entry, StateSnapshot, StateMachine } from '@metad/raft';
 
 /** A minimal state machine whose state is the ordered list of applied commands, as strings. */
 export class ListMachine implements StateMachine {
@@ -21,7 +21,7 @@ export class ListMachine implements StateMachine {
     return this.index;
   }
 
-  capture(): StateImage {
+  capture(): StateSnapshot {
     const image = [...this.applied];
     return {
       index: this.index,

@@ -1,19 +1,19 @@
 import { systemClock } from '@metad/client';
 import type { Clock } from '@metad/foundation';
-import { immediateTurns } from '@metad/raft';
-import type { Turns } from '@metad/raft';
+import { setImmediateScheduler } from '@metad/raft';
+import type { TurnScheduler } from '@metad/raft';
 
 /** The source of time for a test, either real or virtual. */
 export interface TestTime {
   readonly clock: Clock;
-  readonly turns: Turns;
+  readonly turns: TurnScheduler;
   /** Lets `ms` milliseconds pass. */
   pass(ms: number): Promise<void>;
 }
 
 export const realTime: TestTime = {
   clock: systemClock,
-  turns: immediateTurns,
+  turns: setImmediateScheduler,
   pass: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
 };
 
@@ -44,7 +44,7 @@ export class VirtualTime implements TestTime {
     },
   };
 
-  readonly turns: Turns = { next: (callback) => void this.add(this.nowMs, callback) };
+  readonly turns: TurnScheduler = { next: (callback) => void this.add(this.nowMs, callback) };
 
   async pass(ms: number): Promise<void> {
     const end = this.nowMs + ms;

@@ -1,5 +1,5 @@
 import type { NodeName } from '@metad/foundation';
-import { MemoryHub } from '@metad/raft/testing';
+import { MemoryNetwork } from '@metad/raft/testing';
 import { RaftCluster, type ClusterOptions } from './raft-cluster.js';
 import { VirtualTime, type TestTime } from './test-time.js';
 
@@ -9,9 +9,9 @@ import { VirtualTime, type TestTime } from './test-time.js';
 export async function startVirtualCluster(
   options: Partial<ClusterOptions>,
   loopOf?: (self: NodeName, time: VirtualTime) => Pick<TestTime, 'clock' | 'turns'>,
-): Promise<{ cluster: RaftCluster; hub: MemoryHub; time: VirtualTime }> {
+): Promise<{ cluster: RaftCluster; hub: MemoryNetwork; time: VirtualTime }> {
   const time = new VirtualTime();
-  const hub = new MemoryHub(time.clock);
+  const hub = new MemoryNetwork(time.clock);
   const transport = (self: NodeName) => Promise.resolve(hub.transport(self));
   const loops = loopOf === undefined ? {} : { loopOf: (self: NodeName) => loopOf(self, time) };
   const cluster = new RaftCluster({ transport, time, ...loops, ...options });

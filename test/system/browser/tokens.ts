@@ -1,7 +1,7 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { hashOf, newToken, type Role } from '../../../src/auth/tokens/tokens-file.js';
+import { hashToken, newToken, type Role } from '../../../src/auth/tokens/tokens-file.js';
 
 /** Tokens that the nodes under test accept, by role. */
 export const tokens = { reader: newToken(), operator: newToken() };
@@ -15,7 +15,7 @@ export function writeTokensFile(): { readonly folder: string; readonly file: str
   const entry = (role: Role & keyof typeof tokens) => ({
     name: role,
     role,
-    sha256: hashOf(tokens[role]).toString('hex'),
+    sha256: hashToken(tokens[role]).toString('hex'),
   });
   const text = JSON.stringify({ tokens: [entry('reader'), entry('operator')] });
   writeFileSync(file, text, { mode: 0o600 });

@@ -35,7 +35,9 @@ export function kindsChapter(operator: () => Operator): void {
       const run = await metactl('kind', 'apply', '-f', faulty);
       expect(run).toMatchObject({
         code: 4,
-        err: expect.stringContaining(`${faulty}:9:26  fields.size.min  must not be greater than max`),
+        err: expect.stringContaining(
+          `${faulty}:9:26  fields.size.min  must not be greater than max`,
+        ),
       });
       const torn = await metactl('kind', 'apply', '-f', fileOf('torn.yaml', 'kind: [a\n'));
       expect(torn).toMatchObject({ code: 1, err: expect.stringMatching(/torn\.yaml:\d+:\d+ {2}/) });

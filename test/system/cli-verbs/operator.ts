@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { CommandReply } from '@metad/client';
 import {
-  isPassing,
+  isRetryableFailure,
   runMetactl,
   startMetactl,
   type MetactlRun,
@@ -60,7 +60,7 @@ export class Operator {
     const all = { ...this.environment, ...env };
     return eventually(`a last word on ${args.join(' ')}`, async () => {
       const run = await runMetactl(this.cluster.broker.url, args, all);
-      return !isPassing(run) && run;
+      return !isRetryableFailure(run) && run;
     });
   }
 

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { execFile } from 'node:child_process';
 import type * as ClientModule from '@metad/client';
 import { NatsServer } from '../../cluster/process/nats-server.js';
-import { isPassing, type MetactlRun } from '../../fixtures/cli/metactl.js';
+import { isRetryableFailure, type MetactlRun } from '../../fixtures/cli/metactl.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { testPort } from '../../fixtures/ports.js';
 import type { Build } from '../../fixtures/releases.js';
@@ -93,7 +93,7 @@ export class Cluster {
   tryMetactl(build: Build, line: string): Promise<MetactlRun> {
     return eventually(`a final answer to metactl ${line}`, async () => {
       const run = await this.run(build.metactl, line.split(' '));
-      if (isPassing(run)) throw new Error(run.err);
+      if (isRetryableFailure(run)) throw new Error(run.err);
       return run;
     });
   }

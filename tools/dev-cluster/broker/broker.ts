@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { ClientConnection } from './client-connection.js';
 import type { ConnectionLimits } from './client-connection.js';
-import { LinkFaults } from './link-faults.js';
+import { DeliveryFaultInjector } from './link-faults.js';
 import { Router } from './router.js';
 
 /**
@@ -22,7 +22,7 @@ export interface BrokerOptions {
   readonly pingIntervalMs?: number;
 }
 
-export interface Link {
+export interface BrokerClientInfo {
   readonly id: number;
   readonly name: string;
   readonly subscriptions: number;
@@ -33,7 +33,7 @@ const pingsOutMax = 2;
 
 export class EmbeddedBroker {
   /** Fault injection rules for message deliveries, used by tests. */
-  readonly faults = new LinkFaults();
+  readonly faults = new DeliveryFaultInjector();
   private readonly clients = new Map<number, ClientConnection>();
   private readonly refused = new Set<string>();
   private readonly router = new Router(this.faults, (client) => this.clients.delete(client.id));
@@ -73,7 +73,7 @@ export class EmbeddedBroker {
   }
 
   /** Lists the connected clients, with the names that they sent in CONNECT. */
-  links(): Link[] {
+  links(): BrokerClientInfo[] {
     return [...this.clients.values()].map((client) => ({
       id: client.id,
       name: client.name,

@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net';
 import { Outbox } from './outbox.js';
 import { ProtocolParser } from './protocol-parser.js';
-import type { ProtocolHandler, Publication } from './protocol-parser.js';
+import type { ProtocolHandler, PublishedMessage } from './protocol-parser.js';
 import { ProtocolViolation } from './protocol-violation.js';
-import { isLiteral, isSubscribable } from './subject.js';
+import { isLiteralSubject, isValidSubscriptionSubject } from './subject.js';
 import { Subscription } from './subscription.js';
 
 export interface ConnectionLimits {
@@ -16,10 +16,10 @@ export interface ConnectionLimits {
 }
 
 /** The broker operations that a client connection uses. */
-export interface Exchange {
+export interface MessageExchange {
   subscribe(subscription: Subscription): void;
   unsubscribe(subscription: Subscription): void;
-  publish(from: ClientConnection, message: Publication): void;
+  publish(from: ClientConnection, message: PublishedMessage): void;
   /** Schedules a flush of the client's outbox at the end of this event loop iteration. */
   flushLater(client: ClientConnection): void;
   onClosed(client: ClientConnection, reason: string): void;
@@ -57,7 +57,7 @@ export class ClientConnection implements ProtocolHandler {
   constructor(
     readonly id: number,
     readonly socket: Socket,
-    private readonly exchange: Exchange,
+    private readonly exchange: MessageExchange,
     private readonly limits: ConnectionLimits,
     private readonly isRefused: (name: string) => boolean,
   ) {
@@ -78,12 +78,12 @@ export class ClientConnection implements ProtocolHandler {
     this.exchange.flushLater(this);
   }
 
-  deliver(subscription: Subscription, message: Publication): void {
+  deliver(subscription: Subscription, message: PublishedMessage): void {
     this.outbox.message(subscription.sid, message);
     this.exchange.flushLater(this);
     subscription.delivered += 1;
     if (subscription.delivered === subscription.deliveredMax) this.drop(subscription);
-    if (this.outbox.isOver) this.fail('Slow Consumer');
+    if (this.outbox.isOverLimit) this.fail('Slow Consumer');
   }
 
   flush(): void {
@@ -109,7 +109,7 @@ export class ClientConnection implements ProtocolHandler {
     this.socket.destroySoon();
     // A client that has stopped reading would otherwise keep the socket in its closing state
     // forever.
-    if (this.outbox.isOver) this.socket.destroy();
+    if (this.outbox.isOverLimit) this.socket.destroy();
     this.exchange.onClosed(this, reason);
   }
 
@@ -134,7 +134,7 @@ export class ClientConnection implements ProtocolHandler {
   }
 
   onSub(subject: string, queue: string, sid: string): void {
-    if (!isSubscribable(subject)) {
+    if (!isValidSubscriptionSubject(subject)) {
       this.say("-ERR 'Invalid Subject'\r\n");
       return;
     }
@@ -159,8 +159,8 @@ export class ClientConnection implements ProtocolHandler {
     this.acknowledge();
   }
 
-  onPublish(message: Publication): void {
-    if (this.options.pedantic && !isLiteral(message.subject)) {
+  onPublish(message: PublishedMessage): void {
+    if (this.options.pedantic && !isLiteralSubject(message.subject)) {
       this.say("-ERR 'Invalid Publish Subject'\r\n");
     }
     this.exchange.publish(this, message);

@@ -1,5 +1,5 @@
 import type { ClientConnection } from './client-connection.js';
-import type { Publication } from './protocol-parser.js';
+import type { PublishedMessage } from './protocol-parser.js';
 import type { Subscription } from './subscription.js';
 
 /**
@@ -18,7 +18,7 @@ export interface Delivery {
  * Action for a delivery. `hold` keeps the message until `releaseHeld`; a number delays it by that
  * many milliseconds.
  */
-export type Verdict = 'deliver' | 'drop' | 'hold' | number;
+export type DeliveryAction = 'deliver' | 'drop' | 'hold' | number;
 
 /** Maximum number of delayed or held messages. Further messages are dropped and counted. */
 const keptMessagesMax = 100_000;
@@ -28,8 +28,8 @@ const keptMessagesMax = 100_000;
  * delivered, dropped, delayed or held. To simulate a route that stalls and recovers, use `hold` and
  * then `releaseHeld`: the held messages arrive in order, as on a real network.
  */
-export class LinkFaults {
-  rule: ((delivery: Delivery) => Verdict) | null = null;
+export class DeliveryFaultInjector {
+  rule: ((delivery: Delivery) => DeliveryAction) | null = null;
   readonly counts = { dropped: 0, delayed: 0, held: 0 };
   private readonly held: (() => void)[] = [];
   private readonly timers = new Set<NodeJS.Timeout>();
@@ -38,7 +38,7 @@ export class LinkFaults {
    * Returns true if the message should be delivered now. Otherwise it has been dropped, delayed or
    * held.
    */
-  passes(from: ClientConnection, to: Subscription, message: Publication): boolean {
+  passes(from: ClientConnection, to: Subscription, message: PublishedMessage): boolean {
     if (this.rule === null) return true;
     const verdict = this.rule({
       from: from.name,
@@ -86,9 +86,9 @@ export class LinkFaults {
  * Copies a message for later delivery, because the parser reuses the message object and its
  * buffers.
  */
-function keep(to: Subscription, message: Publication): () => void {
+function keep(to: Subscription, message: PublishedMessage): () => void {
   const source = Buffer.from(message.source.subarray(message.start, message.end + 2));
-  const copy: Publication = { ...message, source, start: 0, end: source.length - 2 };
+  const copy: PublishedMessage = { ...message, source, start: 0, end: source.length - 2 };
   return () => {
     if (to.client.subscriptions.get(to.sid) === to) to.client.deliver(to, copy);
   };

@@ -1,7 +1,14 @@
-import { runs } from '../process/runs.js';
-import { ServerProcess, type RunningServer, type ServerPlan } from '../process/server-process.js';
+import { canRunProgram } from '../process/runs.js';
+import {
+  ServerProcess,
+  type RunningServer,
+  type ServerProcessOptions,
+} from '../process/server-process.js';
 
-export interface NatsServerOptions extends Pick<ServerPlan, 'program' | 'logFile' | 'onNotice'> {
+export interface NatsServerOptions extends Pick<
+  ServerProcessOptions,
+  'program' | 'logFile' | 'onNotice'
+> {
   readonly port: number;
 }
 
@@ -14,8 +21,8 @@ const USUAL_PROGRAMS = ['nats-server', '/usr/sbin/nats-server'];
  */
 export function findNatsServer(env: NodeJS.ProcessEnv = process.env): string | null {
   const named = env['NATS_SERVER'];
-  if (!named) return USUAL_PROGRAMS.find((program) => runs(program)) ?? null;
-  if (runs(named)) return named;
+  if (!named) return USUAL_PROGRAMS.find((program) => canRunProgram(program)) ?? null;
+  if (canRunProgram(named)) return named;
   throw new Error(`NATS_SERVER is ${named}, but "${named} --version" fails`);
 }
 

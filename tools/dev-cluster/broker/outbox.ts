@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { Publication } from './protocol-parser.js';
+import type { PublishedMessage } from './protocol-parser.js';
 
 /**
  * Up to this size, a flush copies the data and reuses the buffer. Larger flushes pass the buffer
@@ -25,7 +25,7 @@ export class Outbox {
     return this.used + this.socket.writableLength;
   }
 
-  get isOver(): boolean {
+  get isOverLimit(): boolean {
     return this.used + this.socket.writableLength > this.pendingBytesMax;
   }
 
@@ -38,7 +38,7 @@ export class Outbox {
     this.used += this.buffer.write(line, this.used, 'utf8');
   }
 
-  message(sid: string, message: Publication): void {
+  message(sid: string, message: PublishedMessage): void {
     const size = message.end - message.start;
     const reply = message.reply === '' ? '' : `${message.reply} `;
     const head =

@@ -11,11 +11,11 @@ export interface ProtocolHandler {
   onSub(subject: string, queue: string, sid: string): void;
   onUnsub(sid: string, deliveredMax: number): void;
   /** Handles PUB and HPUB. The parser reuses `message`, so the handler must not retain it. */
-  onPublish(message: Publication): void;
+  onPublish(message: PublishedMessage): void;
 }
 
 /** A PUB or HPUB message. Its headers and payload occupy `source[start … end)`. */
-export interface Publication {
+export interface PublishedMessage {
   subject: string;
   reply: string;
   /** Length of the header block at the start, 0 for PUB. */
@@ -45,7 +45,7 @@ export class ProtocolParser {
   private bodyBytes = 0;
   private readonly starts = new Int32Array(argumentsMax);
   private readonly ends = new Int32Array(argumentsMax);
-  private readonly message: Publication = {
+  private readonly message: PublishedMessage = {
     subject: '',
     reply: '',
     headerBytes: 0,

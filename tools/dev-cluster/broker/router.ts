@@ -1,7 +1,7 @@
-import type { ClientConnection, Exchange } from './client-connection.js';
-import type { LinkFaults } from './link-faults.js';
-import type { Publication } from './protocol-parser.js';
-import { covers } from './subject.js';
+import type { ClientConnection, MessageExchange } from './client-connection.js';
+import type { DeliveryFaultInjector } from './link-faults.js';
+import type { PublishedMessage } from './protocol-parser.js';
+import { subjectMatches } from './subject.js';
 import { SubjectIndex } from './subject-index.js';
 import type { Subscription } from './subscription.js';
 
@@ -11,13 +11,13 @@ const NO_RESPONDERS = Buffer.from('NATS/1.0 503\r\n\r\n\r\n');
  * Routes published messages to the matching subscriptions, and batches socket writes per event loop
  * iteration.
  */
-export class Router implements Exchange {
+export class Router implements MessageExchange {
   private readonly index = new SubjectIndex();
   private readonly unflushed: ClientConnection[] = [];
   private flushScheduled = false;
 
   constructor(
-    private readonly faults: LinkFaults,
+    private readonly faults: DeliveryFaultInjector,
     readonly onClosed: (client: ClientConnection, reason: string) => void,
   ) {}
 
@@ -29,7 +29,7 @@ export class Router implements Exchange {
     this.index.remove(subscription);
   }
 
-  publish(from: ClientConnection, message: Publication): void {
+  publish(from: ClientConnection, message: PublishedMessage): void {
     const receivers = this.index.match(message.subject);
     let delivered = 0;
     for (const subscription of receivers.plain) {
@@ -70,7 +70,7 @@ export class Router implements Exchange {
    * Delivers a message to one subscription. Returns false if the client is closed, or is the
    * publisher and has disabled echo.
    */
-  private deliver(from: ClientConnection, to: Subscription, message: Publication): boolean {
+  private deliver(from: ClientConnection, to: Subscription, message: PublishedMessage): boolean {
     const client = to.client;
     if (!client.isOpen || (client === from && !from.options.echo)) return false;
     if (this.faults.passes(from, to, message)) client.deliver(to, message);
@@ -80,7 +80,7 @@ export class Router implements Exchange {
   private deliverToOne(
     from: ClientConnection,
     group: readonly Subscription[],
-    message: Publication,
+    message: PublishedMessage,
   ): boolean {
     const start = group.length === 1 ? 0 : Math.floor(Math.random() * group.length);
     for (let step = 0; step < group.length; step += 1) {
@@ -94,7 +94,7 @@ export class Router implements Exchange {
 /** Sends a 503 "no responders" status to the requester's inbox. */
 function answerNoResponders(to: ClientConnection, inbox: string): void {
   for (const subscription of to.subscriptions.values()) {
-    if (!covers(subscription.subject, inbox)) continue;
+    if (!subjectMatches(subscription.subject, inbox)) continue;
     const size = NO_RESPONDERS.length - 2;
     to.deliver(subscription, {
       subject: inbox,

@@ -4,7 +4,7 @@ import type { Subscription } from './subscription.js';
  * Subscriptions that match a subject. A message goes to each of `plain` and to one member of each
  * queue group.
  */
-export interface Receivers {
+export interface MatchingSubscriptions {
   readonly plain: readonly Subscription[];
   readonly groups: readonly (readonly Subscription[])[];
 }
@@ -32,7 +32,7 @@ class TrieNode {
  */
 export class SubjectIndex {
   private readonly root = new TrieNode();
-  private readonly cache = new Map<string, Receivers>();
+  private readonly cache = new Map<string, MatchingSubscriptions>();
 
   add(subscription: Subscription): void {
     let node = this.root;
@@ -55,13 +55,13 @@ export class SubjectIndex {
     this.cache.clear();
   }
 
-  match(subject: string): Receivers {
+  match(subject: string): MatchingSubscriptions {
     const known = this.cache.get(subject);
     if (known !== undefined) return known;
     const plain: Subscription[] = [];
     const groups = new Map<string, Subscription[]>();
     collect(this.root, subject.split('.'), 0, plain, groups);
-    const receivers: Receivers = { plain, groups: [...groups.values()] };
+    const receivers: MatchingSubscriptions = { plain, groups: [...groups.values()] };
     if (this.cache.size >= cachedMatchesMax) this.cache.clear();
     this.cache.set(subject, receivers);
     return receivers;

@@ -3,12 +3,12 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nextFreePort } from '../process/free-port.js';
-import { keptSecret } from '../process/kept-secret.js';
+import { loadOrCreateSecret } from '../process/kept-secret.js';
 import type { Infrastructure } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
 import type { LogLine } from '@metad/foundation';
-import { SECRET_FILES } from '../../../src/config/secrets.js';
-import { NodeProcess, type NodeExit, type NodePlan } from './node-process.js';
+import { SECRET_FILE_VARIABLES } from '../../../src/config/secrets.js';
+import { NodeProcess, type NodeExit, type NodeLaunchConfig } from './node-process.js';
 
 const restartDelayMs = 3_000;
 const restartDelayMsMax = 60_000;
@@ -29,7 +29,7 @@ interface ClusterEvents {
 export class LocalCluster {
   readonly names: readonly string[];
   private readonly nodes = new Map<string, NodeProcess>();
-  private readonly plans = new Map<string, NodePlan>();
+  private readonly plans = new Map<string, NodeLaunchConfig>();
   private readonly addresses = new Map<string, string>();
   private readonly delays = new Map<string, number>();
   private readonly watches: Promise<void>[] = [];
@@ -63,7 +63,7 @@ export class LocalCluster {
     env: NodeJS.ProcessEnv,
   ): Promise<void> {
     await mkdir(this.options.dataDir, { recursive: true });
-    const secret = env['METAD_NODE_SECRET'] || (await keptSecret(this.secretFile));
+    const secret = env['METAD_NODE_SECRET'] || (await loadOrCreateSecret(this.secretFile));
     const taken = new Set<number>();
     for (const name of this.names) {
       if (this.isStopping) return;
@@ -106,7 +106,7 @@ export class LocalCluster {
    * Starts a node process. `written` resolves when its pid file is written, which must precede the
    * restart notice.
    */
-  private launch(plan: NodePlan): { node: NodeProcess; written: Promise<void> } {
+  private launch(plan: NodeLaunchConfig): { node: NodeProcess; written: Promise<void> } {
     const node = new NodeProcess(plan, (line) => this.events.onLine(plan.name, line));
     this.nodes.set(plan.name, node);
     node.ready.then(
@@ -168,10 +168,10 @@ export class LocalCluster {
     name: string,
     program: string,
     given: { infrastructure: Infrastructure; env: NodeJS.ProcessEnv; port: number; secret: string },
-  ): NodePlan {
+  ): NodeLaunchConfig {
     const own: Record<string, string> = {
       // The launcher has already read the secret files.
-      ...Object.fromEntries(SECRET_FILES.map((file) => [file, ''])),
+      ...Object.fromEntries(SECRET_FILE_VARIABLES.map((file) => [file, ''])),
       METAD_NODE: name,
       METAD_MEMBERS: this.names.join(','),
       METAD_DATA_DIR: join(this.options.dataDir, name),
@@ -204,6 +204,6 @@ function describe({ code, signal }: NodeExit): string {
   return signal === null ? `exit code ${code}` : signal;
 }
 
-function restartCommand(plan: NodePlan): string {
+function restartCommand(plan: NodeLaunchConfig): string {
   return `node --env-file=${plan.envFile} ${plan.program}`;
 }

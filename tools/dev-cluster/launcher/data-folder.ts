@@ -1,6 +1,6 @@
 import { mkdir, open, readdir, readFile, readlink, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { rejectFirstRelease } from '@metad/raft';
+import { rejectFirstReleaseDirectory } from '@metad/raft';
 import { UsageError } from './launch-options.js';
 
 /**
@@ -8,10 +8,10 @@ import { UsageError } from './launch-options.js';
  * that unlocks it. A lock whose process has exited is taken over. A folder with data of release
  * 12c62f1d is rejected before anything is written.
  */
-export async function claimDataFolder(folder: string): Promise<() => Promise<void>> {
+export async function lockDataFolder(folder: string): Promise<() => Promise<void>> {
   await mkdir(folder, { recursive: true });
   const nodes = (await readdir(folder)).filter((name) => /^n\d+$/.test(name));
-  for (const name of ['.', ...nodes]) rejectFirstRelease(join(folder, name));
+  for (const name of ['.', ...nodes]) rejectFirstReleaseDirectory(join(folder, name));
   const file = join(folder, 'launcher.pid');
   for (let attempt = 0; attempt < 3; attempt += 1) {
     try {
@@ -31,7 +31,9 @@ export async function claimDataFolder(folder: string): Promise<() => Promise<voi
     }
     await rm(file, { force: true });
   }
-  throw new UsageError(`cannot lock ${folder}: other launchers are starting on it at the same time`);
+  throw new UsageError(
+    `cannot lock ${folder}: other launchers are starting on it at the same time`,
+  );
 }
 
 /**

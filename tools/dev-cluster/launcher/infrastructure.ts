@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { brokerUrls } from '../../../src/config/broker-url.js';
+import { splitBrokerUrls } from '../../../src/config/broker-url.js';
 import { maskedUrl } from '../../../src/config/masked-url.js';
 import { startBroker } from '../broker/broker.js';
 import { findNatsServer, startNatsServer } from '../broker/nats-server.js';
@@ -8,7 +8,7 @@ import { startPostgres } from '../postgres/postgres.js';
 import { nextFreePort } from '../process/free-port.js';
 import type { RunningServer } from '../process/server-process.js';
 import { chooseDatabase } from './database-choice.js';
-import { shownPath } from './terminal.js';
+import { displayPath } from './terminal.js';
 import type { LaunchOptions } from './launch-options.js';
 
 /** The broker and the database that the nodes use, either given or started by the launcher. */
@@ -24,7 +24,7 @@ type Notice = (text: string) => void;
 const external = (url: string): RunningServer => ({ url, stop: async () => undefined });
 
 /** Starts the servers that are not given, and reports through `onNotice` which ones are used. */
-export async function bringUp(
+export async function startInfrastructure(
   options: LaunchOptions,
   env: NodeJS.ProcessEnv,
   onNotice: Notice,
@@ -50,7 +50,7 @@ async function bringUpBroker(
 ): Promise<RunningServer> {
   const given = env['NATS_URL'];
   if (chosen === 'auto' && given) {
-    const urls = brokerUrls(given).join(',');
+    const urls = splitBrokerUrls(given).join(',');
     onNotice(`broker at ${maskedUrl(urls)}`);
     return external(urls);
   }
@@ -78,23 +78,25 @@ async function bringUpDatabase(
 ): Promise<RunningServer> {
   const given = env['DATABASE_URL'];
   if (options.database === 'auto' && given !== undefined) {
-    onNotice(given === '' ? 'no tables (DATABASE_URL is empty)' : 'using the database at DATABASE_URL');
+    onNotice(
+      given === '' ? 'no tables (DATABASE_URL is empty)' : 'using the database at DATABASE_URL',
+    );
     return external(given);
   }
   const { database, reason, other } = await chooseDatabase(options);
   const dataDir = join(options.dataDir, database);
   if (other !== null) {
     onNotice(
-      `${shownPath(join(options.dataDir, other))} is not used and stays as it is. The tables are ` +
+      `${displayPath(join(options.dataDir, other))} is not used and stays as it is. The tables are ` +
         'filled from the log; audit rows, jobs and tables that you created are not copied.',
     );
   }
   if (database === 'postgres') {
     const postgres = await startPostgres({ dataDir });
-    onNotice(`PostgreSQL in ${shownPath(postgres.folder)}`);
+    onNotice(`PostgreSQL in ${displayPath(postgres.folder)}`);
     return postgres;
   }
   // This notice comes first because creating the database takes several seconds.
-  onNotice(`PGlite in ${shownPath(dataDir)}${reason === null ? '' : ` (${reason})`}`);
+  onNotice(`PGlite in ${displayPath(dataDir)}${reason === null ? '' : ` (${reason})`}`);
   return startPglite({ dataDir, onNotice });
 }

@@ -1,15 +1,15 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { maskedUrl } from '../../../src/config/masked-url.js';
-import { brokerOf } from '../../../src/cli/broker-address.js';
+import { brokerAddressFromEnv } from '../../../src/cli/broker-address.js';
 import { ServiceRequester } from '../../../src/cli/service-requester.js';
 import { LocalCluster } from './cluster.js';
-import { claimDataFolder } from './data-folder.js';
-import { bringUp, type Infrastructure } from './infrastructure.js';
+import { lockDataFolder } from './data-folder.js';
+import { startInfrastructure, type Infrastructure } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
-import { untilAllLed } from './leaders.js';
-import { untilListsAnswered } from './lists.js';
-import { shownPath, type Terminal } from './terminal.js';
+import { waitForAllLeaders } from './leaders.js';
+import { waitForListQueries } from './lists.js';
+import { displayPath, type Terminal } from './terminal.js';
 
 /**
  * Runs a complete development cluster on the local machine. The launcher locks the data folder;
@@ -24,7 +24,7 @@ const metactlFile = fileURLToPath(new URL('../../../../src/cli/bin/metactl.mjs',
  * installation would download any package with that name. `@metad/server` does not contain the
  * script.
  */
-const metactl = existsSync(metactlFile) ? `node ${shownPath(metactlFile)}` : 'metactl';
+const metactl = existsSync(metactlFile) ? `node ${displayPath(metactlFile)}` : 'metactl';
 
 /** Path of the built server program. Tests substitute another program. */
 const nodeProgram = fileURLToPath(new URL('../../../src/main.js', import.meta.url));
@@ -51,9 +51,11 @@ export class Launcher {
    * if this fails.
    */
   async start(): Promise<void> {
-    this.release = await claimDataFolder(this.options.dataDir);
+    this.release = await lockDataFolder(this.options.dataDir);
     const isNew = !readdirSync(this.options.dataDir).includes('n1');
-    this.bringingUp = bringUp(this.options, this.env, (text) => this.terminal.notice(text));
+    this.bringingUp = startInfrastructure(this.options, this.env, (text) =>
+      this.terminal.notice(text),
+    );
     const infrastructure = await this.bringingUp;
     if (this.cluster.isStopping) return;
     this.terminal.notice(`starting ${this.options.nodes} nodes …`);
@@ -92,16 +94,19 @@ export class Launcher {
     expected: number | null,
   ): Promise<number> {
     const prefix = this.env['METAD_SUBJECT_PREFIX'] || 'metad.v1';
-    const requester = await ServiceRequester.open(brokerOf(natsUrl, this.env), 'metad-launcher');
+    const requester = await ServiceRequester.open(
+      brokerAddressFromEnv(natsUrl, this.env),
+      'metad-launcher',
+    );
     try {
-      const partitions = await untilAllLed(requester, this.cluster.names, {
+      const partitions = await waitForAllLeaders(requester, this.cluster.names, {
         prefix,
         expected,
         timeoutMs: leadersMsMax,
         isStopping: () => this.cluster.isStopping,
       });
       if (databaseUrl !== '') {
-        await untilListsAnswered(requester, this.cluster, {
+        await waitForListQueries(requester, this.cluster, {
           prefix,
           requiresToken: Boolean(this.env['METAD_HTTP_TOKENS_FILE']),
           onNotice: (text) => this.terminal.notice(text),
@@ -135,8 +140,8 @@ export class Launcher {
         `  ${metactl} cmd AssignResource -n prod ${assign}`,
         ...(databaseUrl === '' ? [] : ofTables),
         `  ${metactl} cluster status`,
-        `  kill -9 $(cat ${shownPath(this.cluster.pidFile(first))})   # a failover; it comes back`,
-        `Dashboard: ${addresses[0] ?? ''}/   Logs: ${shownPath(this.options.dataDir)}/<node>.log`,
+        `  kill -9 $(cat ${displayPath(this.cluster.pidFile(first))})   # a failover; it comes back`,
+        `Dashboard: ${addresses[0] ?? ''}/   Logs: ${displayPath(this.options.dataDir)}/<node>.log`,
         'Ctrl-C drains the nodes and leaves nothing running.',
       ].join('\n'),
     );

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { subjectsUnder } from '@metad/contract';
+import { createSubjects } from '@metad/contract';
 import type { Requester } from '../../../src/cli/service-requester.js';
 
 /** Leadership status of the partitions, as reported by the nodes. */
@@ -24,7 +24,7 @@ async function readLeadership(
   nodes: readonly string[],
   prefix: string,
 ): Promise<Leadership> {
-  const subjects = subjectsUnder(prefix);
+  const subjects = createSubjects(prefix);
   const answers = await Promise.all(
     nodes.map((node) =>
       requester
@@ -45,7 +45,7 @@ async function readLeadership(
  * Waits until every partition has a leader and returns the number of user partitions. A new cluster
  * must reach the requested number; an existing cluster keeps its own, regardless of the flags.
  */
-export async function untilAllLed(
+export async function waitForAllLeaders(
   requester: Requester,
   nodes: readonly string[],
   options: {

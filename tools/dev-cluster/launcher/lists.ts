@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ALL_NAMESPACES, subjectsUnder, type ErrorBody } from '@metad/contract';
+import { ALL_NAMESPACES, createSubjects, type ErrorBody } from '@metad/contract';
 import type { Requester } from '../../../src/cli/service-requester.js';
 import type { ProjectionStatus } from '../../../src/projection/projection-status.js';
 import type { LocalCluster } from './cluster.js';
@@ -26,14 +26,14 @@ interface ListsOptions {
  * Waits until every node can serve list queries, or until the cluster stops. There is no timeout,
  * because the nodes serve commands in the meantime and the database may recover at any time.
  */
-export async function untilListsAnswered(
+export async function waitForListQueries(
   requester: Requester,
   cluster: Pick<LocalCluster, 'names' | 'isStopping' | 'httpAddress'>,
   { prefix, requiresToken, onNotice }: ListsOptions,
 ): Promise<void> {
   const obstacleOf = async (node: string): Promise<string | null> => {
     try {
-      const subject = subjectsUnder(prefix).admin(node, 'projection', 'list');
+      const subject = createSubjects(prefix).admin(node, 'projection', 'list');
       const reply = await requester.request(subject, {}, requestMs);
       const http = requiresToken ? null : cluster.httpAddress(node);
       await checkLists((reply as { items: ProjectionStatus[] }).items, http);

@@ -1,4 +1,4 @@
-import { gather } from '../../../src/config/sources.js';
+import { gatherSettings } from '../../../src/config/sources.js';
 import { Launcher } from './launcher.js';
 import {
   LAUNCH_USAGE,
@@ -34,7 +34,7 @@ async function main(): Promise<void> {
 
 async function runUntilStopped(options: LaunchOptions): Promise<void> {
   const terminal = new Terminal(options.verbose ? TRACE : WARN);
-  const launcher = new Launcher(options, gather([], process.env).environment, terminal);
+  const launcher = new Launcher(options, gatherSettings([], process.env).environment, terminal);
   const asked = untilAskedToStop(launcher, terminal);
   try {
     await Promise.race([launcher.start(), asked]);
@@ -53,7 +53,9 @@ function untilAskedToStop(launcher: Launcher, terminal: Terminal): Promise<void>
     const onStop = (cause: string): void => {
       if (firstAt === 0) {
         firstAt = performance.now();
-        terminal.notice(`${cause}: draining the nodes (repeat the signal to stop them immediately) …`);
+        terminal.notice(
+          `${cause}: draining the nodes (repeat the signal to stop them immediately) …`,
+        );
         resolve();
       } else if (performance.now() - firstAt > sameSignalMs) {
         terminal.notice(`${cause} again: stopping at once`);

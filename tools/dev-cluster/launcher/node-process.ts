@@ -5,7 +5,7 @@ import { NodeLog } from './node-log.js';
 import type { LogLine } from '@metad/foundation';
 
 /** Settings for starting and restarting one node process. */
-export interface NodePlan {
+export interface NodeLaunchConfig {
   readonly name: string;
   /** Path of the built `main.js` to run. */
   readonly program: string;
@@ -47,7 +47,7 @@ export class NodeProcess {
   private readonly child: ChildProcess;
 
   constructor(
-    readonly plan: NodePlan,
+    readonly plan: NodeLaunchConfig,
     onLine: (line: LogLine) => void,
   ) {
     let onReady: (http: string) => void = () => undefined;
@@ -63,7 +63,7 @@ export class NodeProcess {
     this.exited = this.untilExit();
     this.ready = new Promise((resolve, reject) => {
       onReady = resolve;
-      void this.exited.then(() => reject(new Error(this.lastWords())));
+      void this.exited.then(() => reject(new Error(this.earlyExitMessage())));
     });
     // Prevent an unhandled rejection if no caller awaits `ready`.
     this.ready.catch(() => undefined);
@@ -86,7 +86,7 @@ export class NodeProcess {
     return exit;
   }
 
-  private lastWords(): string {
+  private earlyExitMessage(): string {
     const words = this.log.tail.slice(-8).map((line) => `  ${line}`);
     return [`${this.plan.name} ended before it was ready; its last lines:`, ...words].join('\n');
   }
@@ -96,7 +96,7 @@ export class NodeProcess {
  * Spawns a node in its own session, so that Ctrl-C reaches only the launcher, which then drains the
  * nodes.
  */
-function start(plan: NodePlan): ChildProcess {
+function start(plan: NodeLaunchConfig): ChildProcess {
   const command = [process.execPath, ...NODE_FLAGS, plan.program];
   const [file = '', ...args] = withDeathSignal('TERM', command);
   return spawn(file, args, {

@@ -1,5 +1,5 @@
 import { relative } from 'node:path';
-import { sentenceOf, type LogLine } from '@metad/foundation';
+import { formatLogMessage, type LogLine } from '@metad/foundation';
 
 /**
  * Writes the launcher's results to stdout and all other output to stderr. On a terminal, node names
@@ -27,7 +27,7 @@ export class Terminal {
   line(node: string, line: LogLine): void {
     if (line.level < this.levelMin) return;
     const level = line.level >= 50 ? ' ERROR' : line.level >= 40 ? ' WARN' : '';
-    this.err.write(`${this.label(node)}${level} ${sentenceOf(line)}\n`);
+    this.err.write(`${this.label(node)}${level} ${formatLogMessage(line)}\n`);
   }
 
   private label(node: string): string {
@@ -38,7 +38,7 @@ export class Terminal {
 }
 
 /** Returns a path relative to the working directory if it is below that directory. */
-export function shownPath(path: string): string {
+export function displayPath(path: string): string {
   const short = relative(process.cwd(), path);
   return short.startsWith('..') ? path : short;
 }

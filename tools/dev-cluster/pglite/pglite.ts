@@ -2,9 +2,13 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort } from '../process/free-port.js';
-import { ServerProcess, type RunningServer, type ServerPlan } from '../process/server-process.js';
+import {
+  ServerProcess,
+  type RunningServer,
+  type ServerProcessOptions,
+} from '../process/server-process.js';
 
-export interface PgliteOptions extends Pick<ServerPlan, 'onNotice'> {
+export interface PgliteOptions extends Pick<ServerProcessOptions, 'onNotice'> {
   /** Directory for the database and its log. Created if missing. */
   readonly dataDir: string;
   /** Port to listen on. Defaults to a free port. */

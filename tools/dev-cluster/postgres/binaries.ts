@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { runs } from '../process/runs.js';
+import { canRunProgram } from '../process/runs.js';
 import { unprivilegedUser } from './unprivileged-user.js';
 
 /** PostgreSQL is not installed. The message says how to get it. */
@@ -9,7 +9,7 @@ export class NoPostgres extends Error {}
 
 /** Returns the first of `folders` whose `postgres` runs. Rejects with `NoPostgres` if none does. */
 export async function findPostgres(folders: readonly string[] = usualFolders()): Promise<string> {
-  const found = folders.find((bin) => runs(join(bin, 'postgres'), unprivilegedUser()));
+  const found = folders.find((bin) => canRunProgram(join(bin, 'postgres'), unprivilegedUser()));
   if (found !== undefined) return found;
   throw new NoPostgres(
     'PostgreSQL is not installed: install it (apt-get install postgresql, brew install ' +
@@ -21,7 +21,7 @@ export async function findPostgres(folders: readonly string[] = usualFolders()):
  * Returns the cache folder for programs from conda-forge. For root it is in /var/cache, because
  * other users cannot enter root's home directory.
  */
-export function programCache(): string {
+export function programCacheDirectory(): string {
   const own = process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache');
   return join(process.getuid?.() === 0 ? '/var/cache' : own, 'metad');
 }
@@ -30,7 +30,7 @@ function usualFolders(): string[] {
   const onPath = (process.env['PATH'] ?? '').split(':').filter((folder) => folder !== '');
   const homebrew = ['/opt/homebrew/opt', '/usr/local/opt'].flatMap(versionsIn);
   // Earlier releases installed PostgreSQL here, and the data folders that it wrote still need it.
-  const cached = join(programCache(), 'postgresql', 'bin');
+  const cached = join(programCacheDirectory(), 'postgresql', 'bin');
   return [...versionsIn('/usr/lib/postgresql'), ...onPath, ...homebrew, cached];
 }
 

@@ -6,12 +6,12 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
 import { freePort } from '../process/free-port.js';
-import { keptSecret } from '../process/kept-secret.js';
+import { loadOrCreateSecret } from '../process/kept-secret.js';
 import { withDeathSignal } from '../process/death-signal.js';
 import { findPostgres } from './binaries.js';
-import { isAlive, readPostmaster, reclaim } from './postmaster.js';
-import { giveTo, reachableDataFolder, unprivilegedUser } from './unprivileged-user.js';
-import type { RunAs } from './unprivileged-user.js';
+import { isProcessAlive, readPostmaster, reclaimDataDirectory } from './postmaster.js';
+import { chownToUser, reachableDataFolder, unprivilegedUser } from './unprivileged-user.js';
+import type { ProcessUserIds } from './unprivileged-user.js';
 
 /**
  * Runs a private PostgreSQL server for development, demonstrations and tests. The database is
@@ -56,7 +56,7 @@ const database = 'metad';
 interface Installation {
   /** Folder that contains the PostgreSQL executables. */
   readonly bin: string;
-  readonly runAs: RunAs;
+  readonly runAs: ProcessUserIds;
   readonly cluster: string;
   readonly log: string;
   readonly password: string;
@@ -68,9 +68,9 @@ export async function startPostgres(options: PostgresOptions): Promise<RunningPo
   const folder = await realpath(await reachableDataFolder(resolve(options.dataDir), runAs));
   const cluster = join(folder, 'cluster');
   const ownerFile = join(folder, 'owner.pid');
-  await reclaim(cluster, ownerFile);
+  await reclaimDataDirectory(cluster, ownerFile);
   await writeFile(ownerFile, String(process.pid));
-  const password = await keptSecret(join(folder, 'password'));
+  const password = await loadOrCreateSecret(join(folder, 'password'));
   const installation = { bin, runAs, cluster, log: join(folder, 'postgres.log'), password };
   if (existsSync(cluster)) await assertReadable(cluster, bin);
   else await initialize(installation, folder);
@@ -106,9 +106,9 @@ async function initialize(installation: Installation, folder: string): Promise<v
   const passwordFile = join(folder, 'initial-password');
   await rm(draft, { recursive: true, force: true });
   await mkdir(draft, { mode: 0o700 });
-  await giveTo(runAs, draft);
+  await chownToUser(runAs, draft);
   await writeFile(passwordFile, password, { mode: 0o600 });
-  await giveTo(runAs, passwordFile);
+  await chownToUser(runAs, passwordFile);
   const flags = ['--username', user, '--pwfile', passwordFile, '--auth', 'scram-sha-256'];
   const settings = ['--encoding', 'UTF8', '--locale', 'C', '--no-sync'];
   const child = run(join(bin, 'initdb'), ['-D', draft, ...flags, ...settings], runAs, log);
@@ -159,7 +159,12 @@ function startServer(installation: Installation, port: number): ChildProcess {
  * Spawns a PostgreSQL program in its own session, so that Ctrl-C reaches only the launcher, which
  * stops the database after the nodes.
  */
-function run(file: string, args: readonly string[], runAs: RunAs, log: string): ChildProcess {
+function run(
+  file: string,
+  args: readonly string[],
+  runAs: ProcessUserIds,
+  log: string,
+): ChildProcess {
   const output = openSync(log, 'a', 0o600);
   try {
     const [command, ...rest] = withDeathSignal('INT', [file, ...args]);
@@ -208,7 +213,7 @@ async function stop(child: ChildProcess): Promise<void> {
       await sleep(pollMs);
     }
   }
-  if (child.pid !== undefined && isAlive(child.pid)) {
+  if (child.pid !== undefined && isProcessAlive(child.pid)) {
     throw new Error(`failed to stop PostgreSQL (process ${child.pid})`);
   }
 }

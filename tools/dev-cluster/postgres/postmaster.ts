@@ -24,7 +24,7 @@ export async function readPostmaster(dataDir: string): Promise<Postmaster | null
  * launcher, and throws if the server's launcher is still running. Removes a stale postmaster.pid,
  * because a reused process id would prevent PostgreSQL from starting.
  */
-export async function reclaim(dataDir: string, ownerFile: string): Promise<void> {
+export async function reclaimDataDirectory(dataDir: string, ownerFile: string): Promise<void> {
   const found = await readPostmaster(dataDir);
   if (found === null) return;
   if (!(await serves(found.pid, dataDir))) {
@@ -32,7 +32,7 @@ export async function reclaim(dataDir: string, ownerFile: string): Promise<void>
     return;
   }
   const owner = Number(await readFile(ownerFile, 'utf8').catch(() => '0'));
-  if (owner > 0 && owner !== process.pid && isAlive(owner)) {
+  if (owner > 0 && owner !== process.pid && isProcessAlive(owner)) {
     throw new Error(
       `${dataDir} is in use: process ${owner} runs a Postgres (${found.pid}) on it; ` +
         'stop that one or choose another data directory',
@@ -40,8 +40,9 @@ export async function reclaim(dataDir: string, ownerFile: string): Promise<void>
   }
   interrupt(found.pid);
   const deadline = Date.now() + orphanStopMs;
-  while (isAlive(found.pid)) {
-    if (Date.now() > deadline) throw new Error(`failed to stop PostgreSQL (process ${found.pid}) in ${dataDir}`);
+  while (isProcessAlive(found.pid)) {
+    if (Date.now() > deadline)
+      throw new Error(`failed to stop PostgreSQL (process ${found.pid}) in ${dataDir}`);
     await sleep(pollMs);
   }
 }
@@ -55,7 +56,7 @@ function interrupt(pid: number): void {
   }
 }
 
-export function isAlive(pid: number): boolean {
+export function isProcessAlive(pid: number): boolean {
   try {
     process.kill(pid, 0);
     return true;
@@ -69,7 +70,7 @@ export function isAlive(pid: number): boolean {
  * directory. Without /proc, any live process counts.
  */
 async function serves(pid: number, dataDir: string): Promise<boolean> {
-  if (!Number.isInteger(pid) || pid <= 0 || !isAlive(pid)) return false;
+  if (!Number.isInteger(pid) || pid <= 0 || !isProcessAlive(pid)) return false;
   if (process.platform !== 'linux') return true;
   const folder = await readlink(`/proc/${pid}/cwd`).catch(() => null);
   return folder === null ? true : folder === dataDir;

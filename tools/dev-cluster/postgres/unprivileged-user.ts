@@ -4,7 +4,7 @@ import { chmod, chown, lstat, mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 /** User and group ids under which PostgreSQL runs. Empty for the current user. */
-export interface RunAs {
+export interface ProcessUserIds {
   readonly uid?: number;
   readonly gid?: number;
 }
@@ -16,7 +16,7 @@ const sharedFolder = '/var/tmp';
  * Returns the user for PostgreSQL, which cannot run as root. If this process is root, the user is
  * `postgres` or else `nobody`.
  */
-export function unprivilegedUser(): RunAs {
+export function unprivilegedUser(): ProcessUserIds {
   if (process.getuid?.() !== 0) return {};
   const users = readFileSync('/etc/passwd', 'utf8').split('\n');
   for (const name of ['postgres', 'nobody']) {
@@ -27,7 +27,7 @@ export function unprivilegedUser(): RunAs {
 }
 
 /** Returns `folder` if the user can access it, and otherwise a substitute folder under /var/tmp. */
-export async function reachableDataFolder(folder: string, user: RunAs): Promise<string> {
+export async function reachableDataFolder(folder: string, user: ProcessUserIds): Promise<string> {
   await mkdir(folder, { recursive: true, mode: 0o711 });
   if (user.uid === undefined) return folder;
   if (await canEnter(folder)) return folder;
@@ -55,12 +55,13 @@ async function reachableFolder(original: string): Promise<string> {
   });
   const found = await lstat(folder);
   const ours = found.isDirectory() && found.uid === process.getuid?.();
-  if (!ours || (found.mode & 0o022) !== 0) throw new Error(`cannot use ${folder}: it belongs to another user or is writable by others`);
+  if (!ours || (found.mode & 0o022) !== 0)
+    throw new Error(`cannot use ${folder}: it belongs to another user or is writable by others`);
   await chmod(folder, 0o711);
   return folder;
 }
 
 /** Changes the owner of a file or folder to the user that runs PostgreSQL. */
-export async function giveTo(user: RunAs, path: string): Promise<void> {
+export async function chownToUser(user: ProcessUserIds, path: string): Promise<void> {
   if (user.uid !== undefined && user.gid !== undefined) await chown(path, user.uid, user.gid);
 }

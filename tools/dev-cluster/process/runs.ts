@@ -1,5 +1,7 @@
 import { spawnSync } from 'node:child_process';
 
 /** Returns whether `program --version` succeeds, optionally as another user. */
-export const runs = (program: string, user: { uid?: number; gid?: number } = {}): boolean =>
-  spawnSync(program, ['--version'], { ...user, stdio: 'ignore' }).status === 0;
+export const canRunProgram = (
+  program: string,
+  user: { uid?: number; gid?: number } = {},
+): boolean => spawnSync(program, ['--version'], { ...user, stdio: 'ignore' }).status === 0;

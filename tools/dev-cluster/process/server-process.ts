@@ -3,7 +3,7 @@ import { closeSync, openSync, statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-export interface ServerPlan {
+export interface ServerProcessOptions {
   /** The name of the server in messages. */
   readonly name: string;
   readonly program: string;
@@ -37,10 +37,10 @@ export class ServerProcess {
   private ended: Promise<string> = Promise.resolve('');
   private isStopping = false;
 
-  private constructor(private readonly plan: ServerPlan) {}
+  private constructor(private readonly plan: ServerProcessOptions) {}
 
   /** Resolves when the server is ready. Rejects with the end of its log if it cannot start. */
-  static async start(plan: ServerPlan): Promise<ServerProcess> {
+  static async start(plan: ServerProcessOptions): Promise<ServerProcess> {
     const server = new ServerProcess(plan);
     await server.launch();
     return server;

@@ -7,11 +7,11 @@ import { readReply, type ReplyValue } from '../wire/reply.js';
 import type { NatsRequester, RequestOutcome } from '../wire/requester.js';
 import { abortReason, untilAborted } from './abort.js';
 import { backoffMs, type BackoffOptions } from './backoff.js';
-import { concludingError, unansweredError, type Call } from './call.js';
+import { finalCallError, noReplyError, type PreparedCall } from './call.js';
 import type { CallReport, RetryReport } from './call-statistics.js';
 
 /** The dependencies of a `Caller`, created once per client. */
-export interface CallerParts {
+export interface CallerDependencies {
   readonly requester: NatsRequester;
   readonly connection: ConnectionFollower;
   readonly routes: PartitionRoutes;
@@ -45,7 +45,11 @@ const CLOSED: RequestOutcome = { kind: 'noResponders', reason: 'closed' };
 const FULL: RequestOutcome = { kind: 'noResponders', reason: 'full' };
 
 /** Error codes for an unreachable or former leader. A retry through any node may work at once. */
-const LEADER_AWAY: ReadonlySet<string> = new Set(['NO_LEADER', 'NOT_LEADER', 'PARTITION_MOVED']);
+const LEADER_UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
+  'NO_LEADER',
+  'NOT_LEADER',
+  'PARTITION_MOVED',
+]);
 
 /**
  * Retries a call until it succeeds, is definitely rejected or times out. All attempts carry the
@@ -59,12 +63,12 @@ export class Caller {
   noResponders = 0;
 
   constructor(
-    private readonly parts: CallerParts,
+    private readonly parts: CallerDependencies,
     private readonly options: CallerOptions,
   ) {}
 
   /** Sends the call with retries. Throws a MetadError, or the abort signal's reason. */
-  async run(call: Call): Promise<ReplyValue> {
+  async run(call: PreparedCall): Promise<ReplyValue> {
     const startedAt = this.parts.clock.monotonic();
     const progress: Progress = {
       startedAt,
@@ -86,7 +90,7 @@ export class Caller {
     }
   }
 
-  private async attemptAll(call: Call, progress: Progress): Promise<ReplyValue> {
+  private async attemptAll(call: PreparedCall, progress: Progress): Promise<ReplyValue> {
     for (;;) {
       if (call.signal?.aborted) throw abortReason(call.signal);
       const outcome = await this.attempt(call, progress);
@@ -95,13 +99,13 @@ export class Caller {
           ? readReply(outcome.message.data)
           : this.unanswered(call, outcome, progress);
       if (!(reply instanceof MetadError)) {
-        const isWhole = progress.partition === null || !isCut(reply);
-        return isWhole ? reply : await this.inFull(call, progress, reply);
+        const isWhole = progress.partition === null || !isShortenedReply(reply);
+        return isWhole ? reply : await this.fetchFullReply(call, progress, reply);
       }
       if (call.kind === 'command' && !reply.definite) progress.inDoubt = true;
       const waitMs = this.waitBeforeRetry(call, reply, outcome, progress);
       if (waitMs === null || this.parts.clock.monotonic() + waitMs >= progress.dueAt) {
-        throw concludingError(reply, waitMs !== null, progress.inDoubt, progress.attempts);
+        throw finalCallError(reply, waitMs !== null, progress.inDoubt, progress.attempts);
       }
       this.retries += 1;
       this.options.onRetry?.({
@@ -120,19 +124,23 @@ export class Caller {
    * reply is returned. Rejected commands are never resent this way, because one that never reached
    * the log might be executed the second time.
    */
-  private async inFull(call: Call, progress: Progress, cut: ReplyValue): Promise<ReplyValue> {
+  private async fetchFullReply(
+    call: PreparedCall,
+    progress: Progress,
+    cut: ReplyValue,
+  ): Promise<ReplyValue> {
     progress.avoidsLeader = true;
     const outcome = await this.attempt(call, progress);
     const full = outcome.kind === 'reply' ? readReply(outcome.message.data) : cut;
     return full instanceof MetadError ? cut : { ...full, outcome: cut['outcome'] };
   }
 
-  private attempt(call: Call, progress: Progress): Promise<RequestOutcome> {
+  private attempt(call: PreparedCall, progress: Progress): Promise<RequestOutcome> {
     if (this.parts.connection.connected) return this.send(call, progress);
     return this.sendOnceConnected(call, progress);
   }
 
-  private async sendOnceConnected(call: Call, progress: Progress): Promise<RequestOutcome> {
+  private async sendOnceConnected(call: PreparedCall, progress: Progress): Promise<RequestOutcome> {
     const { connection, requester, clock } = this.parts;
     if (connection.closed) return CLOSED;
     if (requester.size + connection.waiting >= requester.pendingMax) return FULL;
@@ -142,7 +150,7 @@ export class Caller {
     return connection.closed ? CLOSED : DISCONNECTED;
   }
 
-  private send(call: Call, progress: Progress): Promise<RequestOutcome> {
+  private send(call: PreparedCall, progress: Progress): Promise<RequestOutcome> {
     const { requester, routes, subjects, clock } = this.parts;
     const { point } = call;
     const partition = point === null || progress.avoidsLeader ? null : routes.partitionOf(point);
@@ -161,7 +169,7 @@ export class Caller {
   }
 
   private unanswered(
-    call: Call,
+    call: PreparedCall,
     outcome: Exclude<RequestOutcome, { kind: 'reply' }>,
     progress: Progress,
   ): MetadError {
@@ -170,12 +178,12 @@ export class Caller {
     if (outcome.kind === 'noResponders' && outcome.reason === 'forbidden') {
       if (progress.partition !== null) this.parts.routes.leadersDenied();
     }
-    return unansweredError(call.kind, call.subject, outcome, this.parts.connection.failure);
+    return noReplyError(call.kind, call.subject, outcome, this.parts.connection.failure);
   }
 
   /** Returns the delay before the next attempt, or null if a retry would get the same error. */
   private waitBeforeRetry(
-    call: Call,
+    call: PreparedCall,
     error: MetadError,
     outcome: RequestOutcome,
     progress: Progress,
@@ -185,7 +193,7 @@ export class Caller {
     const { reason, limit } = error.details;
     // A lookup whose reply did not fit into a batched message is retried alone.
     const isCrowded = limit === 'listReplyBytesMax';
-    const away = LEADER_AWAY.has(error.code) || reason === 'forbidden' || isCrowded;
+    const away = LEADER_UNAVAILABLE_CODES.has(error.code) || reason === 'forbidden' || isCrowded;
     progress.avoidsLeader = wasLeader && away;
     if (progress.avoidsLeader) return 0;
     if (outcome.kind === 'noResponders' && isFinal(outcome)) return null;
@@ -202,7 +210,7 @@ export class Caller {
     return untilAborted(new Promise((resolve) => void clock.after(waitMs, resolve)), signal);
   }
 
-  private report(call: Call, progress: Progress, result: CallReport['result']): void {
+  private report(call: PreparedCall, progress: Progress, result: CallReport['result']): void {
     const { onCall } = this.options;
     if (onCall === null) return;
     const { attempts, partition, startedAt } = progress;
@@ -215,10 +223,10 @@ export class Caller {
  * Returns true if the reply was shortened to fit into a batched message. A brief reply to a
  * duplicate does not count: the server has stored no more than that, so a retry would not help.
  */
-const isCut = (reply: ReplyValue): boolean =>
+const isShortenedReply = (reply: ReplyValue): boolean =>
   reply['brief'] === true && reply['outcome'] !== 'duplicate';
 
-const nameOf = ({ kind, namespace, name }: Call) => ({ kind, namespace, name });
+const nameOf = ({ kind, namespace, name }: PreparedCall) => ({ kind, namespace, name });
 
 const isFinal = ({ reason }: { readonly reason: string }): boolean =>
   reason === 'closed' || reason === 'forbidden';

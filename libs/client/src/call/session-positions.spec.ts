@@ -46,7 +46,7 @@ describe('the positions of a session', () => {
     const session = new SessionPositions();
     session.note('m1.aa.1.10');
     session.note('m1.bb.1.1');
-    expect(['aa', 'bb', undefined].map((one) => session.hasLeft(one))).toEqual([
+    expect(['aa', 'bb', undefined].map((one) => session.isReplaced(one))).toEqual([
       true,
       false,
       false,

@@ -1,6 +1,6 @@
 import { formatPositions, parsePosition, type Position } from '@metad/contract';
 
-const leftIncarnationsMax = 8;
+const replacedIncarnationsMax = 8;
 const partitionsMax = 4_096;
 
 /**
@@ -27,7 +27,7 @@ export class SessionPositions {
    */
   note(position: string): void {
     const { incarnation, indexes } = parsePosition(position);
-    if (this.hasLeft(incarnation)) return;
+    if (this.isReplaced(incarnation)) return;
     if (incarnation !== this.incarnation) this.enter(incarnation);
     this.raise(indexes);
   }
@@ -39,7 +39,7 @@ export class SessionPositions {
    */
   continueFrom(position: string): void {
     const { incarnation, indexes } = parsePosition(position);
-    if (this.hasLeft(incarnation)) return;
+    if (this.isReplaced(incarnation)) return;
     if (incarnation !== this.incarnation) this.begin(incarnation);
     this.raise(indexes);
   }
@@ -47,7 +47,7 @@ export class SessionPositions {
   /**
    * Returns true if a newer incarnation has replaced this one. A node that reports it is lagging.
    */
-  hasLeft(incarnation: unknown): boolean {
+  isReplaced(incarnation: unknown): boolean {
     return this.left.includes(incarnation as string);
   }
 
@@ -71,7 +71,7 @@ export class SessionPositions {
   /** Switches to a new incarnation and marks the previous one as replaced. */
   private enter(incarnation: string): void {
     if (this.incarnation !== '') this.left.push(this.incarnation);
-    if (this.left.length > leftIncarnationsMax) this.left.shift();
+    if (this.left.length > replacedIncarnationsMax) this.left.shift();
     this.begin(incarnation);
   }
 

@@ -1,6 +1,6 @@
 import type * as Cqrs from '@nestjs/cqrs';
 import type { CommandReply } from '@metad/contract';
-import { madeOnce } from '@metad/foundation';
+import { memoizeByObject } from '@metad/foundation';
 import { queryNames, type CommandsOf, type EventsOf, type KindDeclaration } from '@metad/kinds';
 import type { CommandOptions, QueryOptions } from '../client-options.js';
 import type {
@@ -12,27 +12,27 @@ import type {
   ParamsOf,
   Queries,
 } from '../kinds/catalog.js';
-import type { GivenQueryName } from '../kinds/given.js';
+import type { DynamicKindQueryName } from '../kinds/given.js';
 import type { ChangeMessage } from '../watch/watch-types.js';
 
-interface Elsewhere {
+interface NamespaceOverride {
   /** Overrides the client's namespace. */
   readonly namespace?: string;
 }
-export type SentCommandOptions = CommandOptions & Elsewhere;
-export type SentQueryOptions = QueryOptions & Elsewhere;
+export type BusCommandOptions = CommandOptions & NamespaceOverride;
+export type BusQueryOptions = QueryOptions & NamespaceOverride;
 
 /**
  * Carries the result type that `execute` of `@nestjs/cqrs` infers from its `Command` and `Query`
  * classes. Version 10 lacks those classes, so there the caller must name the result type.
  */
-type Yielding<Base extends 'Command' | 'Query', Result> = typeof Cqrs extends {
+type ResultCarrier<Base extends 'Command' | 'Query', Result> = typeof Cqrs extends {
   readonly [Name in Base]: abstract new () => infer Carrier;
 }
   ? { readonly [Key in keyof Carrier]: Result }
   : unknown;
 
-type SentClass<Data, Options, Result> = new (
+type RequestClass<Data, Options, Result> = new (
   data: Data,
   options?: Options,
 ) => { readonly data: Data; readonly options: Options } & Result;
@@ -40,12 +40,12 @@ type SentClass<Data, Options, Result> = new (
 export type CommandClass<
   Name extends string,
   K extends KindDeclaration = KindDeclaration,
-> = SentClass<DataOf<Name, K>, SentCommandOptions, Yielding<'Command', CommandReply>>;
+> = RequestClass<DataOf<Name, K>, BusCommandOptions, ResultCarrier<'Command', CommandReply>>;
 
 export type QueryClass<
   Name extends string,
   K extends KindDeclaration = KindDeclaration,
-> = SentClass<ParamsOf<Name, K>, SentQueryOptions, Yielding<'Query', AnswerOf<Name, K>>>;
+> = RequestClass<ParamsOf<Name, K>, BusQueryOptions, ResultCarrier<'Query', AnswerOf<Name, K>>>;
 
 export interface EventClass<Name extends string, K extends KindDeclaration = KindDeclaration> {
   /** The event name, used to find the handlers of a committed event. */
@@ -61,7 +61,7 @@ export interface EventClass<Name extends string, K extends KindDeclaration = Kin
 }
 
 /** Creates a command or query class with the given name. */
-function sentAs(name: string): unknown {
+function defineRequestClass(name: string): unknown {
   const named = {
     [name]: class {
       constructor(
@@ -73,7 +73,7 @@ function sentAs(name: string): unknown {
   return named[name];
 }
 
-function happened(name: string): unknown {
+function defineEventClass(name: string): unknown {
   const named = {
     [name]: class {
       static readonly happens = name;
@@ -86,33 +86,33 @@ function happened(name: string): unknown {
   return named[name];
 }
 
-export const commandNamed = <Name extends keyof Commands>(name: Name) =>
-  sentAs(name) as CommandClass<Name>;
-export const queryNamed = <Name extends keyof Queries>(name: Name) =>
-  sentAs(name) as QueryClass<Name>;
-export const eventNamed = <Name extends keyof Events>(name: Name) =>
-  happened(name) as EventClass<Name>;
+export const createCommandClass = <Name extends keyof Commands>(name: Name) =>
+  defineRequestClass(name) as CommandClass<Name>;
+export const createQueryClass = <Name extends keyof Queries>(name: Name) =>
+  defineRequestClass(name) as QueryClass<Name>;
+export const createEventClass = <Name extends keyof Events>(name: Name) =>
+  defineEventClass(name) as EventClass<Name>;
 
 const classes = (names: readonly string[], make: (name: string) => unknown): object =>
   Object.fromEntries(names.map((name) => [name, make(name)]));
 
 /** Returns a class for each command of a kind. Repeated calls return the same classes. */
-export const commandsOf = madeOnce((kind: KindDeclaration) =>
-  classes(Object.keys(kind.commands), sentAs),
+export const commandsOf = memoizeByObject((kind: KindDeclaration) =>
+  classes(Object.keys(kind.commands), defineRequestClass),
 ) as <const K extends KindDeclaration>(
   kind: K,
 ) => { readonly [Name in keyof CommandsOf<K> & string]: CommandClass<Name, K> };
 
 /** Returns a class for each query of a kind. Repeated calls return the same classes. */
-export const queriesOf = madeOnce((kind: KindDeclaration) =>
-  classes([...Object.values(queryNames(kind)), ...(kind.lookUps ?? [])], sentAs),
+export const queriesOf = memoizeByObject((kind: KindDeclaration) =>
+  classes([...Object.values(queryNames(kind)), ...(kind.lookUps ?? [])], defineRequestClass),
 ) as <const K extends KindDeclaration>(
   kind: K,
-) => { readonly [Name in GivenQueryName<K>]: QueryClass<Name, K> };
+) => { readonly [Name in DynamicKindQueryName<K>]: QueryClass<Name, K> };
 
 /** Returns a class for each event of a kind. Repeated calls return the same classes. */
-export const eventsOf = madeOnce((kind: KindDeclaration) =>
-  classes(Object.keys(kind.events), happened),
+export const eventsOf = memoizeByObject((kind: KindDeclaration) =>
+  classes(Object.keys(kind.events), defineEventClass),
 ) as <const K extends KindDeclaration>(
   kind: K,
 ) => { readonly [Name in keyof EventsOf<K> & string]: EventClass<Name, K> };

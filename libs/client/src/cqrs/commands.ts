@@ -1,22 +1,22 @@
-import { commandNamed } from './classes.js';
+import { createCommandClass } from './classes.js';
 
 // Every built-in command has a class here. cqrs.module.spec.ts fails if one is missing.
 
-export class PlaceTenant extends commandNamed('PlaceTenant') {}
-export class EvictTenant extends commandNamed('EvictTenant') {}
-export class AssignResource extends commandNamed('AssignResource') {}
-export class ReleaseResource extends commandNamed('ReleaseResource') {}
-export class ClaimOwnership extends commandNamed('ClaimOwnership') {}
-export class TransferOwnership extends commandNamed('TransferOwnership') {}
-export class ReleaseOwnership extends commandNamed('ReleaseOwnership') {}
-export class RegisterInstance extends commandNamed('RegisterInstance') {}
-export class DeregisterInstance extends commandNamed('DeregisterInstance') {}
-export class RenewInstances extends commandNamed('RenewInstances') {}
-export class CreateShardMap extends commandNamed('CreateShardMap') {}
-export class SplitShard extends commandNamed('SplitShard') {}
-export class MergeShards extends commandNamed('MergeShards') {}
-export class MoveShard extends commandNamed('MoveShard') {}
-export class DropShardMap extends commandNamed('DropShardMap') {}
-export class PutRoute extends commandNamed('PutRoute') {}
-export class RemoveRoute extends commandNamed('RemoveRoute') {}
-export class Batch extends commandNamed('Batch') {}
+export class PlaceTenant extends createCommandClass('PlaceTenant') {}
+export class EvictTenant extends createCommandClass('EvictTenant') {}
+export class AssignResource extends createCommandClass('AssignResource') {}
+export class ReleaseResource extends createCommandClass('ReleaseResource') {}
+export class ClaimOwnership extends createCommandClass('ClaimOwnership') {}
+export class TransferOwnership extends createCommandClass('TransferOwnership') {}
+export class ReleaseOwnership extends createCommandClass('ReleaseOwnership') {}
+export class RegisterInstance extends createCommandClass('RegisterInstance') {}
+export class DeregisterInstance extends createCommandClass('DeregisterInstance') {}
+export class RenewInstances extends createCommandClass('RenewInstances') {}
+export class CreateShardMap extends createCommandClass('CreateShardMap') {}
+export class SplitShard extends createCommandClass('SplitShard') {}
+export class MergeShards extends createCommandClass('MergeShards') {}
+export class MoveShard extends createCommandClass('MoveShard') {}
+export class DropShardMap extends createCommandClass('DropShardMap') {}
+export class PutRoute extends createCommandClass('PutRoute') {}
+export class RemoveRoute extends createCommandClass('RemoveRoute') {}
+export class Batch extends createCommandClass('Batch') {}

@@ -3,7 +3,7 @@ import type { INestApplication } from '@nestjs/common';
 import { CommandBus, CqrsModule, QueryBus } from '@nestjs/cqrs';
 import { Test } from '@nestjs/testing';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { DECLARATIONS, defineKind, queryNames } from '@metad/kinds';
+import { BUILT_IN_DECLARATIONS, defineKind, queryNames } from '@metad/kinds';
 import type { Queries } from '../kinds/catalog.js';
 import { MetadataClientModule } from '../nest/index.js';
 import { MemoryBroker, type Body } from '../testing/index.js';
@@ -98,13 +98,13 @@ describe('the classes', () => {
 
   it('match the catalog of commands, queries and events', () => {
     const declared = (what: 'commands' | 'events') =>
-      DECLARATIONS.flatMap((kind) => Object.keys(kind[what]));
+      BUILT_IN_DECLARATIONS.flatMap((kind) => Object.keys(kind[what]));
     expect(namesOf(commands)).toEqual([...declared('commands'), 'Batch'].sort());
     expect(namesOf(events)).toEqual(declared('events').sort());
     // The compiler error lists any mismatches.
     const unlike: [Unlike] extends [never] ? 'none' : Unlike = 'none';
     expect(unlike).toBe('none');
-    const derived = DECLARATIONS.map((kind) => queryNames(kind).get);
+    const derived = BUILT_IN_DECLARATIONS.map((kind) => queryNames(kind).get);
     expect(namesOf(queries)).toEqual(expect.arrayContaining(derived));
   });
 

@@ -3,18 +3,13 @@ import { CommandHandler, QueryHandler } from '@nestjs/cqrs';
 import type { KindDeclaration } from '@metad/kinds';
 import type { MetadClient } from '../metad-client.js';
 import { METADATA_CLIENT } from '../nest/index.js';
-import {
-  commandsOf,
-  queriesOf,
-  type SentCommandOptions,
-  type SentQueryOptions,
-} from './classes.js';
+import { commandsOf, queriesOf, type BusCommandOptions, type BusQueryOptions } from './classes.js';
 import * as commands from './commands.js';
 import * as queries from './queries.js';
 
-interface Sent {
+interface BusRequest {
   readonly data: Readonly<Record<string, unknown>>;
-  readonly options: SentCommandOptions & SentQueryOptions;
+  readonly options: BusCommandOptions & BusQueryOptions;
 }
 
 /** Creates handler classes, because `@nestjs/cqrs` needs one per command or query class. */
@@ -25,7 +20,7 @@ const handlerBy =
     class Sender {
       constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
 
-      execute({ data, options }: Sent): Promise<unknown> {
+      execute({ data, options }: BusRequest): Promise<unknown> {
         const { namespace } = options;
         const client = namespace === undefined ? this.client : this.client.in(namespace);
         return way === 'command'
@@ -35,8 +30,8 @@ const handlerBy =
     }
     return Sender;
   };
-const sender = handlerBy('command', CommandHandler);
-const asker = handlerBy('query', QueryHandler);
+const createCommandHandler = handlerBy('command', CommandHandler);
+const createQueryHandler = handlerBy('query', QueryHandler);
 
 const each = (classes: object, make: (name: string, type: Type) => Type): Type[] =>
   Object.entries(classes).map(([name, type]) => make(name, type as Type));
@@ -55,11 +50,11 @@ export interface MetadataCqrsOptions {
 export class MetadataCqrsModule {
   static forRoot({ kinds = [] }: MetadataCqrsOptions = {}): DynamicModule {
     const providers = [
-      ...each(commands, sender),
-      ...each(queries, asker),
+      ...each(commands, createCommandHandler),
+      ...each(queries, createQueryHandler),
       ...kinds.flatMap((kind) => [
-        ...each(commandsOf(kind), sender),
-        ...each(queriesOf(kind), asker),
+        ...each(commandsOf(kind), createCommandHandler),
+        ...each(queriesOf(kind), createQueryHandler),
       ]),
     ];
     return { module: MetadataCqrsModule, providers };

@@ -22,9 +22,9 @@ export class RecordFound {
   constructor(readonly record: RecordBody) {}
 }
 
-export type Occurrence = ChangeMessage | SnapshotMessage | RestartMessage;
+export type SubscriptionMessage = ChangeMessage | SnapshotMessage | RestartMessage;
 
-type HeardClass = { readonly happens?: string } & (new (...parts: unknown[]) => object);
+type HandledEventClass = { readonly happens?: string } & (new (...parts: unknown[]) => object);
 
 interface Handler {
   handle(event: object): unknown;
@@ -32,11 +32,11 @@ interface Handler {
 
 /** Calls one of the application's event handlers for one event class. */
 export interface EventListener {
-  take(occurrence: Occurrence): Promise<void>;
+  take(occurrence: SubscriptionMessage): Promise<void>;
 }
 
 /** Finds the application's `@EventsHandler` providers and groups them by event name. */
-export function listenersIn(
+export function discoverEventListeners(
   discovery: DiscoveryService,
   moduleRef: ModuleRef,
 ): ReadonlyMap<string, readonly EventListener[]> {
@@ -50,9 +50,9 @@ export function listenersIn(
       wrapper.isDependencyTreeStatic()
         ? instance
         : moduleRef.resolve(type as never, ContextIdFactory.create(), { strict: false });
-    for (const event of heard as readonly HeardClass[]) {
+    for (const event of heard as readonly HandledEventClass[]) {
       if (typeof event.happens !== 'string') continue; // Not a metad event.
-      const take = async (occurrence: Occurrence): Promise<void> => {
+      const take = async (occurrence: SubscriptionMessage): Promise<void> => {
         await (await handler())?.handle(new event(...partsOf(occurrence)));
       };
       found.set(event.happens, [...(found.get(event.happens) ?? []), { take }]);
@@ -61,7 +61,7 @@ export function listenersIn(
   return found;
 }
 
-function partsOf(occurrence: Occurrence): readonly unknown[] {
+function partsOf(occurrence: SubscriptionMessage): readonly unknown[] {
   switch (occurrence.event) {
     case 'change':
       return [occurrence.data, occurrence];

@@ -5,7 +5,7 @@ import { systemRandom } from '../client-core.js';
 import { WatchCursor } from '../watch/watch-cursor.js';
 import type { ChangeMessage, WatchMessage } from '../watch/watch-types.js';
 import type { CheckpointStore } from './checkpoint-store.js';
-import type { EventListener, Occurrence } from './event-listeners.js';
+import type { EventListener, SubscriptionMessage } from './event-listeners.js';
 
 export interface EventSubscriptionOptions {
   /** The name under which the subscription's checkpoint is saved. */
@@ -116,7 +116,7 @@ export class EventSubscription {
    * Runs the handlers and saves the position. If the events have no handlers, the position is saved
    * with the next progress message instead.
    */
-  private async deliver(occurrences: readonly Occurrence[], position: string | null) {
+  private async deliver(occurrences: readonly SubscriptionMessage[], position: string | null) {
     const isAtomic = this.options.checkpoints.transaction !== undefined;
     const calls = occurrences.flatMap((each) => this.callsFor(each));
     let done = 0;
@@ -134,13 +134,16 @@ export class EventSubscription {
         if (error instanceof CheckpointMoved) throw error;
         if (isAtomic) done = 0; // The handlers' writes were rolled back.
         const about = occurrences.map((each) => ('type' in each ? each.type : each.event));
-        await this.retryLater(`a handler of ${about.join(', ')} failed and is blocking later events`, error);
+        await this.retryLater(
+          `a handler of ${about.join(', ')} failed and is blocking later events`,
+          error,
+        );
         if (this.isEnding) throw error;
       }
     }
   }
 
-  private callsFor(occurrence: Occurrence): readonly (() => Promise<void>)[] {
+  private callsFor(occurrence: SubscriptionMessage): readonly (() => Promise<void>)[] {
     const type = occurrence.event === 'change' ? occurrence.type : occurrence.event;
     const listeners = this.ports.listeners.get(type) ?? [];
     if (listeners.length > 0 || occurrence.event !== 'restart') {

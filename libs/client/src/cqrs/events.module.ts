@@ -11,7 +11,7 @@ import {
 import { DiscoveryModule, DiscoveryService, ModuleRef } from '@nestjs/core';
 import type { MetadClient } from '../metad-client.js';
 import { METADATA_CLIENT } from '../nest/index.js';
-import { listenersIn } from './event-listeners.js';
+import { discoverEventListeners } from './event-listeners.js';
 import { EventSubscription, type EventSubscriptionOptions } from './event-subscription.js';
 
 export interface MetadataEventsAsyncOptions {
@@ -63,7 +63,7 @@ export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDes
     const ports = {
       watch: (from: string, signal: AbortSignal) =>
         watched.watch({}, { from, signal, progress: true }),
-      listeners: listenersIn(discovery, moduleRef),
+      listeners: discoverEventListeners(discovery, moduleRef),
       logger: new Logger(MetadataEventsModule.name),
     };
     this.subscription = new EventSubscription(ports, options);

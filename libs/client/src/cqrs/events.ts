@@ -1,23 +1,23 @@
-import { eventNamed } from './classes.js';
+import { createEventClass } from './classes.js';
 
 // Every built-in event has a class here. cqrs.module.spec.ts fails if one is missing.
 
-export class TenantPlaced extends eventNamed('TenantPlaced') {}
-export class TenantEvicted extends eventNamed('TenantEvicted') {}
-export class ResourceAssigned extends eventNamed('ResourceAssigned') {}
-export class ResourceReleased extends eventNamed('ResourceReleased') {}
-export class OwnershipClaimed extends eventNamed('OwnershipClaimed') {}
-export class OwnershipRenewed extends eventNamed('OwnershipRenewed') {}
-export class OwnershipTransferred extends eventNamed('OwnershipTransferred') {}
-export class OwnershipReleased extends eventNamed('OwnershipReleased') {}
-export class OwnershipExpired extends eventNamed('OwnershipExpired') {}
-export class InstanceRegistered extends eventNamed('InstanceRegistered') {}
-export class InstanceDeregistered extends eventNamed('InstanceDeregistered') {}
-export class InstanceExpired extends eventNamed('InstanceExpired') {}
-export class ShardMapCreated extends eventNamed('ShardMapCreated') {}
-export class ShardSplit extends eventNamed('ShardSplit') {}
-export class ShardsMerged extends eventNamed('ShardsMerged') {}
-export class ShardMoved extends eventNamed('ShardMoved') {}
-export class ShardMapDropped extends eventNamed('ShardMapDropped') {}
-export class RoutePut extends eventNamed('RoutePut') {}
-export class RouteRemoved extends eventNamed('RouteRemoved') {}
+export class TenantPlaced extends createEventClass('TenantPlaced') {}
+export class TenantEvicted extends createEventClass('TenantEvicted') {}
+export class ResourceAssigned extends createEventClass('ResourceAssigned') {}
+export class ResourceReleased extends createEventClass('ResourceReleased') {}
+export class OwnershipClaimed extends createEventClass('OwnershipClaimed') {}
+export class OwnershipRenewed extends createEventClass('OwnershipRenewed') {}
+export class OwnershipTransferred extends createEventClass('OwnershipTransferred') {}
+export class OwnershipReleased extends createEventClass('OwnershipReleased') {}
+export class OwnershipExpired extends createEventClass('OwnershipExpired') {}
+export class InstanceRegistered extends createEventClass('InstanceRegistered') {}
+export class InstanceDeregistered extends createEventClass('InstanceDeregistered') {}
+export class InstanceExpired extends createEventClass('InstanceExpired') {}
+export class ShardMapCreated extends createEventClass('ShardMapCreated') {}
+export class ShardSplit extends createEventClass('ShardSplit') {}
+export class ShardsMerged extends createEventClass('ShardsMerged') {}
+export class ShardMoved extends createEventClass('ShardMoved') {}
+export class ShardMapDropped extends createEventClass('ShardMapDropped') {}
+export class RoutePut extends createEventClass('RoutePut') {}
+export class RouteRemoved extends createEventClass('RouteRemoved') {}

@@ -1,24 +1,24 @@
-import { queryNamed } from './classes.js';
+import { createQueryClass } from './classes.js';
 
 // Every built-in query has a class here. cqrs.module.spec.ts fails if one is missing.
 
-export class Browse extends queryNamed('Browse') {}
-export class ChangedSince extends queryNamed('ChangedSince') {}
-export class CountBy extends queryNamed('CountBy') {}
-export class Facets extends queryNamed('Facets') {}
-export class GetAsOf extends queryNamed('GetAsOf') {}
-export class GetCommandOutcome extends queryNamed('GetCommandOutcome') {}
-export class GetHistory extends queryNamed('GetHistory') {}
-export class GetInstance extends queryNamed('GetInstance') {}
-export class GetResource extends queryNamed('GetResource') {}
-export class GetRoutingTable extends queryNamed('GetRoutingTable') {}
-export class GetShardMap extends queryNamed('GetShardMap') {}
-export class GetTenant extends queryNamed('GetTenant') {}
-export class ListInstances extends queryNamed('ListInstances') {}
-export class ListResources extends queryNamed('ListResources') {}
-export class ListRoutes extends queryNamed('ListRoutes') {}
-export class ListServices extends queryNamed('ListServices') {}
-export class ListShards extends queryNamed('ListShards') {}
-export class ListTenants extends queryNamed('ListTenants') {}
-export class ResolveRoute extends queryNamed('ResolveRoute') {}
-export class ResolveShard extends queryNamed('ResolveShard') {}
+export class Browse extends createQueryClass('Browse') {}
+export class ChangedSince extends createQueryClass('ChangedSince') {}
+export class CountBy extends createQueryClass('CountBy') {}
+export class Facets extends createQueryClass('Facets') {}
+export class GetAsOf extends createQueryClass('GetAsOf') {}
+export class GetCommandOutcome extends createQueryClass('GetCommandOutcome') {}
+export class GetHistory extends createQueryClass('GetHistory') {}
+export class GetInstance extends createQueryClass('GetInstance') {}
+export class GetResource extends createQueryClass('GetResource') {}
+export class GetRoutingTable extends createQueryClass('GetRoutingTable') {}
+export class GetShardMap extends createQueryClass('GetShardMap') {}
+export class GetTenant extends createQueryClass('GetTenant') {}
+export class ListInstances extends createQueryClass('ListInstances') {}
+export class ListResources extends createQueryClass('ListResources') {}
+export class ListRoutes extends createQueryClass('ListRoutes') {}
+export class ListServices extends createQueryClass('ListServices') {}
+export class ListShards extends createQueryClass('ListShards') {}
+export class ListTenants extends createQueryClass('ListTenants') {}
+export class ResolveRoute extends createQueryClass('ResolveRoute') {}
+export class ResolveShard extends createQueryClass('ResolveShard') {}

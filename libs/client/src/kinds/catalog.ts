@@ -1,5 +1,5 @@
 import type { QueryReply } from '@metad/contract';
-import type { GivenData, GivenEvent, GivenQuery } from './given.js';
+import type { DynamicKindCommandData, DynamicKindEventData, DynamicKindQuery } from './given.js';
 import type { KindDeclaration, RoutingTableEvents, ShardMapEvents } from '@metad/kinds';
 import type { AnyKindCommands, AnyKindQueries } from './any-kind.js';
 import type {
@@ -50,13 +50,13 @@ type Plain = Readonly<Record<string, unknown>>;
 export type DataOf<
   Name extends string,
   K extends KindDeclaration = KindDeclaration,
-> = Name extends keyof Commands ? Commands[Name] : OrPlain<GivenData<Name, K>>;
+> = Name extends keyof Commands ? Commands[Name] : OrPlain<DynamicKindCommandData<Name, K>>;
 
 /** The type of an event's `data`, or a plain object if the event name is unknown. */
 export type EventDataOf<
   Name extends string,
   K extends KindDeclaration = KindDeclaration,
-> = Name extends keyof Events ? Events[Name] : OrPlain<GivenEvent<Name, K>>;
+> = Name extends keyof Events ? Events[Name] : OrPlain<DynamicKindEventData<Name, K>>;
 
 type OrPlain<T> = [T] extends [never] ? Plain : T;
 
@@ -65,13 +65,13 @@ type OrPlain<T> = [T] extends [never] ? Plain : T;
  */
 type QueryOf<Name extends string, K extends KindDeclaration> = Name extends keyof Queries
   ? Queries[Name]
-  : GivenQuery<Name, K>;
+  : DynamicKindQuery<Name, K>;
 
 export type ParamsOf<Name extends string, K extends KindDeclaration = KindDeclaration> = OrPlain<
   QueryOf<Name, K> extends { params: infer Params extends Plain } ? Params : never
 >;
 
-type Standing = Pick<QueryReply, 'position' | 'lagMs'>;
+type ReplyPosition = Pick<QueryReply, 'position' | 'lagMs'>;
 
 /** The reply type of a query: a single item (a missing one throws NOT_FOUND) or a page of items. */
 export type AnswerOf<Name extends string, K extends KindDeclaration = KindDeclaration> = [
@@ -79,9 +79,9 @@ export type AnswerOf<Name extends string, K extends KindDeclaration = KindDeclar
 ] extends [never]
   ? QueryReply
   : QueryOf<Name, K> extends { item: infer Item }
-    ? Standing & { readonly item: Item }
+    ? ReplyPosition & { readonly item: Item }
     : QueryOf<Name, K> extends { items: infer Item }
-      ? Standing & { readonly items: readonly Item[]; readonly cursor?: string }
+      ? ReplyPosition & { readonly items: readonly Item[]; readonly cursor?: string }
       : never;
 
 /** The type of one item of a list query. */

@@ -27,7 +27,7 @@ beforeEach(async () => {
   await loadHasher();
   broker = new MemoryBroker();
   connection = broker.connect();
-  const { data: map } = PartitionMap.ofEqualShares(4);
+  const { data: map } = PartitionMap.withEqualRanges(4);
   broker.answer('metad.v1.admin._any.cluster.map', () => ({ incarnation: 'aa', map }));
   const written = { outcome: 'applied', version: 1, events: [], position: 'm1.aa.1.1', record };
   for (const command of ['metad.v1.cmd.*.*', 'metad.v1.p.*.cmd']) {

@@ -16,12 +16,13 @@ type Named<Name extends string, K extends KindDeclaration, All> = string extends
     : never;
 
 /** The `data` type of a command of one of the kinds `K`. `never` if no kind has the command. */
-export type GivenData<Name extends string, K extends KindDeclaration> = K extends unknown
-  ? Named<Name, K, CommandsOf<K>>
-  : never;
+export type DynamicKindCommandData<
+  Name extends string,
+  K extends KindDeclaration,
+> = K extends unknown ? Named<Name, K, CommandsOf<K>> : never;
 
 /** The `data` type of an event of one of the kinds `K`. `never` if no kind has the event. */
-export type GivenEvent<Name extends string, K extends KindDeclaration> = K extends unknown
+export type DynamicKindEventData<Name extends string, K extends KindDeclaration> = K extends unknown
   ? Named<Name, K, EventsOf<K>>
   : never;
 
@@ -32,11 +33,11 @@ type PluralOf<K extends KindDeclaration> = K extends {
   : `${Pascal<K['kind']>}s`;
 
 /** The names of the `Get…` and `List…` queries that every kind has. */
-export type GivenQueryName<K extends KindDeclaration> =
+export type DynamicKindQueryName<K extends KindDeclaration> =
   `Get${Pascal<K['kind']>}` | `List${PluralOf<K>}`;
 
 /** The parameter and result types of a `Get…` or `List…` query of one of the kinds `K`. */
-export type GivenQuery<Name extends string, K extends KindDeclaration> = K extends unknown
+export type DynamicKindQuery<Name extends string, K extends KindDeclaration> = K extends unknown
   ? Name extends `Get${Pascal<K['kind']>}`
     ? Get<K>
     : Name extends `List${PluralOf<K>}`

@@ -1,4 +1,9 @@
-import { PartitionMap, type PartitionMapData, type Point, type Subjects } from '@metad/contract';
+import {
+  PartitionMap,
+  type PartitionMapData,
+  type HashPoint,
+  type Subjects,
+} from '@metad/contract';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { readReply } from '../wire/reply.js';
 import type { NatsRequester } from '../wire/requester.js';
@@ -35,7 +40,7 @@ export class PartitionRoutes {
    * Returns the partition that owns a hash point. Returns null if the map is not loaded yet or the
    * broker forbids calling leaders directly.
    */
-  partitionOf(point: Point): PartitionId | null {
+  partitionOf(point: HashPoint): PartitionId | null {
     if (this.map === null) {
       void this.refresh();
       return null;

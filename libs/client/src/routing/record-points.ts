@@ -1,5 +1,5 @@
 import { partitionKeyOf, queryNames, type KindDeclaration } from '@metad/kinds';
-import { getPrefixPartitionKey, type Point } from '@metad/contract';
+import { getPrefixPartitionKey, type HashPoint } from '@metad/contract';
 
 type Fields = Readonly<Record<string, unknown>>;
 type Kinds = ReadonlyMap<string, KindDeclaration>;
@@ -9,7 +9,7 @@ type Kinds = ReadonlyMap<string, KindDeclaration>;
  * its kind. A request with an unknown name or a missing key field has no point. It is sent to any
  * node, which validates and forwards it.
  */
-export class RecordPoints {
+export class HashPointResolver {
   private readonly byCommand: Kinds;
   /** The kind of each lookup by key. Only these queries can be answered by a single partition. */
   private readonly byQuery: Kinds;
@@ -25,7 +25,7 @@ export class RecordPoints {
    * Returns the hash point of a command. A batch is routed by its first command; the leader rejects
    * the batch if the others belong to another partition.
    */
-  ofCommand(namespace: string, command: string, data: Fields): Point | null {
+  ofCommand(namespace: string, command: string, data: Fields): HashPoint | null {
     if (command !== 'Batch') return pointOf(this.byCommand, command, namespace, data);
     const commands: unknown = data['commands'];
     const first: unknown = Array.isArray(commands) ? commands[0] : null;
@@ -35,12 +35,12 @@ export class RecordPoints {
     return pointOf(this.byCommand, name, namespace, (inner ?? {}) as Fields);
   }
 
-  ofQuery(namespace: string, query: string, params: Fields): Point | null {
+  ofQuery(namespace: string, query: string, params: Fields): HashPoint | null {
     return pointOf(this.byQuery, query, namespace, params);
   }
 }
 
-function pointOf(kinds: Kinds, name: string, namespace: string, fields: Fields): Point | null {
+function pointOf(kinds: Kinds, name: string, namespace: string, fields: Fields): HashPoint | null {
   const kind = kinds.get(name);
   const key = kind === undefined ? null : partitionKeyOf(kind, namespace, fields);
   return key === null ? null : getPrefixPartitionKey(key);

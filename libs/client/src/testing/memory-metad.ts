@@ -1,4 +1,4 @@
-import { MetadError, provedName, subjectsUnder } from '@metad/contract';
+import { MetadError, formatIdentity, createSubjects } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
@@ -7,8 +7,8 @@ import { systemClock } from '../wire/system-clock.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
 import { decideCommand } from './double/command-door.js';
 import { MemoryPartitions } from './double/memory-partitions.js';
-import { QueryDoor } from './double/query-door.js';
-import { WatchDoor } from './double/watch-door.js';
+import { MemoryQueryHandler } from './double/query-door.js';
+import { MemoryWatchHandler } from './double/watch-door.js';
 import { MemoryBroker, type MemoryConnection } from './memory-broker.js';
 
 export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration> {
@@ -38,14 +38,14 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   constructor({ kinds = [], partitions = 8, now = new Date() }: MemoryMetadOptions<K> = {}) {
     this.kinds = kinds;
     this.state = new MemoryPartitions(kinds, partitions, now.getTime());
-    const subjects = subjectsUnder('metad.v1');
-    const queries = new QueryDoor(this.state);
-    const watches = new WatchDoor(this.state, (inbox, message) =>
+    const subjects = createSubjects('metad.v1');
+    const queries = new MemoryQueryHandler(this.state);
+    const watches = new MemoryWatchHandler(this.state, (inbox, message) =>
       this.service.publish(inbox, JSON.stringify(message)),
     );
     this.serve(subjects.commands, (names, data) => decideCommand(this.state, names, data, null));
     this.serve(subjects.commandsBy, ([user = '', ...names], data) =>
-      decideCommand(this.state, names, data, provedName('nats', user)),
+      decideCommand(this.state, names, data, formatIdentity('nats', user)),
     );
     this.serve(subjects.queries, (names, data) => queries.answer(names, data));
     this.serve(subjects.watches, (names, data) => watches.take(names, data));

@@ -15,7 +15,7 @@ export interface CacheOptions<R extends RecordBody> {
 }
 
 /** Describes whether a cache is loaded and how current it is. */
-export interface CacheStanding {
+export interface CacheStatus {
   /** True once the cache has received a complete snapshot. */
   readonly ready: boolean;
   /** True while the cache's watch is open. Otherwise the cache is frozen and `staleMs` grows. */
@@ -132,7 +132,7 @@ export class RecordCache<R extends RecordBody> {
     return this.copy.byKey.size;
   }
 
-  standing(): CacheStanding {
+  standing(): CacheStatus {
     const { live, heardMs, position } = this.watch.standing();
     return { ready: this.isReady, live, staleMs: this.isReady ? heardMs : null, position };
   }

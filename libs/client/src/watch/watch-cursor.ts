@@ -9,7 +9,7 @@ interface OpenEntry {
   received: number;
 }
 
-export type Verdict = 'new' | 'repeated' | 'gap';
+export type ChangeSequenceCheck = 'new' | 'repeated' | 'gap';
 
 /**
  * Tracks the position that a watch has reached in each partition, and detects duplicates and gaps.
@@ -45,7 +45,7 @@ export class WatchCursor {
   }
 
   /** Records the next change, and returns whether it is new, a duplicate, or follows a gap. */
-  accept(position: string, previous: string, more: boolean): Verdict {
+  accept(position: string, previous: string, more: boolean): ChangeSequenceCheck {
     // The position is parsed inline for speed, because this runs for every event. Positions from
     // users go through the validating parser.
     const indexAt = position.lastIndexOf('.');
@@ -75,7 +75,7 @@ export class WatchCursor {
     this.open.clear();
   }
 
-  private take(partition: number, index: number, more: boolean): Verdict {
+  private take(partition: number, index: number, more: boolean): ChangeSequenceCheck {
     const known = this.open.get(partition);
     const entry = known?.index === index ? known : { index, delivered: 0, received: 0 };
     entry.received += 1;

@@ -73,7 +73,7 @@ export interface WatchOptions {
 }
 
 /** The connection state and position of a watch. */
-export interface WatchStanding {
+export interface WatchStatus {
   /** True while the watch is open on a node. */
   readonly live: boolean;
   /** Milliseconds since the last message, including progress messages. Null before the first. */

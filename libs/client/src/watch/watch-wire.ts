@@ -1,6 +1,6 @@
 import { MetadError } from '@metad/contract';
 import { backoffMs } from '../call/backoff.js';
-import { unansweredError } from '../call/call.js';
+import { noReplyError } from '../call/call.js';
 import { uuidV7 } from '../call/uuid-v7.js';
 import type { ClientCore } from '../client-core.js';
 import { readReply } from '../wire/reply.js';
@@ -14,7 +14,7 @@ const backoff = { baseMs: 50, capMs: 2_000 };
  * Connects a `Watch` to NATS. An open request is never resent, because each attempt opens a
  * separate watch on the server.
  */
-export function watchPorts(core: ClientCore, namespace: string): WatchPorts {
+export function createWatchPorts(core: ClientCore, namespace: string): WatchPorts {
   const subject = core.subjects.watch(namespace);
   return {
     clock: core.clock,
@@ -47,7 +47,7 @@ async function open(core: ClientCore, namespace: string, request: object) {
   const outcome: RequestOutcome = follower.connected
     ? await requester.request(subject, JSON.stringify(request), openTimeoutMs, namespace)
     : { kind: 'noResponders', reason: 'disconnected' };
-  if (outcome.kind !== 'reply') throw unansweredError('query', subject, outcome, follower.failure);
+  if (outcome.kind !== 'reply') throw noReplyError('query', subject, outcome, follower.failure);
   const reply = readReply(outcome.message.data);
   if (reply instanceof MetadError) throw reply;
   return reply;

@@ -7,7 +7,7 @@ import type {
   WatchMessage,
   WatchOptions,
   WatchPorts,
-  WatchStanding,
+  WatchStatus,
 } from './watch-types.js';
 
 /** Maximum number of buffered messages. The watch fails if a node ignores flow control this far. */
@@ -33,7 +33,7 @@ interface Buffered {
  * One error is not enough: a node that caught up from a snapshot lacks older events that other
  * nodes still have, and each attempt may reach a different node.
  */
-const lackingMax = 5;
+const compactedErrorsMax = 5;
 
 /**
  * A watch as an endless async iterable: `for await (const message of watch)`. After a lost
@@ -58,7 +58,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private inSnapshot = false;
   private received = 0;
   /** Number of consecutive POSITION_COMPACTED errors. */
-  private lacking = 0;
+  private compactedErrors = 0;
   private heardAt: number | null = null;
   private from: string;
   private cancelCheck: (() => void) | null = null;
@@ -84,7 +84,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     else this.start();
   }
 
-  standing(): WatchStanding {
+  standing(): WatchStatus {
     const heardMs = this.heardAt === null ? null : this.ports.clock.monotonic() - this.heardAt;
     const live = this.session !== null && !this.opening;
     return { live, heardMs, position: this.cursor.position() };
@@ -223,7 +223,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const verdict = this.cursor.accept(change.position, change.previous, change.more === true);
     if (verdict === 'gap') this.reopen();
     else if (verdict === 'new') {
-      this.lacking = 0;
+      this.compactedErrors = 0;
       this.push(change, reply);
     } else if (reply !== '') this.ports.answer(reply);
   }
@@ -255,12 +255,12 @@ export class Watch implements AsyncIterable<WatchMessage> {
   /** Returns true if no node can resume the watch from the last received position. */
   private isLost(reason: string): boolean {
     if (reason !== 'POSITION_COMPACTED') return reason === 'INCARNATION_CHANGED';
-    this.lacking += 1;
-    return this.lacking === lackingMax;
+    this.compactedErrors += 1;
+    return this.compactedErrors === compactedErrorsMax;
   }
 
   private restart(reason: string): void {
-    this.lacking = 0;
+    this.compactedErrors = 0;
     this.cursor.forget();
     this.from = 'snapshot';
     this.inSnapshot = false;
@@ -269,7 +269,11 @@ export class Watch implements AsyncIterable<WatchMessage> {
 
   private push(message: WatchMessage, reply: string, hidden = false): void {
     if (this.buffer.length >= bufferMax) {
-      this.fail(new Error(`the watch buffer overflowed: the node sent ${bufferMax} unacknowledged messages`));
+      this.fail(
+        new Error(
+          `the watch buffer overflowed: the node sent ${bufferMax} unacknowledged messages`,
+        ),
+      );
       return;
     }
     this.buffer.push({ message, reply, hidden });

@@ -17,7 +17,7 @@ async function start(options: Partial<ClientOptions> = {}): Promise<void> {
   clock = new ManualClock();
   broker = new MemoryBroker();
   connection = broker.connect();
-  const { data: map } = PartitionMap.ofEqualShares(1);
+  const { data: map } = PartitionMap.withEqualRanges(1);
   broker.answer('metad.v1.admin._any.cluster.map', () => ({ incarnation: 'aa', map }));
   broker.answer('metad.v1.cmd.*.*', (body) => applied(body, 'any node'));
   const random = { fraction: () => 0.5, below: () => 0 };

@@ -7,7 +7,7 @@ import type {
   WireSubscription,
 } from './wire-connection.js';
 
-interface Held {
+interface DeferredSubscription {
   readonly subject: string;
   readonly options: WireSubscribeOptions | undefined;
   subscription: WireSubscription | null;
@@ -19,11 +19,11 @@ const retryMs = 250;
  * A NATS connection whose first attempt failed and which keeps retrying in the background. Until it
  * connects, subscriptions are deferred and published messages are dropped.
  */
-export class LateConnection implements WireConnection {
+export class DeferredConnection implements WireConnection {
   private joined: NatsConnection | null = null;
   private statuses: AsyncIterable<WireStatus> | null = null;
   private isOver = false;
-  private readonly held = new Set<Held>();
+  private readonly held = new Set<DeferredSubscription>();
   private readonly joining: Promise<void>;
   private endWait: () => void = () => {};
   failure: unknown;
@@ -47,7 +47,7 @@ export class LateConnection implements WireConnection {
 
   subscribe(subject: string, options?: WireSubscribeOptions): WireSubscription {
     if (this.joined !== null) return this.joined.subscribe(subject, options);
-    const held: Held = { subject, options, subscription: null };
+    const held: DeferredSubscription = { subject, options, subscription: null };
     this.held.add(held);
     return {
       unsubscribe: () => {

@@ -1,6 +1,6 @@
 import { connect, errors, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { requiresTls } from '@metad/foundation';
-import { LateConnection } from './late-connection.js';
+import { DeferredConnection } from './late-connection.js';
 import type { WireConnection } from './wire-connection.js';
 
 /** Options for the NATS client (`@nats-io/transport-node`). Unlisted options are passed on too. */
@@ -52,7 +52,7 @@ export async function openConnection(options: OpenOptions): Promise<OpenedConnec
   } catch (error) {
     // Invalid options would fail on every retry.
     if (error instanceof errors.InvalidArgumentError) throw error;
-    return new LateConnection(open, error);
+    return new DeferredConnection(open, error);
   }
 }
 

@@ -1,4 +1,9 @@
-import { ALL_NAMESPACES, INBOX_PREFIX, inboxPrefixOf, isByNamespace } from '@metad/contract';
+import {
+  ALL_NAMESPACES,
+  INBOX_PREFIX,
+  inboxPrefixOf,
+  hasNamespacePlaceholder,
+} from '@metad/contract';
 import type { WireConnection, WireMessage, WireSubscription } from './wire-connection.js';
 
 export interface InboxOptions {
@@ -45,7 +50,7 @@ export class ReplyInboxes {
   /** Returns the reply subject for a request, opening the inbox if necessary. */
   subjectOf(token: string, about: string = this.namespace): string {
     const { opened } = this;
-    const namespace = isByNamespace(this.prefix) ? about : this.namespace;
+    const namespace = hasNamespacePlaceholder(this.prefix) ? about : this.namespace;
     const inbox = opened.get(namespace) ?? this.open(namespace);
     if (opened.size > 1) {
       opened.delete(namespace);

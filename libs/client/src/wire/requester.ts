@@ -1,4 +1,4 @@
-import { listElements } from '@metad/contract';
+import { splitJsonArray } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { readReply } from './reply.js';
 import { ReplyInboxes, type InboxOptions } from './reply-inboxes.js';
@@ -24,7 +24,7 @@ interface Pending {
   resolve: ((outcome: RequestOutcome) => void) | null;
 }
 
-interface Gathered extends Pending {
+interface BatchedRequest extends Pending {
   readonly payload: string;
 }
 
@@ -35,7 +35,7 @@ interface Sent {
   /** The requests in the message. Several are sent as a JSON array, and so is their reply. */
   readonly requests: readonly Pending[];
   /** The queue that batched the requests, or null if they were not queued. */
-  readonly queue: RequestQueue<Gathered> | null;
+  readonly queue: RequestQueue<BatchedRequest> | null;
   /** True if the message went to a partition leader's subject, which can be probed for liveness. */
   readonly isToLeader: boolean;
 }
@@ -51,10 +51,10 @@ const sweepMs = 50;
 /** Time to wait for late replies after a subject has lost its last subscriber. */
 const lastAnswersMs = 250;
 /** A leader is probed when one of its replies has been outstanding for this long. */
-const doubtMs = 300;
+const probeAfterMs = 300;
 /** Allowance for a request taking longer to reach the leader than the probe did. */
-const onTheWayMs = 100;
-const QUESTION = '[]';
+const transitAllowanceMs = 100;
+const PROBE_PAYLOAD = '[]';
 const pendingMaxDefault = 16_384;
 
 /** The timeout outcome is a shared object, because many requests tend to time out together. */
@@ -69,11 +69,11 @@ const unsent = (reason: UnsentReason): RequestOutcome => ({ kind: 'noResponders'
 export class NatsRequester {
   private readonly inboxes: ReplyInboxes;
   private readonly sent = new Map<string, Sent>();
-  private readonly queues = new Map<string, RequestQueue<Gathered>>();
+  private readonly queues = new Map<string, RequestQueue<BatchedRequest>>();
   private pending = 0;
   private gone = { subject: '', at: 0 };
   /** The time of the last liveness probe, by leader subject. */
-  private readonly questioned = new Map<string, number>();
+  private readonly probedAt = new Map<string, number>();
   readonly pendingMax: number;
   private readonly headers: { readonly headers?: WireHeaders };
   private sequence = 0;
@@ -173,10 +173,10 @@ export class NatsRequester {
     return this.closed || this.connection.isClosed() ? unsent('closed') : null;
   }
 
-  private queueOf(subject: string): RequestQueue<Gathered> {
+  private queueOf(subject: string): RequestQueue<BatchedRequest> {
     let queue = this.queues.get(subject);
     if (queue !== undefined) return queue;
-    const made = new RequestQueue<Gathered>((requests) => {
+    const made = new RequestQueue<BatchedRequest>((requests) => {
       const at = this.clock.monotonic();
       this.publish(subject, textOf(requests), {
         subject,
@@ -215,9 +215,9 @@ export class NatsRequester {
     const { requests } = sent;
     const { data, headers } = message;
     const isGone = data.length === 0 && headers?.code === 503;
-    if (isGone) this.hurry(sent.subject);
-    else if (requests.length === 0) this.heard(sent, message);
-    const answers = requests.length > 1 && !isGone ? listElements(data, requests.length) : null;
+    if (isGone) this.shortenTimeouts(sent.subject);
+    else if (requests.length === 0) this.onProbeReply(sent, message);
+    const answers = requests.length > 1 && !isGone ? splitJsonArray(data, requests.length) : null;
     if (answers?.length !== requests.length) {
       // This is the reply to a single request, or one error for the whole batch.
       const isAnswer = requests.length === 1 && !isGone;
@@ -236,7 +236,7 @@ export class NatsRequester {
    * Shortens the timeouts of requests to a subject that has no subscriber left. The leader may have
    * been killed, in which case it will never answer them.
    */
-  private hurry(subject: string): void {
+  private shortenTimeouts(subject: string): void {
     const now = this.clock.monotonic();
     if (this.gone.subject === subject && now < this.gone.at + sweepMs) return;
     this.gone = { subject, at: now };
@@ -257,14 +257,14 @@ export class NatsRequester {
    * The second rule applies only if the probe was answered quickly. Otherwise this leader may
    * itself have been stalled and only just have started on its requests.
    */
-  private heard({ subject, at: askedAt }: Sent, message: WireMessage): void {
+  private onProbeReply({ subject, at: askedAt }: Sent, message: WireMessage): void {
     const reply = readReply(message.data);
     if (reply instanceof Error) return;
     const { listensForMs, oldestMs } = reply;
     if (typeof listensForMs !== 'number') return;
     const now = this.clock.monotonic();
-    const knowsAge = typeof oldestMs === 'number' && now - askedAt <= onTheWayMs;
-    const hasSince = knowsAge ? askedAt - oldestMs - onTheWayMs : 0;
+    const knowsAge = typeof oldestMs === 'number' && now - askedAt <= transitAllowanceMs;
+    const hasSince = knowsAge ? askedAt - oldestMs - transitAllowanceMs : 0;
     const since = Math.max(now - listensForMs, hasSince);
     for (const [token, sent] of this.sent) {
       if (sent.subject === subject && sent.at < since) this.endAll(token, sent, TIMEOUT);
@@ -275,10 +275,10 @@ export class NatsRequester {
    * Probes a leader's subject. The broker replies at once if there is no subscriber, and a leader
    * replies with how long it has been subscribed.
    */
-  private question(subject: string, now: number): void {
-    if (now - (this.questioned.get(subject) ?? -doubtMs) < doubtMs) return;
-    this.questioned.set(subject, now);
-    this.publish(subject, QUESTION, {
+  private probe(subject: string, now: number): void {
+    if (now - (this.probedAt.get(subject) ?? -probeAfterMs) < probeAfterMs) return;
+    this.probedAt.set(subject, now);
+    this.publish(subject, PROBE_PAYLOAD, {
       subject,
       at: now,
       requests: [],
@@ -319,7 +319,7 @@ export class NatsRequester {
     const now = this.clock.monotonic();
     const doubtful = new Set<string>();
     for (const [token, sent] of this.sent) {
-      const isOld = now - sent.at >= doubtMs;
+      const isOld = now - sent.at >= probeAfterMs;
       // A recent probe stays pending although it carries no requests.
       let open = sent.requests.length === 0 && !isOld ? 1 : 0;
       for (const request of sent.requests) {
@@ -329,12 +329,12 @@ export class NatsRequester {
       if (open === 0) this.forget(token, sent);
       else if (isOld && sent.isToLeader) doubtful.add(sent.subject);
     }
-    for (const subject of doubtful) this.question(subject, now);
+    for (const subject of doubtful) this.probe(subject, now);
     this.cancelSweep = this.sent.size > 0 ? this.clock.after(sweepMs, this.sweep) : null;
   };
 }
 
-function textOf(requests: readonly Gathered[]): string {
+function textOf(requests: readonly BatchedRequest[]): string {
   const [first, second] = requests;
   if (first !== undefined && second === undefined) return first.payload;
   return `[${requests.map(({ payload }) => payload).join(',')}]`;

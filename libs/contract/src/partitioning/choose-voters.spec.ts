@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeName, partitionId } from '@metad/foundation';
-import { chooseVoters, type Place } from './choose-voters.js';
+import { chooseVoters, type VoterCandidate } from './choose-voters.js';
 
-const nodes = (count: number, zones = 1): Place[] =>
+const nodes = (count: number, zones = 1): VoterCandidate[] =>
   Array.from({ length: count }, (_, at) => ({
     node: nodeName(`n${at + 1}`),
     ...(zones > 1 && { zone: `z${at % zones}` }),

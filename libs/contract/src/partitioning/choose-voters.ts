@@ -1,7 +1,7 @@
 import type { NodeName, PartitionId } from '@metad/foundation';
 
 /** A node that can be chosen as a voter of a partition. */
-export interface Place {
+export interface VoterCandidate {
   readonly node: NodeName;
   /** The node's failure domain, such as a rack or a data centre. */
   readonly zone?: string | undefined;
@@ -18,7 +18,10 @@ const votersFor = (nodes: number): number => (nodes >= 5 ? 5 : Math.min(nodes, 3
  * by a hash, so the same nodes always give the same result. Each node votes in about the same
  * number of partitions, and adding or removing a node changes few of them.
  */
-export function chooseVoters(partition: PartitionId, places: readonly Place[]): NodeName[] {
+export function chooseVoters(
+  partition: PartitionId,
+  places: readonly VoterCandidate[],
+): NodeName[] {
   const rest = places
     .map(({ node, zone = '' }) => ({ node, zone, rank: rankOf(partition, node) }))
     .sort((a, b) => a.rank - b.rank || (a.node < b.node ? -1 : 1));

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { hashHigh, hashLowSigned, loadHasher } from './key-hash.js';
+import { hashHigh32Bits, hashLowSigned, loadHasher } from './key-hash.js';
 
 describe('key hash', () => {
   beforeAll(() => loadHasher());
@@ -7,7 +7,7 @@ describe('key hash', () => {
   it('is xxHash64 with seed 0, by its published vector for the empty string', () => {
     // XXH64("") = ef46db3751d8e999
     expect(hashLowSigned('') >>> 0).toBe(0x51d8e999);
-    expect(hashHigh('')).toBe(0xef46db37);
+    expect(hashHigh32Bits('')).toBe(0xef46db37);
   });
 
   it('hashes UTF-8 bytes, not UTF-16 units', () => {

@@ -38,7 +38,7 @@ export function hashLowSigned(text: string): number {
 }
 
 /** Returns the high 32 bits of a key's hash, unsigned. Hash shard maps use them to place a key. */
-export function hashHigh(text: string): number {
+export function hashHigh32Bits(text: string): number {
   hash(text);
   return unsignedHalves[HIGH] as number;
 }

@@ -1,7 +1,7 @@
 import type { PartitionId } from '@metad/foundation';
 
 /** A range [start, end) of the hash space that belongs to one partition. */
-export interface PointRange {
+export interface HashRange {
   readonly start: number;
   readonly end: number;
   readonly partition: PartitionId;
@@ -14,5 +14,5 @@ export interface PartitionMapData {
   /** Incremented on every change of the partition map. */
   readonly generation: number;
   /** Sorted hash ranges that cover [0, 2³¹) without gaps or overlaps. */
-  readonly ranges: readonly PointRange[];
+  readonly ranges: readonly HashRange[];
 }

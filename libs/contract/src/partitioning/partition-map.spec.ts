@@ -3,16 +3,16 @@ import { partitionId } from '@metad/foundation';
 import fc from 'fast-check';
 import { loadHasher } from './key-hash.js';
 import { PartitionMap } from './partition-map.js';
-import { getPartitionKey, POINTS } from './routing-key.js';
-import type { Point } from './routing-key.js';
+import { getPartitionKey, HASH_SPACE_SIZE } from './routing-key.js';
+import type { HashPoint } from './routing-key.js';
 
-const mapOf = (partitions: number) => PartitionMap.ofEqualShares(partitions);
+const mapOf = (partitions: number) => PartitionMap.withEqualRanges(partitions);
 
 describe('partition map', () => {
   beforeAll(() => loadHasher());
 
   it('has the ranges that the contract specifies', () => {
-    expect(mapOf(4).rangeOf(0 as Point)).toEqual({ start: 0, end: 536_870_912, partition: 1 });
+    expect(mapOf(4).rangeOf(0 as HashPoint)).toEqual({ start: 0, end: 536_870_912, partition: 1 });
     expect(mapOf(16).ownerOf(getPartitionKey('tenant-42/order-1001'))).toBe(1);
     expect(mapOf(8).ownerOf(getPartitionKey('hello/foo/100'))).toBe(3);
     expect(mapOf(16).ownerOf(getPartitionKey('hello/foo/100'))).toBe(6);
@@ -25,13 +25,17 @@ describe('partition map', () => {
 
   it('finds the owner of every point, first and last of each range included', () => {
     fc.assert(
-      fc.property(fc.integer({ min: 1, max: 2_000 }), fc.nat(POINTS - 1), (count, point) => {
-        const map = mapOf(count);
-        const range = map.rangeOf(point as Point);
-        expect(range.start <= point && point < range.end).toBe(true);
-        expect(map.ownerOf(range.start as Point)).toBe(range.partition);
-        expect(map.ownerOf((range.end - 1) as Point)).toBe(range.partition);
-      }),
+      fc.property(
+        fc.integer({ min: 1, max: 2_000 }),
+        fc.nat(HASH_SPACE_SIZE - 1),
+        (count, point) => {
+          const map = mapOf(count);
+          const range = map.rangeOf(point as HashPoint);
+          expect(range.start <= point && point < range.end).toBe(true);
+          expect(map.ownerOf(range.start as HashPoint)).toBe(range.partition);
+          expect(map.ownerOf((range.end - 1) as HashPoint)).toBe(range.partition);
+        },
+      ),
       { numRuns: 30 },
     );
   });

@@ -1,8 +1,8 @@
 import { invariant, partitionId } from '@metad/foundation';
 import type { PartitionId } from '@metad/foundation';
-import type { PartitionMapData, PointRange } from './partition-map-data.js';
-import { POINTS } from './routing-key.js';
-import type { Point } from './routing-key.js';
+import type { PartitionMapData, HashRange } from './partition-map-data.js';
+import { HASH_SPACE_SIZE } from './routing-key.js';
+import type { HashPoint } from './routing-key.js';
 
 /** An immutable map from points in the hash space to the partitions that own them. */
 export class PartitionMap {
@@ -19,10 +19,13 @@ export class PartitionMap {
   static from(data: PartitionMapData): PartitionMap {
     let end = 0;
     for (const range of data.ranges) {
-      invariant(range.start === end && range.end > range.start, 'partition ranges must be contiguous');
+      invariant(
+        range.start === end && range.end > range.start,
+        'partition ranges must be contiguous',
+      );
       end = range.end;
     }
-    invariant(end === POINTS, 'partition ranges must cover the whole hash space');
+    invariant(end === HASH_SPACE_SIZE, 'partition ranges must cover the whole hash space');
     return new PartitionMap(data);
   }
 
@@ -30,12 +33,12 @@ export class PartitionMap {
    * Divides the hash space into `n` equal ranges, of which the first (2³¹ mod n) are one point
    * longer. Every node computes the same map from the cluster's initial number of partitions.
    */
-  static ofEqualShares(partitions: number): PartitionMap {
+  static withEqualRanges(partitions: number): PartitionMap {
     invariant(partitions >= 1, 'a cluster has at least one user partition');
-    const length = Math.floor(POINTS / partitions);
-    const longer = POINTS % partitions;
+    const length = Math.floor(HASH_SPACE_SIZE / partitions);
+    const longer = HASH_SPACE_SIZE % partitions;
     let start = 0;
-    const ranges = Array.from({ length: partitions }, (_, at): PointRange => {
+    const ranges = Array.from({ length: partitions }, (_, at): HashRange => {
       const end = start + length + (at < longer ? 1 : 0);
       const range = { start, end, partition: partitionId(at + 1) };
       start = end;
@@ -49,11 +52,11 @@ export class PartitionMap {
   }
 
   /** Returns the partition that owns a point of the hash space. */
-  ownerOf(point: Point): PartitionId {
+  ownerOf(point: HashPoint): PartitionId {
     return this.rangeOf(point).partition;
   }
 
-  rangeOf(point: Point): PointRange {
+  rangeOf(point: HashPoint): HashRange {
     let low = 0;
     let high = this.starts.length - 1;
     while (low < high) {
@@ -61,7 +64,7 @@ export class PartitionMap {
       if ((this.starts[middle] as number) <= point) low = middle;
       else high = middle - 1;
     }
-    return this.data.ranges[low] as PointRange;
+    return this.data.ranges[low] as HashRange;
   }
 
   /** Returns the ids of the user partitions in ascending order. */

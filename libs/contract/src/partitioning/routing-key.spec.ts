@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { loadHasher } from './key-hash.js';
-import { getPartitionKey, getPrefixPartitionKey, POINTS } from './routing-key.js';
+import { getPartitionKey, getPrefixPartitionKey, HASH_SPACE_SIZE } from './routing-key.js';
 
 describe('routing key', () => {
   beforeAll(() => loadHasher());
@@ -27,7 +27,7 @@ describe('routing key', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (key) => {
         const point = getPartitionKey(key);
-        expect(Number.isInteger(point) && point >= 0 && point < POINTS).toBe(true);
+        expect(Number.isInteger(point) && point >= 0 && point < HASH_SPACE_SIZE).toBe(true);
       }),
     );
   });

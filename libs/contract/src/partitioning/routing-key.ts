@@ -2,23 +2,23 @@ import type { Brand } from '@metad/foundation';
 import { hashLowSigned } from './key-hash.js';
 
 /** The position of a routing key in the hash space, an integer from 0 to 2³¹−1. */
-export type Point = Brand<number, 'Point'>;
+export type HashPoint = Brand<number, 'Point'>;
 
 /** Size of the hash space that the partitions divide among themselves. */
-export const POINTS = 0x8000_0000;
+export const HASH_SPACE_SIZE = 0x8000_0000;
 
 /**
  * Hashes the part of a key before its last `/`, or the whole key if it has none, so that records
  * with the same prefix are in the same partition. This is the routing rule of Kommander.
  */
-export function getPartitionKey(key: string): Point {
+export function getPartitionKey(key: string): HashPoint {
   const slash = key.lastIndexOf('/');
   return getPrefixPartitionKey(slash < 0 ? key : key.slice(0, slash));
 }
 
 /** Hashes a whole string to a point in the hash space. */
-export function getPrefixPartitionKey(prefix: string): Point {
+export function getPrefixPartitionKey(prefix: string): HashPoint {
   const magnitude = Math.abs(hashLowSigned(prefix));
   // The absolute value of −2³¹ does not fit in 31 bits, so it maps to 0.
-  return (magnitude === POINTS ? 0 : magnitude) as Point;
+  return (magnitude === HASH_SPACE_SIZE ? 0 : magnitude) as HashPoint;
 }

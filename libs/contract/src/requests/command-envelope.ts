@@ -1,6 +1,6 @@
-import { ALL_NAMESPACES, NAME_RULE, NAME_TOKEN } from '../subjects.js';
-import { CLAIM_RULE, looksProved } from '../identity.js';
-import { readWith } from '../schema-faults.js';
+import { ALL_NAMESPACES, INVALID_NAME_MESSAGE, NAME_PATTERN } from '../subjects.js';
+import { RESERVED_PREFIX_MESSAGE, hasReservedIdentityPrefix } from '../identity.js';
+import { parseWithSchema } from '../schema-faults.js';
 import type { CommandRequest } from '../envelope.js';
 import { isObject } from '@metad/foundation';
 import { z } from 'zod';
@@ -12,7 +12,10 @@ const plainText = (charsMax: number) =>
     .regex(/^[^\p{Cc}\p{Cs}]*$/u, 'must not contain control characters or half a surrogate pair');
 
 /** The actor name that a caller supplies. It must not look like an authenticated identity. */
-const claimedActor = plainText(256).refine((name) => !looksProved(name), CLAIM_RULE);
+const claimedActor = plainText(256).refine(
+  (name) => !hasReservedIdentityPrefix(name),
+  RESERVED_PREFIX_MESSAGE,
+);
 
 /**
  * Schema of the fields common to all commands. The command's kind validates `data` and `expect`.
@@ -22,7 +25,9 @@ export const commandEnvelope = z.strictObject({
   data: z.record(z.string(), z.unknown()),
   expect: z
     .record(z.string(), z.unknown())
-    .describe('Precondition: {version}, {absent}, {exists}, or field values that the record must have.')
+    .describe(
+      'Precondition: {version}, {absent}, {exists}, or field values that the record must have.',
+    )
     .optional(),
   deadline: z.iso.datetime({ offset: true }).optional(),
   meta: z
@@ -40,23 +45,26 @@ export const commandEnvelope = z.strictObject({
 });
 
 /** Schema of a `SetRecord` request, which uses the common command envelope. */
-export const settingEnvelope = commandEnvelope.omit({ command: true }).extend({
+export const setRecordSchema = commandEnvelope.omit({ command: true }).extend({
   namespace: z
     .string()
-    .regex(NAME_TOKEN, NAME_RULE)
-    .refine((name) => name !== ALL_NAMESPACES, `must be the record's own namespace, not ${ALL_NAMESPACES}`),
+    .regex(NAME_PATTERN, INVALID_NAME_MESSAGE)
+    .refine(
+      (name) => name !== ALL_NAMESPACES,
+      `must be the record's own namespace, not ${ALL_NAMESPACES}`,
+    ),
   data: z.looseObject({ kind: z.string() }),
-}) as unknown as z.ZodType<Setting>;
+}) as unknown as z.ZodType<SetRecordRequest>;
 
-export interface Setting extends CommandRequest {
+export interface SetRecordRequest extends CommandRequest {
   readonly namespace: string;
 }
 
 /** Schema of a `SetRecord` request that another node forwards with the caller's identity. */
-export const passedSetting = z
+export const forwardedSetRecordSchema = z
   .looseObject({ provedBy: z.string().optional() })
   .transform(({ provedBy = null, ...setting }) => {
-    return { provedBy, setting: readWith(settingEnvelope, setting) };
+    return { provedBy, setting: parseWithSchema(setRecordSchema, setting) };
   });
 
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[1-8][0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
@@ -66,7 +74,7 @@ const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[1-8][0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-
  * and command names, which were validated earlier. The schema costs ten times as much, so it runs
  * only if this check returns false.
  */
-function isPlainlyRight(value: Readonly<Record<string, unknown>>): boolean {
+function isSimpleValidEnvelope(value: Readonly<Record<string, unknown>>): boolean {
   const { commandId, data } = value;
   if (typeof commandId !== 'string' || !UUID.test(commandId)) return false;
   if (!isObject(data)) return false;
@@ -79,6 +87,6 @@ function isPlainlyRight(value: Readonly<Record<string, unknown>>): boolean {
 
 /** Validates a command envelope. Throws INVALID_ARGUMENT that lists every invalid field. */
 export function parseEnvelope(value: Readonly<Record<string, unknown>>): CommandRequest {
-  if (!isPlainlyRight(value)) readWith(commandEnvelope, value);
+  if (!isSimpleValidEnvelope(value)) parseWithSchema(commandEnvelope, value);
   return value as unknown as CommandRequest;
 }

@@ -3,12 +3,17 @@
 export {
   commandEnvelope,
   parseEnvelope,
-  passedSetting,
-  settingEnvelope,
+  forwardedSetRecordSchema,
+  setRecordSchema,
 } from './command-envelope.js';
-export type { Setting } from './command-envelope.js';
-export { mustBeAboutOne, mustBeForOne, nameOf, namespaceOf } from './names.js';
-export { parseRequest, queryEnvelope } from './query-request.js';
-export type { CheckedRequest } from './query-request.js';
-export { packetIdIn, readRequestBody, tooLarge } from './request-body.js';
+export type { SetRecordRequest } from './command-envelope.js';
+export {
+  requireQueryNamespace,
+  requireCommandNamespace,
+  resolveRequestName,
+  resolveRequestNamespace,
+} from './names.js';
+export { parseQueryRequest, queryEnvelope } from './query-request.js';
+export type { ValidatedQueryRequest } from './query-request.js';
+export { extractPacketId, readRequestBody, requestTooLargeError } from './request-body.js';
 export type { RequestBody } from './request-body.js';

@@ -1,4 +1,4 @@
-import { ALL_NAMESPACES, mustBeName } from '../subjects.js';
+import { ALL_NAMESPACES, requireValidName } from '../subjects.js';
 import { invalidField } from '../faults.js';
 
 const nameCharsMax = 64;
@@ -8,7 +8,7 @@ const nameCharsMax = 64;
  * body, or in both. Throws INVALID_ARGUMENT if the name is missing or invalid, or if the two
  * differ.
  */
-export function nameOf(field: string, sentTo: string | null, inBody: unknown): string {
+export function resolveRequestName(field: string, sentTo: string | null, inBody: unknown): string {
   if (inBody === undefined && sentTo !== null) return sentTo;
   if (inBody === undefined) throw invalidField(field, 'is required');
   if (typeof inBody !== 'string' || inBody.length > nameCharsMax) {
@@ -18,18 +18,18 @@ export function nameOf(field: string, sentTo: string | null, inBody: unknown): s
   throw invalidField(field, `differs from ${sentTo}, which the request's subject or path names`);
 }
 
-export const namespaceOf = (sentTo: string | null, inBody: unknown): string =>
-  mustBeName('namespace', nameOf('namespace', sentTo, inBody));
+export const resolveRequestNamespace = (sentTo: string | null, inBody: unknown): string =>
+  requireValidName('namespace', resolveRequestName('namespace', sentTo, inBody));
 
 /** Throws INVALID_ARGUMENT if a command addresses all namespaces instead of one. */
-export function mustBeForOne(namespace: string): void {
+export function requireCommandNamespace(namespace: string): void {
   if (namespace !== ALL_NAMESPACES) return;
   const reason = `${ALL_NAMESPACES} spans all namespaces, but a command must name a single namespace`;
   throw invalidField('namespace', reason);
 }
 
 /** Throws INVALID_ARGUMENT if a query for a single record addresses all namespaces. */
-export function mustBeAboutOne(namespace: string, query: string): void {
+export function requireQueryNamespace(namespace: string, query: string): void {
   if (namespace !== ALL_NAMESPACES) return;
   throw invalidField('namespace', `must be a single namespace, because ${query} reads one record`);
 }

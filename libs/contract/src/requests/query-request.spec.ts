@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { z } from 'zod';
-import { parseRequest } from './query-request.js';
+import { parseQueryRequest } from './query-request.js';
 
 describe('the envelope of a query', () => {
   const params = z.strictObject({ tenantId: z.string().default('acme') });
   const faultsOf = (request: object): unknown => {
     try {
-      return parseRequest('prod', params, request);
+      return parseQueryRequest('prod', params, request);
     } catch (error) {
       const { details } = error as { details: { faults: { field: string }[] } };
       return details.faults.map(({ field }) => field);
@@ -14,7 +14,7 @@ describe('the envelope of a query', () => {
   };
 
   it('is optional', () => {
-    const { namespace, params: read, limit } = parseRequest('prod', params, {});
+    const { namespace, params: read, limit } = parseQueryRequest('prod', params, {});
     expect([namespace, read, limit]).toEqual(['prod', { tenantId: 'acme' }, undefined]);
   });
 

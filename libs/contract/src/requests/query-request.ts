@@ -1,11 +1,11 @@
-import { faultsOf } from '../schema-faults.js';
+import { collectFieldErrors } from '../schema-faults.js';
 import { invalidArgument } from '../faults.js';
 import { LIMITS } from '../limits.js';
 import type { Consistency, QueryRequest } from '../envelope.js';
 import { z } from 'zod';
 
 /** A query request whose fields have all been validated. */
-export interface CheckedRequest {
+export interface ValidatedQueryRequest {
   readonly namespace: string;
   readonly params: Readonly<Record<string, unknown>>;
   readonly consistency: Consistency;
@@ -22,7 +22,10 @@ const positionCharsMax = 1_048_576;
 /** Schema of the options that every query accepts besides its parameters. */
 export const queryEnvelope = z
   .strictObject({
-    consistency: z.enum(levels).default('linearizable').describe('Consistency level of the read. The default is linearizable.'),
+    consistency: z
+      .enum(levels)
+      .default('linearizable')
+      .describe('Consistency level of the read. The default is linearizable.'),
     position: z.string().max(positionCharsMax).optional(),
     maxLagMs: z.number().min(0).max(3_600_000).optional(),
     limit: z.int().min(1).max(LIMITS.pageItemsMax).optional(),
@@ -38,18 +41,21 @@ export const queryEnvelope = z
 /**
  * Validates a query's options and parameters. Throws INVALID_ARGUMENT listing all invalid fields.
  */
-export function parseRequest(
+export function parseQueryRequest(
   namespace: string,
   schema: z.ZodType,
   { params = {}, ...envelope }: QueryRequest,
-): CheckedRequest {
+): ValidatedQueryRequest {
   const inner = schema.safeParse(params);
   const outer = queryEnvelope.safeParse(envelope);
   if (!inner.success || !outer.success) {
-    const faults = [faultsOf(queryEnvelope, envelope, ''), faultsOf(schema, params, 'params')];
+    const faults = [
+      collectFieldErrors(queryEnvelope, envelope, ''),
+      collectFieldErrors(schema, params, 'params'),
+    ];
     throw invalidArgument(faults.flat());
   }
   const { consistency, position, maxLagMs, limit, cursor } = outer.data;
-  const read = inner.data as CheckedRequest['params'];
+  const read = inner.data as ValidatedQueryRequest['params'];
   return { namespace, params: read, consistency, position, maxLagMs, limit, cursor };
 }

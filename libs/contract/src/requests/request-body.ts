@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
-import { invalidArgument, invalidField, type FieldFault } from '../faults.js';
-import { lostNumbersInfinite } from '../exact-json.js';
+import { invalidArgument, invalidField, type FieldError } from '../faults.js';
+import { replaceInexactIntegers } from '../exact-json.js';
 import { MetadError } from '../errors.js';
 import { isObject } from '@metad/foundation';
 
@@ -25,13 +25,13 @@ const depthMax = 32;
  * would lose precision, or has a `__proto__` property.
  */
 export function readRequestBody(data: Uint8Array, bytesMax: number): RequestBody {
-  if (data.length > bytesMax) throw tooLarge(bytesMax);
+  if (data.length > bytesMax) throw requestTooLargeError(bytesMax);
   if (!isUtf8(data)) throw invalidField('', 'the body is not UTF-8');
   const text = asBuffer(data).toString('utf8');
   const value = parseObject(text);
   const packet = asClientProxyPacket(value);
   if (isSuspect(value, 0)) {
-    const seen = parseObject(lostNumbersInfinite(text));
+    const seen = parseObject(replaceInexactIntegers(text));
     inspect(packet === null ? seen : (seen['data'] as typeof seen));
   }
   if (packet === null) return { value, body: data, packetId: null };
@@ -42,7 +42,7 @@ export function readRequestBody(data: Uint8Array, bytesMax: number): RequestBody
 }
 
 /** Creates the TOO_LARGE error, also for a body that is rejected before it has fully arrived. */
-export const tooLarge = (max: number): MetadError =>
+export const requestTooLargeError = (max: number): MetadError =>
   new MetadError('TOO_LARGE', `the request is larger than requestBytesMax, ${max} bytes`, {
     limit: 'requestBytesMax',
     max,
@@ -87,7 +87,7 @@ function isSuspect(value: unknown, depth: number): boolean {
  * The walk does not use recursion.
  */
 function inspect(root: Record<string, unknown>): void {
-  const faults: FieldFault[] = [];
+  const faults: FieldError[] = [];
   const open: { value: object; path: string; depth: number }[] = [
     { value: root, path: '', depth: 0 },
   ];
@@ -96,7 +96,10 @@ function inspect(root: Record<string, unknown>): void {
       const field = next.path === '' ? key : `${next.path}.${key}`;
       if (key === '__proto__') faults.push({ field, reason: 'is not a permitted name' });
       if (typeof value === 'number' && !Number.isFinite(value)) {
-        faults.push({ field, reason: 'is too large a number to be stored exactly; send it as a string' });
+        faults.push({
+          field,
+          reason: 'is too large a number to be stored exactly; send it as a string',
+        });
       }
       if (typeof value !== 'object' || value === null) continue;
       if (next.depth >= depthMax) faults.push({ field, reason: `nests deeper than ${depthMax}` });
@@ -122,7 +125,7 @@ const tailBytes = 96;
  * Returns the id of a Nest `ClientProxy` packet that was rejected without being parsed. The id is
  * read from the last bytes, because the packet may be too large or too deeply nested to parse.
  */
-export function packetIdIn(data: Uint8Array): string | null {
+export function extractPacketId(data: Uint8Array): string | null {
   const bytes = asBuffer(data);
   if (bytes.toString('latin1', 0, PACKET_HEAD.length) !== PACKET_HEAD) return null;
   const tail = bytes.toString('latin1', Math.max(0, bytes.length - tailBytes));

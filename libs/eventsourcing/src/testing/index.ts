@@ -1,4 +1,4 @@
-export { event, scenarioOf } from './scenario.js';
-export type { Circumstances, Given, When } from './scenario.js';
-export { recordOf } from './record-of.js';
+export { event, deciderScenario } from './scenario.js';
+export type { RecordMetadata, GivenStep, WhenStep } from './scenario.js';
+export { createTestRecord } from './record-of.js';
 export { deepFreeze } from './deep-freeze.js';

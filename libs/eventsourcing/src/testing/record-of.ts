@@ -2,8 +2,8 @@ import { logIndex, logTime } from '@metad/foundation';
 import type { StoredRecord, Value } from '../record.js';
 
 /** Builds a record for tests. By default the record has no owner and no lease. */
-export const recordOf = <V extends Value = Value>(
-  said: Partial<StoredRecord<V>> & Pick<StoredRecord<V>, 'key'>,
+export const createTestRecord = <V extends Value = Value>(
+  fields: Partial<StoredRecord<V>> & Pick<StoredRecord<V>, 'key'>,
 ): StoredRecord<V> => ({
   kind: 'tenant',
   namespace: 'prod',
@@ -14,5 +14,5 @@ export const recordOf = <V extends Value = Value>(
   createdAt: logTime(0),
   updatedAt: logTime(0),
   index: logIndex(1),
-  ...said,
+  ...fields,
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { accept, reject } from '../decider.js';
 import type { Decider, DomainEvent, KindCommand } from '../decider.js';
-import { scenarioOf } from './scenario.js';
+import { deciderScenario } from './scenario.js';
 
 type Counter = { readonly count: number };
 type Add = KindCommand<'Add', { by: number }>;
@@ -17,14 +17,14 @@ const honest: Decider<Counter, Add, DomainEvent> = {
 
 describe('the given-when-then test helper', () => {
   it('passes when the expectations are met', () => {
-    const counter = scenarioOf(honest);
+    const counter = deciderScenario(honest);
     counter.given(added(1)).when('Add', { by: 2 }).then(added(2)).thenRecord({ count: 3 });
     counter.given().when('Add', { by: 0 }).thenNothing();
-    counter.given().when('Add', { by: -1 }).thenRefused('RULE_VIOLATED', 'counter-rises');
+    counter.given().when('Add', { by: -1 }).thenRejected('RULE_VIOLATED', 'counter-rises');
   });
 
   it('fails when an expectation is not met', () => {
-    const counter = scenarioOf(honest);
+    const counter = deciderScenario(honest);
     expect(() => counter.given().when('Add', { by: 2 }).then(added(3))).toThrow();
     expect(() => counter.given().when('Add', { by: 2 }).then()).toThrow();
     expect(() => counter.given().when('Add', { by: 2 }).thenNothing()).toThrow();
@@ -32,7 +32,7 @@ describe('the given-when-then test helper', () => {
     expect(() => counter.given().when('Add', { by: -1 }).then()).toThrow(/it was rejected/);
     expect(() => counter.given().when('Add', { by: 2 }).thenRecord({ count: 3 })).toThrow();
     const refused = counter.given().when('Add', { by: -1 });
-    expect(() => refused.thenRefused('RULE_VIOLATED', 'another-rule')).toThrow();
+    expect(() => refused.thenRejected('RULE_VIOLATED', 'another-rule')).toThrow();
   });
 
   it('detects a decider that mutates its input', () => {
@@ -40,14 +40,14 @@ describe('the given-when-then test helper', () => {
       if (value !== null) (value as { count: number }).count += 1;
       return accept();
     };
-    const greedy = scenarioOf({ ...honest, decide });
+    const greedy = deciderScenario({ ...honest, decide });
     expect(() => greedy.given(added(1)).when('Add', { by: 0 })).toThrow(TypeError);
   });
 
   it('detects a decider that is not deterministic', () => {
     let calls = 0;
     const decide: (typeof honest)['decide'] = () => accept(added((calls += 1)));
-    const fickle = scenarioOf({ ...honest, decide });
+    const fickle = deciderScenario({ ...honest, decide });
     expect(() => fickle.given().when('Add', { by: 1 })).toThrow(/different decisions/);
   });
 });

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { ABSENT } from '../decider.js';
+import { ABSENT_RECORD_STATE } from '../decider.js';
 import type {
   DecideContext,
   Decider,
   Decision,
   DomainEvent,
   KindCommand,
-  LeaseOf,
+  LeaseTarget,
   RecordState,
 } from '../decider.js';
 import type { Value } from '../record.js';
@@ -24,40 +24,40 @@ import { deepFreeze } from './deep-freeze.js';
  * Each scenario also checks two properties that replication relies on: the decider does not mutate
  * its inputs, which are frozen, and it returns the same decision when it is called twice.
  */
-export function scenarioOf<V extends Value, C extends KindCommand, E extends DomainEvent>(
+export function deciderScenario<V extends Value, C extends KindCommand, E extends DomainEvent>(
   decider: Decider<V, C, E>,
 ) {
   return {
     /** Sets the record's past events. With no events, the record does not exist. */
-    given: (...events: readonly E[]): Given<V, C, E> =>
-      new Given(decider, events, { ownership: null, dependents: 0, hasParent: true }, CONTEXT),
+    given: (...events: readonly E[]): GivenStep<V, C, E> =>
+      new GivenStep(decider, events, { ownership: null, dependents: 0, hasParent: true }, CONTEXT),
   };
 }
 
 /** The parts of a record's state that the state machine tracks in addition to its value. */
-export type Circumstances = Pick<RecordState, 'ownership' | 'dependents' | 'hasParent'>;
+export type RecordMetadata = Pick<RecordState, 'ownership' | 'dependents' | 'hasParent'>;
 
 const CONTEXT = { now: 1_000_000, index: 42, term: 3, level: 1 } as unknown as DecideContext;
 
-export class Given<V extends Value, C extends KindCommand, E extends DomainEvent> {
+export class GivenStep<V extends Value, C extends KindCommand, E extends DomainEvent> {
   constructor(
     private readonly decider: Decider<V, C, E>,
     private readonly events: readonly E[],
-    private readonly circumstances: Circumstances,
+    private readonly circumstances: RecordMetadata,
     private readonly context: DecideContext,
   ) {}
 
   /** Sets the ownership, number of dependents or presence of a parent for the scenario's record. */
-  and(circumstances: Partial<Circumstances>): Given<V, C, E> {
+  and(circumstances: Partial<RecordMetadata>): GivenStep<V, C, E> {
     const all = { ...this.circumstances, ...circumstances };
-    return new Given(this.decider, this.events, all, this.context);
+    return new GivenStep(this.decider, this.events, all, this.context);
   }
 
   /**
    * Overrides the scenario's context, for example to use another time or an older feature level.
    */
-  under(context: Partial<DecideContext>): Given<V, C, E> {
-    return new Given(this.decider, this.events, this.circumstances, {
+  under(context: Partial<DecideContext>): GivenStep<V, C, E> {
+    return new GivenStep(this.decider, this.events, this.circumstances, {
       ...this.context,
       ...context,
     });
@@ -67,24 +67,29 @@ export class Given<V extends Value, C extends KindCommand, E extends DomainEvent
     name: N,
     data: Extract<C, { name: N }>['data'],
     expect: Value | null = null,
-  ): When<V, E> {
+  ): WhenStep<V, E> {
     const state = deepFreeze(this.state());
     const command = deepFreeze({ name, data, expect }) as unknown as C;
     const decision = this.decider.decide(state, command, this.context);
     const again = this.decider.decide(state, command, this.context);
-    assert.deepEqual(again, decision, 'the decider returned different decisions for the same state and command');
-    return new When(decision, fold(this.decider, state.value, decision));
+    assert.deepEqual(
+      again,
+      decision,
+      'the decider returned different decisions for the same state and command',
+    );
+    return new WhenStep(decision, fold(this.decider, state.value, decision));
   }
 
   private state(): RecordState<V> {
     let value: V | null = null;
     for (const event of this.events) value = this.decider.evolve(value, deepFreeze(event));
-    if (value === null) return { ...ABSENT, dependents: this.circumstances.dependents };
+    if (value === null)
+      return { ...ABSENT_RECORD_STATE, dependents: this.circumstances.dependents };
     return { value, version: this.events.length, ...this.circumstances };
   }
 }
 
-export class When<V extends Value, E extends DomainEvent> {
+export class WhenStep<V extends Value, E extends DomainEvent> {
   constructor(
     private readonly decision: Decision<E>,
     /** The record's value after the command, or null if the record does not exist. */
@@ -110,14 +115,18 @@ export class When<V extends Value, E extends DomainEvent> {
   }
 
   /** Asserts that the command was accepted and only renewed the given lease. */
-  thenRenewed(renews: LeaseOf): this {
+  thenRenewed(renews: LeaseTarget): this {
     assert.deepEqual(this.accepted(), { accepted: true, events: [], renews });
     return this;
   }
 
   /** Asserts that the command was rejected with the given error code and rule id. */
-  thenRefused(code: string, rule: string): this {
-    assert.equal(this.decision.accepted, false, 'expected the command to be rejected, but it was accepted');
+  thenRejected(code: string, rule: string): this {
+    assert.equal(
+      this.decision.accepted,
+      false,
+      'expected the command to be rejected, but it was accepted',
+    );
     const { rejection } = this.decision;
     assert.deepEqual({ code: rejection.code, rule: rejection.rule }, { code, rule });
     assert.notEqual(rejection.message, '', 'the rejection has an empty message');
@@ -126,7 +135,10 @@ export class When<V extends Value, E extends DomainEvent> {
 
   private accepted() {
     const { decision } = this;
-    assert.ok(decision.accepted, `expected the command to be accepted, but it was rejected: ${JSON.stringify(decision)}`);
+    assert.ok(
+      decision.accepted,
+      `expected the command to be accepted, but it was rejected: ${JSON.stringify(decision)}`,
+    );
     return decision;
   }
 }

@@ -5,17 +5,22 @@
  */
 export { defineKind, defineRules } from './own-kind.js';
 export type {
-  AnyRules,
+  AnyKindRules,
   CommandOf,
   EventOf,
   KindRules,
-  OwnCommands,
-  OwnKind,
+  CustomCommands,
+  CustomKind,
   RecordOf,
-  RuledKind,
+  CustomKindWithRules,
 } from './own-kind.js';
 export { defineProjection } from './own-projection.js';
-export type { AnyProjection, OwnProjection, SeenKind, SeenRecord } from './own-projection.js';
-export { ruledKind } from './ruled-kind.js';
-export { BUILT_IN, programKinds } from './program-kinds.js';
-export type { ProgramKinds } from './program-kinds.js';
+export type {
+  AnyProjection,
+  CustomProjection,
+  ProjectedKind,
+  ProjectedRecord,
+} from './own-projection.js';
+export { buildCustomKind } from './ruled-kind.js';
+export { BUILT_IN_COMPILED_KINDS, compileKinds } from './program-kinds.js';
+export type { CompiledKinds } from './program-kinds.js';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { accept, reject, rejection } from '@metad/eventsourcing';
-import { errorOf, MachineLog, replyOf } from '@metad/state-machine/testing';
+import { errorOf, StateMachineHarness, replyOf } from '@metad/state-machine/testing';
 import { checkCommand } from '../rules/index.js';
-import { defineKind, defineRules, programKinds, type AnyRules } from './index.js';
+import { defineKind, defineRules, compileKinds, type AnyKindRules } from './index.js';
 
 const pool = defineKind({
   kind: 'gpu-pool',
@@ -32,10 +32,10 @@ const rules = defineRules(pool, {
 });
 
 const name = { region: 'eu-1', pool: 'a100' };
-const logOf = (changed: Partial<AnyRules> = {}, heard: unknown[] = []) => {
+const logOf = (changed: Partial<AnyKindRules> = {}, heard: unknown[] = []) => {
   const kind = { ...pool, rules: { ...rules, ...changed } };
-  const { registry } = programKinds([kind], true, (...about) => heard.push(about));
-  return new MachineLog(registry);
+  const { registry } = compileKinds([kind], true, (...about) => heard.push(about));
+  return new StateMachineHarness(registry);
 };
 
 describe('a custom kind with rules', () => {
@@ -74,7 +74,7 @@ describe('a custom kind with rules', () => {
   });
 
   it('validates and routes its custom commands', () => {
-    const { registry } = programKinds([{ ...pool, rules }]);
+    const { registry } = compileKinds([{ ...pool, rules }]);
     const check = (data: object) =>
       checkCommand(registry, 'prod', 'ReserveGpus', { data } as never, ({ key }) => key.length);
     expect(check({ ...name, count: 1 })).toMatchObject({
@@ -108,22 +108,25 @@ describe('a custom kind with rules', () => {
   });
 
   it.each([
-    [{ commands: { PutGpuPool: {} } }, /rules.commands.PutGpuPool is already defined by kind gpu-pool/],
+    [
+      { commands: { PutGpuPool: {} } },
+      /rules.commands.PutGpuPool is already defined by kind gpu-pool/,
+    ],
     [{ commands: { PlaceTenant: {} } }, /is already defined by kind tenant/],
     [{ commands: { reserve: {} } }, /must begin with a capital/],
     [{ events: ['GpuPoolDeleted'] }, /rules.events.GpuPoolDeleted/],
     [{ commands: { Fill: { by: { type: 'int' } } } }, /command Fill: .*by/],
   ])('says what is wrong with %j', (changed, reason) => {
-    expect(() => logOf(changed as Partial<AnyRules>)).toThrow(reason);
+    expect(() => logOf(changed as Partial<AnyKindRules>)).toThrow(reason);
   });
 });
 
 describe('the kinds compiled into a binary', () => {
-  const fingerprintOf = (...args: Parameters<typeof programKinds>) =>
-    programKinds(...args).fingerprint;
+  const fingerprintOf = (...args: Parameters<typeof compileKinds>) =>
+    compileKinds(...args).fingerprint;
 
   it('can omit the built-in kinds', () => {
-    const { registry, fingerprint } = programKinds([pool], false);
+    const { registry, fingerprint } = compileKinds([pool], false);
     expect(registry.kinds.map(({ kind }) => kind)).toEqual(['gpu-pool']);
     expect(fingerprint).toMatchObject({ tenant: 'left out', 'routing-table': 'left out' });
     expect(fingerprintOf([])).toEqual({});
@@ -143,7 +146,7 @@ describe('the kinds compiled into a binary', () => {
 
   it('have the same fingerprint regardless of how the declaration is laid out', () => {
     const { kind, about, ...rest } = pool;
-    const decide: AnyRules['decide'] = (_state, _command) => null;
+    const decide: AnyKindRules['decide'] = (_state, _command) => null;
     expect(fingerprintOf([{ ...rest, about, kind, rules: { ...rules, decide } }])).toEqual(
       fingerprintOf([{ ...pool, rules }]),
     );

@@ -9,16 +9,16 @@ import type {
 } from '@metad/eventsourcing';
 import type { z } from 'zod';
 import type { CommandsOf, EventsOf, KindDeclaration, PutDataOf, RecordDataOf } from '../index.js';
-import type { writtenForm } from '../rules/dynamic/written-form.js';
+import type { kindDeclarationSchema } from '../rules/dynamic/written-form.js';
 
 type Immutable<T> = T extends object ? { readonly [N in keyof T]: Immutable<T[N]> } : T;
 
 /** Declaration of an application's custom kind. It has the same structure as a kind in YAML. */
-export type OwnKind = Immutable<z.input<typeof writtenForm>>;
-type Fields = NonNullable<OwnKind['fields']>;
+export type CustomKind = Immutable<z.input<typeof kindDeclarationSchema>>;
+type Fields = NonNullable<CustomKind['fields']>;
 
 /** Declares a custom kind, keeping the literal types from which record and command types derive. */
-export const defineKind = <const K extends OwnKind>(kind: K): K => kind;
+export const defineKind = <const K extends CustomKind>(kind: K): K => kind;
 
 type Pascal<S extends string> = S extends `${infer First}-${infer Rest}`
   ? `${Capitalize<First>}${Pascal<Rest>}`
@@ -56,7 +56,7 @@ type Sized<F> = {
 };
 
 /** Type of the full declaration that `readKind` derives from a custom kind. */
-type Completed<K extends OwnKind, F = K['fields']> = As<
+type Completed<K extends CustomKind, F = K['fields']> = As<
   {
     readonly kind: K['kind'];
     readonly about: string;
@@ -83,23 +83,23 @@ type Completed<K extends OwnKind, F = K['fields']> = As<
 >;
 
 /** Type of the data in a record of kind `K`. */
-export type RecordOf<K extends OwnKind> = RecordDataOf<Completed<K>>;
+export type RecordOf<K extends CustomKind> = RecordDataOf<Completed<K>>;
 
 /** Commands that custom rules add: maps each command name to its fields other than the key. */
-export type OwnCommands = Readonly<Record<string, Fields>>;
+export type CustomCommands = Readonly<Record<string, Fields>>;
 
 type Named<T> = { [N in keyof T & string]: KindCommand<N, T[N]> }[keyof T & string];
-type OwnData<K extends OwnKind, C extends OwnCommands> = {
+type OwnData<K extends CustomKind, C extends CustomCommands> = {
   [N in keyof C]: PutDataOf<Completed<Omit<K, 'ttl'> & { ttl?: never }, C[N]>>;
 };
 
 /** Union of all commands of a kind: the declared ones and those that its rules add. */
-export type CommandOf<K extends OwnKind, C extends OwnCommands = Record<never, never>> =
+export type CommandOf<K extends CustomKind, C extends CustomCommands = Record<never, never>> =
   Named<CommandsOf<Completed<K>>> | Named<OwnData<K, C>>;
 
 type Happened<T> = { [N in keyof T & string]: DomainEvent<N, As<T[N], Value>> }[keyof T & string];
 /** Union of all events of a kind. An event that the rules add carries the whole updated record. */
-export type EventOf<K extends OwnKind, E extends string = never> =
+export type EventOf<K extends CustomKind, E extends string = never> =
   Happened<EventsOf<Completed<K>>> | (E extends E ? DomainEvent<E, As<RecordOf<K>, Value>> : never);
 
 /**
@@ -108,8 +108,8 @@ export type EventOf<K extends OwnKind, E extends string = never> =
  * They must not use randomness, I/O or any clock other than `context.now`.
  */
 export interface KindRules<
-  K extends OwnKind,
-  C extends OwnCommands = OwnCommands,
+  K extends CustomKind,
+  C extends CustomCommands = CustomCommands,
   E extends string = string,
 > {
   /**
@@ -134,8 +134,8 @@ export interface KindRules<
 
 /** Defines the rules of a custom kind, inferring their types from the kind's declaration. */
 export const defineRules = <
-  K extends OwnKind,
-  const C extends OwnCommands = Record<never, never>,
+  K extends CustomKind,
+  const C extends CustomCommands = Record<never, never>,
   const E extends string = never,
 >(
   _kind: K,
@@ -143,11 +143,11 @@ export const defineRules = <
 ): KindRules<K, C, E> => rules;
 
 /** Rules of a custom kind, without the types that are specific to the kind. */
-export interface AnyRules {
+export interface AnyKindRules {
   readonly version: number;
-  readonly commands?: OwnCommands;
+  readonly commands?: CustomCommands;
   readonly events?: readonly string[];
   decide(state: RecordState, command: KindCommand, context: DecideContext): Decision | null;
   check?(record: Value): Rejection | null;
 }
-export type RuledKind = OwnKind & { readonly rules?: AnyRules };
+export type CustomKindWithRules = CustomKind & { readonly rules?: AnyKindRules };

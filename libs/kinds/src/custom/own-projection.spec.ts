@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
-import { recordOf } from '@metad/eventsourcing/testing';
-import { defineKind, defineProjection, programKinds, type AnyProjection } from './index.js';
+import { createTestRecord } from '@metad/eventsourcing/testing';
+import { defineKind, defineProjection, compileKinds, type AnyProjection } from './index.js';
 
 const pool = defineKind({
   kind: 'gpu-pool',
@@ -42,10 +42,10 @@ const nodes = defineProjection({
 });
 
 const definitionsOf = (...projections: AnyProjection[]) =>
-  programKinds([pool], true, undefined, projections).projections;
+  compileKinds([pool], true, undefined, projections).projections;
 
 const record = (value: object) =>
-  recordOf({ kind: 'gpu-pool', key: 'eu/a', value: { region: 'eu', pool: 'a', ...value } });
+  createTestRecord({ kind: 'gpu-pool', key: 'eu/a', value: { region: 'eu', pool: 'a', ...value } });
 
 /** Returns the rows that a projection produces for a record. */
 function rowsOf(projection: AnyProjection, value: object): unknown {
@@ -114,7 +114,11 @@ describe('a custom projection', () => {
     ['gives half a GPU', () => [{ node: 'n1', gpus: 0.5 }], 'ROWS_UNFIT: gpus must be'],
     ['gives no node', () => [{ gpus: 1 }], 'ROWS_UNFIT: node is required'],
     ['gives too much', () => [{ node: 'n1', gpus: 1, gpu: 2 }], 'ROWS_UNFIT: gpu is not a known'],
-    ['gives a promise', async () => [], "ROWS_UNFIT: the projection's from function must return a list of rows"],
+    [
+      'gives a promise',
+      async () => [],
+      "ROWS_UNFIT: the projection's from function must return a list of rows",
+    ],
     [
       'never ends',
       () => Array.from({ length: 1_001 }, () => ({ node: 'n1', gpus: 1 })),
@@ -164,7 +168,7 @@ describe('a custom projection', () => {
       'gpus_per_node.sums.records is a reserved column name',
       'gpu_pool.name is the name of another table',
       'gpu_pool.columns.id is a reserved column name',
-      "history.name is a reserved name",
+      'history.name is a reserved name',
     ]);
   });
 });

@@ -1,26 +1,31 @@
-import type { DECLARATIONS, RecordDataOf, RoutingTableData, ShardMapData } from '../index.js';
-import type { OwnKind, RecordOf } from './own-kind.js';
+import type {
+  BUILT_IN_DECLARATIONS,
+  RecordDataOf,
+  RoutingTableData,
+  ShardMapData,
+} from '../index.js';
+import type { CustomKind, RecordOf } from './own-kind.js';
 
-type Fields = NonNullable<OwnKind['fields']>;
-type BuiltIn = (typeof DECLARATIONS)[number];
+type Fields = NonNullable<CustomKind['fields']>;
+type BuiltIn = (typeof BUILT_IN_DECLARATIONS)[number];
 
 /** A kind that a custom projection reads: a custom kind, or the name of a built-in kind. */
-export type SeenKind = OwnKind | BuiltIn['kind'];
+export type ProjectedKind = CustomKind | BuiltIn['kind'];
 
 interface Coded {
   readonly 'shard-map': ShardMapData;
   readonly 'routing-table': RoutingTableData;
 }
-type DataOf<K> = K extends OwnKind
+type DataOf<K> = K extends CustomKind
   ? RecordOf<K>
   : K extends keyof Coded
     ? Coded[K]
     : RecordDataOf<Extract<BuiltIn, { readonly kind: K }>>;
 
 /** A record as it is passed to a custom projection. Use `kind` to distinguish several kinds. */
-export type SeenRecord<K = string> = K extends K
+export type ProjectedRecord<K = string> = K extends K
   ? {
-      readonly kind: K extends OwnKind ? K['kind'] : K;
+      readonly kind: K extends CustomKind ? K['kind'] : K;
       readonly namespace: string;
       readonly id: string;
       readonly owner: string | undefined;
@@ -45,8 +50,8 @@ type RowOf<F extends Fields, S> = CellsOf<F> & { readonly [N in keyof S]: number
  *   sum, and `records`, the number of records that contributed to the row.
  * - `columns`: each record has its own rows, which start with the record's namespace and id.
  */
-export interface OwnProjection<
-  Of extends readonly SeenKind[] = readonly SeenKind[],
+export interface CustomProjection<
+  Of extends readonly ProjectedKind[] = readonly ProjectedKind[],
   K extends Fields = Fields,
   S extends Readonly<Record<string, string>> = Readonly<Record<string, string>>,
   C extends Fields = Fields,
@@ -68,23 +73,23 @@ export interface OwnProjection<
    * Returns the rows for a record. Must be pure and synchronous: when a record changes, the rows
    * for its old value are removed and the rows for its new value are added.
    */
-  readonly from: (record: SeenRecord<Of[number]>) => readonly NoInfer<RowOf<K & C, S>>[];
+  readonly from: (record: ProjectedRecord<Of[number]>) => readonly NoInfer<RowOf<K & C, S>>[];
 }
 
 /**
  * Defines a custom projection, keeping the literal types from which record and row types derive.
  */
 export const defineProjection = <
-  const Of extends readonly SeenKind[],
+  const Of extends readonly ProjectedKind[],
   const K extends Fields = Record<never, never>,
   const S extends Readonly<Record<string, string>> = Record<never, never>,
   const C extends Fields = Record<never, never>,
 >(
-  projection: OwnProjection<Of, K, S, C>,
-): OwnProjection<Of, K, S, C> => projection;
+  projection: CustomProjection<Of, K, S, C>,
+): CustomProjection<Of, K, S, C> => projection;
 
 /** A custom projection, without the types that are specific to its kinds and columns. */
-export interface AnyProjection extends Omit<OwnProjection, 'of' | 'from'> {
-  readonly of: readonly SeenKind[];
+export interface AnyProjection extends Omit<CustomProjection, 'of' | 'from'> {
+  readonly of: readonly ProjectedKind[];
   readonly from: (record: never) => readonly object[];
 }

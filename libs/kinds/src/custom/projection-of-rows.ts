@@ -1,7 +1,7 @@
-import { readWith } from '@metad/contract';
+import { parseWithSchema } from '@metad/contract';
 import { formatIsoTime, type StoredRecord, type Value } from '@metad/eventsourcing';
 import {
-  keyOf,
+  rowKeyOf,
   type Cell,
   type ProjectionDefinition,
   type Row,
@@ -9,11 +9,11 @@ import {
 } from '@metad/projection';
 import { columnName, type FieldDeclaration, type KindDeclaration } from '../index.js';
 import type { RecordColumn } from '../queries/record-columns.js';
-import { fieldCells } from '../queries/table.js';
-import { commandsOf } from '../rules/commands.js';
-import { completing } from '../rules/declared/whole-record.js';
+import { fieldColumnsWithCells } from '../queries/table.js';
+import { declaredCommands } from '../rules/commands.js';
+import { fieldDefaultsFiller } from '../rules/declared/whole-record.js';
 import type { CommandDefinition } from '../rules/kind.js';
-import type { WrittenProjection } from './written-projection.js';
+import type { ValidatedProjection } from './written-projection.js';
 
 /** Maximum number of rows that a custom projection may return for one record. */
 const rowsMax = 1_000;
@@ -43,11 +43,11 @@ const wholeNumbers = (sums: Readonly<Record<string, string>>): Record<string, Fi
   );
 
 /** Builds a runnable projection from the validated definition of a custom projection. */
-export function projectionOfRows(written: WrittenProjection): ProjectionDefinition {
+export function buildCustomProjection(written: ValidatedProjection): ProjectionDefinition {
   const { name, version, of, key, sums, columns = {} } = written;
   const values = sums ? wholeNumbers(sums) : columns;
-  const ofKey = fieldCells(declared(key));
-  const rest = fieldCells(declared(values));
+  const ofKey = fieldColumnsWithCells(declared(key));
+  const rest = fieldColumnsWithCells(declared(values));
   const all: readonly RecordColumn[] = sums
     ? [...ofKey, RECORDS, ...rest.map((column) => ({ ...column, type: 'sum' as const }))]
     : [...(of.length > 1 ? [KIND] : []), ...OF_RECORD, ...ofKey, ...rest];
@@ -63,7 +63,7 @@ export function projectionOfRows(written: WrittenProjection): ProjectionDefiniti
       typeof index === 'string' ? [] : [index.map(columnName)],
     ),
   };
-  const [form] = commandsOf(declared({ ...key, ...values }));
+  const [form] = declaredCommands(declared({ ...key, ...values }));
   const rowsOf = rowsBy(written, table, form as CommandDefinition);
   const kinds = new Set(of.map(({ kind }) => kind));
   const [only] = kinds;
@@ -85,17 +85,17 @@ export function projectionOfRows(written: WrittenProjection): ProjectionDefiniti
 }
 
 /** Creates the error that halts a projection. The code comes first, for operators to search for. */
-const refused = (code: string, reason: string): Error => new Error(`${code}: ${reason}`);
+const projectionError = (code: string, reason: string): Error => new Error(`${code}: ${reason}`);
 
 type RowsOf = (record: StoredRecord) => readonly Row[];
 
 /** Returns a function that calls the application's `from` and validates the rows it returns. */
 function rowsBy(
-  { of, from }: WrittenProjection,
+  { of, from }: ValidatedProjection,
   table: TableShape,
   { plain, schema }: CommandDefinition,
 ): RowsOf {
-  const completed = new Map(of.map((kind) => [kind.kind, completing(kind)]));
+  const completed = new Map(of.map((kind) => [kind.kind, fieldDefaultsFiller(kind)]));
   const columns = table.columns as readonly RecordColumn[];
   const call = ({ kind, namespace, key: id, ownership, createdAt, value }: StoredRecord) => {
     const data = completed.get(kind)?.(value);
@@ -103,30 +103,37 @@ function rowsBy(
     try {
       return from({ kind, namespace, id, ...about, data } as never) as unknown;
     } catch (error) {
-      throw refused('FUNCTION_FAILED', String(error));
+      throw projectionError('FUNCTION_FAILED', String(error));
     }
   };
   return (record) => {
     const { kind, namespace, key } = record;
     const given = call(record);
-    if (!Array.isArray(given)) throw refused('ROWS_UNFIT', "the projection's from function must return a list of rows");
+    if (!Array.isArray(given))
+      throw projectionError(
+        'ROWS_UNFIT',
+        "the projection's from function must return a list of rows",
+      );
     if (given.length > rowsMax) {
-      throw refused('ROWS_TOO_MANY', `${given.length} rows were returned for one record; the limit is ${rowsMax}`);
+      throw projectionError(
+        'ROWS_TOO_MANY',
+        `${given.length} rows were returned for one record; the limit is ${rowsMax}`,
+      );
     }
     const rows = given.map((value: Value): Row => {
-      if (plain?.(value) !== true) mustFit(schema, value);
+      if (plain?.(value) !== true) assertValidRow(schema, value);
       const row = { kind, namespace, key, value } as StoredRecord;
       return columns.map((column) => column.cell(row));
     });
-    return rows.length < 2 ? rows : eachKeyOnce(table, rows);
+    return rows.length < 2 ? rows : mergeDuplicateKeys(table, rows);
   };
 }
 
-function mustFit(schema: CommandDefinition['schema'], value: unknown): void {
+function assertValidRow(schema: CommandDefinition['schema'], value: unknown): void {
   try {
-    readWith(schema, value);
+    parseWithSchema(schema, value);
   } catch (error) {
-    throw refused('ROWS_UNFIT', (error as Error).message);
+    throw projectionError('ROWS_UNFIT', (error as Error).message);
   }
 }
 
@@ -134,14 +141,17 @@ function mustFit(schema: CommandDefinition['schema'], value: unknown): void {
  * Merges one record's rows that have the same key, so that the record counts once in each row of
  * sums. Throws on a duplicate key if the table has no sums.
  */
-function eachKeyOnce(table: TableShape, rows: readonly Row[]): readonly Row[] {
+function mergeDuplicateKeys(table: TableShape, rows: readonly Row[]): readonly Row[] {
   const { keyColumns, writes } = table;
   const byKey = new Map<string, Row>();
   for (const row of rows) {
-    const key = keyOf(table, row);
+    const key = rowKeyOf(table, row);
     const other = byKey.get(key);
     if (other !== undefined && writes !== 'sum') {
-      throw refused('ROWS_UNFIT', `two rows have the key ${key.split('\u0000').join(', ')}`);
+      throw projectionError(
+        'ROWS_UNFIT',
+        `two rows have the key ${key.split('\u0000').join(', ')}`,
+      );
     }
     const add = (cell: Cell, at: number): Cell =>
       at <= keyColumns ? cell : String(BigInt(cell ?? 0) + BigInt(other?.[at] ?? 0));

@@ -9,29 +9,29 @@ import {
 } from '@metad/eventsourcing';
 import { recordKeyOf, type KindDeclaration } from '../index.js';
 import { SET_RECORD } from '../rules/declared/set-record.js';
-import { aboutRecord, commandsOf } from '../rules/commands.js';
-import { kindOf } from '../rules/define-kind.js';
+import { recordRouting, declaredCommands } from '../rules/commands.js';
+import { buildKindDefinition } from '../rules/define-kind.js';
 import type { CommandDefinition, KindDefinition } from '../rules/kind.js';
 import { readKind, readNewKind } from '../rules/dynamic/read-kind.js';
-import type { AnyRules, OwnKind, RuledKind } from './own-kind.js';
+import type { AnyKindRules, CustomKind, CustomKindWithRules } from './own-kind.js';
 
 /** Callback for an error thrown by custom rules. The command that caused it is rejected. */
-export type OnFailure = (kind: string, command: string, error: unknown) => void;
+export type RuleErrorHandler = (kind: string, command: string, error: unknown) => void;
 
 /**
  * Builds the definition of a custom kind, including its rules. `others` are the kinds that already
  * exist. Throws INVALID_ARGUMENT with every error in the declaration.
  */
-export function ruledKind(
-  { rules, ...written }: RuledKind,
+export function buildCustomKind(
+  { rules, ...written }: CustomKindWithRules,
   others: readonly KindDeclaration[],
-  onFailure: OnFailure = () => undefined,
+  onFailure: RuleErrorHandler = () => undefined,
 ): KindDefinition {
   const declared = readNewKind(written, others);
-  const plain = kindOf(declared);
+  const plain = buildKindDefinition(declared);
   if (rules === undefined) return plain;
   const { commands = {}, events = [] } = rules;
-  refuseTaken(Object.keys(commands), events, [...others, declared]);
+  assertNamesAvailable(Object.keys(commands), events, [...others, declared]);
   const declaration: KindDeclaration = {
     ...declared,
     commands: { ...mapped(Object.keys(commands), 'rule'), ...declared.commands },
@@ -40,7 +40,10 @@ export function ruledKind(
   };
   const own = Object.keys(commands).map((name) => formOf(name, written, commands, declared));
   const decide = decideBy(rules, plain, onFailure);
-  return { ...kindOf(declaration, { commands: own, decider: { decide, evolve: noRule } }), decide };
+  return {
+    ...buildKindDefinition(declaration, { commands: own, decider: { decide, evolve: noRule } }),
+    decide,
+  };
 }
 
 const noRule = () => null;
@@ -50,7 +53,7 @@ const mapped = <T extends string>(names: readonly string[], to: T): Record<strin
 
 const nameForm = /^[A-Z][a-zA-Z0-9]{0,63}$/;
 
-function refuseTaken(
+function assertNamesAvailable(
   commands: readonly string[],
   events: readonly string[],
   kinds: readonly KindDeclaration[],
@@ -73,18 +76,18 @@ function refuseTaken(
 /** Builds the definition of a custom command, which takes the record's key plus its own fields. */
 function formOf(
   name: string,
-  { kind, key }: OwnKind,
-  commands: NonNullable<AnyRules['commands']>,
+  { kind, key }: CustomKind,
+  commands: NonNullable<AnyKindRules['commands']>,
   declared: KindDeclaration,
 ): CommandDefinition {
   const written = { kind, about: name, key, fields: commands[name] };
-  const form = faultsOf(`command ${name}`, () => readKind(written, []));
-  const [definition] = commandsOf({ ...form, commands: { [name]: 'put' } });
-  return { ...(definition as CommandDefinition), ...aboutRecord(declared) };
+  const form = withErrorPrefix(`command ${name}`, () => readKind(written, []));
+  const [definition] = declaredCommands({ ...form, commands: { [name]: 'put' } });
+  return { ...(definition as CommandDefinition), ...recordRouting(declared) };
 }
 
 /** Calls `read` and prefixes the message of any `MetadError` that it throws with `what`. */
-export function faultsOf<T>(what: string, read: () => T): T {
+export function withErrorPrefix<T>(what: string, read: () => T): T {
   try {
     return read();
   } catch (error) {
@@ -94,12 +97,12 @@ export function faultsOf<T>(what: string, read: () => T): T {
 }
 
 function decideBy(
-  rules: AnyRules,
+  rules: AnyKindRules,
   plain: KindDefinition,
-  onFailure: OnFailure,
+  onFailure: RuleErrorHandler,
 ): KindDefinition['decide'] {
   const { kind, declaration } = plain;
-  const misfitOf = misfitIn(plain);
+  const misfitOf = recordValidator(plain);
   const stated = (type: string): boolean =>
     declaration.events[type] === 'put' || rules.events?.includes(type) === true;
 
@@ -121,7 +124,9 @@ function decideBy(
       if (state.value === null || declaration.commands[command.name] !== undefined) {
         return checked(plain.decide(state, command, context), null);
       }
-      throw new Error('decide() returned null for a custom command; it must accept or reject the command');
+      throw new Error(
+        'decide() returned null for a custom command; it must accept or reject the command',
+      );
     } catch (error) {
       // Keep the error's text out of the result, because the text varies between Node versions.
       onFailure(kind, command.name, error);
@@ -135,7 +140,7 @@ function decideBy(
  * Returns a check that validates the records that custom rules produce against the kind's schema,
  * because tables and clients rely on that schema.
  */
-function misfitIn({ declaration, form }: KindDefinition) {
+function recordValidator({ declaration, form }: KindDefinition) {
   return ({ data }: DomainEvent, command: Value): Rejection | null => {
     const [issue] = form.schema().safeParse(data).error?.issues ?? [];
     const fault =

@@ -1,32 +1,46 @@
-import { faultsOf, invalidArgument, type FieldFault } from '@metad/contract';
+import { collectFieldErrors, invalidArgument, type FieldError } from '@metad/contract';
 import { z } from 'zod';
 import type { KindDeclaration } from '../index.js';
-import { isOfPostgres, isTaken } from '../rules/dynamic/read-kind.js';
-import { about, fieldForm, fieldName, fieldsMax, indexes } from '../rules/dynamic/written-form.js';
+import { hasPostgresPrefix, isReservedKindName } from '../rules/dynamic/read-kind.js';
+import {
+  descriptionSchema,
+  fieldDeclarationSchema,
+  fieldNameSchema,
+  fieldsMax,
+  indexesSchema,
+} from '../rules/dynamic/written-form.js';
 import type { AnyProjection } from './own-projection.js';
 
 const few = (all: object): boolean => Object.keys(all).length <= fieldsMax;
-const fields = z.record(fieldName, fieldForm).refine(few, `must have at most ${fieldsMax} fields`);
+const fields = z
+  .record(fieldNameSchema, fieldDeclarationSchema)
+  .refine(few, `must have at most ${fieldsMax} fields`);
 
 const form = z.strictObject({
   name: z
     .string()
     .max(40, 'must not exceed 40 characters')
-    .regex(/^[a-z][a-z0-9]*(_[a-z0-9]+)*$/, 'must consist of lower-case letters, digits and underscores, such as node_load'),
-  about: about.min(1, 'must describe the rows of the projection'),
+    .regex(
+      /^[a-z][a-z0-9]*(_[a-z0-9]+)*$/,
+      'must consist of lower-case letters, digits and underscores, such as node_load',
+    ),
+  about: descriptionSchema.min(1, 'must describe the rows of the projection'),
   version: z.int('must be a whole number').min(1, 'must be 1 or more'),
   of: z
     .array(z.union([z.string(), z.looseObject({ kind: z.string() })], 'must be a kind or its name'))
     .min(1, 'must name a kind'),
   key: fields.default({}),
-  sums: z.record(fieldName, about).refine(few, `must have at most ${fieldsMax} fields`).optional(),
+  sums: z
+    .record(fieldNameSchema, descriptionSchema)
+    .refine(few, `must have at most ${fieldsMax} fields`)
+    .optional(),
   columns: fields.optional(),
-  indexes: indexes.default([]),
+  indexes: indexesSchema.default([]),
   from: z.custom((from) => typeof from === 'function', 'must be a function'),
 });
 
 /** The definition of a custom projection after validation. */
-export type WrittenProjection = Omit<z.output<typeof form>, 'of' | 'from'> & {
+export type ValidatedProjection = Omit<z.output<typeof form>, 'of' | 'from'> & {
   readonly of: readonly KindDeclaration[];
   readonly from: AnyProjection['from'];
 };
@@ -42,16 +56,16 @@ const RESERVED = {
  * Validates custom projections against the binary's `kinds`. Throws INVALID_ARGUMENT with the
  * errors of all projections.
  */
-export function readProjections(
+export function validateProjections(
   projections: readonly AnyProjection[],
   kinds: readonly KindDeclaration[],
-): readonly WrittenProjection[] {
+): readonly ValidatedProjection[] {
   const tables = new Set(kinds.map(({ kind }) => kind.replaceAll('-', '_')));
-  const faults: FieldFault[] = [];
-  const read: WrittenProjection[] = [];
+  const faults: FieldError[] = [];
+  const read: ValidatedProjection[] = [];
   for (const [at, projection] of projections.entries()) {
     const path = `projections.${String((projection as Partial<AnyProjection>).name ?? at)}`;
-    const misformed = faultsOf(form, projection, path);
+    const misformed = collectFieldErrors(form, projection, path);
     faults.push(...misformed);
     if (misformed.length > 0) continue;
     const { of, ...written } = form.parse(projection);
@@ -60,14 +74,15 @@ export function readProjections(
       void faults.push({ field: `${path}.${field}`, reason });
     for (const name of seen) {
       const isKnown = kinds.some(({ kind }) => kind === name);
-      if (!isKnown) add('of', `names ${name}, which is not a built-in or custom kind of this server`);
+      if (!isKnown)
+        add('of', `names ${name}, which is not a built-in or custom kind of this server`);
     }
     const { name } = written;
     const kind = name.replaceAll('_', '-');
-    if (isTaken(kind) || isOfPostgres(kind)) add('name', 'is a reserved name');
+    if (isReservedKindName(kind) || hasPostgresPrefix(kind)) add('name', 'is a reserved name');
     if (tables.has(name)) add('name', 'is the name of another table');
     tables.add(name);
-    judgeColumns(written, add);
+    validateColumns(written, add);
     const known = kinds.filter(({ kind }) => seen.includes(kind));
     read.push({ ...written, of: known, from: projection.from });
   }
@@ -75,7 +90,7 @@ export function readProjections(
   return read;
 }
 
-function judgeColumns(
+function validateColumns(
   { key, sums, columns, indexes: searched }: Omit<z.output<typeof form>, 'of'>,
   add: (field: string, reason: string) => void,
 ): void {
@@ -87,7 +102,11 @@ function judgeColumns(
   if (sums !== undefined && Object.keys(key).length === 0) add('key', 'must name a column');
   for (const [column, field] of Object.entries(key)) {
     const isKey = KEY_TYPES.includes(field.type) && !('optional' in field && field.optional);
-    if (!isKey) add(`key.${column}`, `must not be optional, and must have one of the types ${KEY_TYPES.join(', ')}`);
+    if (!isKey)
+      add(
+        `key.${column}`,
+        `must not be optional, and must have one of the types ${KEY_TYPES.join(', ')}`,
+      );
     if (Object.hasOwn(rest, column)) add(`${place}.${column}`, 'is already a key column');
   }
   for (const column of [...Object.keys(key), ...Object.keys(rest)]) {

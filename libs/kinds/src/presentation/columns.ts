@@ -1,4 +1,8 @@
-import { keyFieldOf, type FieldDeclaration, type KindDeclaration } from '../declaration.js';
+import {
+  keyFieldDeclaration,
+  type FieldDeclaration,
+  type KindDeclaration,
+} from '../declaration.js';
 
 /** A column of the SQL view that shows the records of a kind. */
 export interface ViewColumn {
@@ -46,7 +50,7 @@ export const fieldColumns = (kind: KindDeclaration): readonly FieldColumn[] => [
   ...kind.key.map((field) => ({
     field,
     name: columnName(field),
-    type: typeOf(keyFieldOf(kind, field)),
+    type: typeOf(keyFieldDeclaration(kind, field)),
   })),
   ...Object.entries(kind.fields).map(([field, declared]) => ({
     field,

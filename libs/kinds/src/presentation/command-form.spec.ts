@@ -1,5 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
-import { dataSchema, formOf, inWords, instance, resource, saidOf, textOf } from '../index.js';
+import {
+  dataSchema,
+  formFieldsFromSchema,
+  commandLabel,
+  instance,
+  resource,
+  fieldValueToSend,
+  formatFieldValue,
+} from '../index.js';
 import type { FormField, KindDeclaration } from '../index.js';
 
 /** Returns the command data after a user has edited some fields of its form. */
@@ -9,10 +17,13 @@ function said(
   record: Readonly<Record<string, unknown>>,
   changes: Readonly<Record<string, string>>,
 ): Record<string, unknown> {
-  const fields = formOf(dataSchema(kind, verb));
+  const fields = formFieldsFromSchema(dataSchema(kind, verb));
   const values = fields.map((field) => {
-    const before = textOf(field, record[field.name]);
-    return [field.name, saidOf(field, verb, before, changes[field.name] ?? before)] as const;
+    const before = formatFieldValue(field, record[field.name]);
+    return [
+      field.name,
+      fieldValueToSend(field, verb, before, changes[field.name] ?? before),
+    ] as const;
   });
   return Object.fromEntries(values.filter(([, value]) => value !== undefined));
 }
@@ -22,7 +33,7 @@ const db = { ...key, node: 'a', type: 'db', labels: { zone: 'eu', 'app.io/name':
 
 describe('a form', () => {
   it('has the fields of its command, with their types', () => {
-    const fields = formOf(dataSchema(instance, 'put'));
+    const fields = formFieldsFromSchema(dataSchema(instance, 'put'));
     const types = fields.map(({ name, type, isRequired }) => [name, type, isRequired]);
     expect(types).toEqual([
       ['service', 'text', true],
@@ -58,8 +69,10 @@ describe('a form', () => {
 
   it('passes invalid values on for the server to reject, and throws for malformed text', () => {
     expect(said(instance, 'put', {}, { port: 'http' })).toEqual({ port: 'http' });
-    const [labels] = formOf(dataSchema(resource, 'put')).filter(({ name }) => name === 'labels');
-    expect(() => saidOf(labels as FormField, 'put', '', 'zone')).toThrow('name=value');
+    const [labels] = formFieldsFromSchema(dataSchema(resource, 'put')).filter(
+      ({ name }) => name === 'labels',
+    );
+    expect(() => fieldValueToSend(labels as FormField, 'put', '', 'zone')).toThrow('name=value');
   });
 
   it('merges the fields of all variants of a command', () => {
@@ -67,7 +80,9 @@ describe('a form', () => {
       required: ['keyspace', 'at'],
       properties: { keyspace: { const: keyspace }, at: { type: bound }, [keyspace]: {} },
     });
-    const fields = formOf({ oneOf: [shape('hash', 'integer'), shape('range', 'string')] });
+    const fields = formFieldsFromSchema({
+      oneOf: [shape('hash', 'integer'), shape('range', 'string')],
+    });
     expect(fields).toMatchObject([
       { name: 'keyspace', type: 'choice', choices: ['hash', 'range'], isRequired: true },
       { name: 'at', type: 'json', isRequired: true },
@@ -77,6 +92,6 @@ describe('a form', () => {
   });
 
   it('has a label derived from the command name', () => {
-    expect(inWords('PatchGpuPool')).toBe('Patch gpu pool');
+    expect(commandLabel('PatchGpuPool')).toBe('Patch gpu pool');
   });
 });

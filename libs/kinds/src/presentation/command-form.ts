@@ -27,7 +27,7 @@ interface Shape {
 }
 
 /** Builds the fields of an input form from the JSON Schema of a command's data. */
-export function formOf(schema: JsonSchema): readonly FormField[] {
+export function formFieldsFromSchema(schema: JsonSchema): readonly FormField[] {
   const whole = schema as Shape;
   const forms = whole.anyOf ?? whole.oneOf ?? [whole];
   const names = new Set(forms.flatMap(({ properties = {} }) => Object.keys(properties)));
@@ -62,7 +62,7 @@ function typeOf({ type, items, properties }: Shape): FormField['type'] {
 }
 
 /** Formats a value as the text of a form field. */
-export function textOf({ type }: FormField, value: unknown): string {
+export function formatFieldValue({ type }: FormField, value: unknown): string {
   if (value === undefined || value === null) return '';
   if (type === 'lines') return (value as string[]).join('\n');
   if (type === 'pairs') {
@@ -74,7 +74,7 @@ export function textOf({ type }: FormField, value: unknown): string {
 }
 
 /** Parses a form field's text. Throws if it is malformed; the server validates the value itself. */
-export function valueOf({ type, choices }: FormField, text: string): unknown {
+export function parseFieldValue({ type, choices }: FormField, text: string): unknown {
   if (text.trim() === '') return undefined;
   if (type === 'choice') return choices.find((choice) => String(choice) === text) ?? text;
   if (type === 'number') return Number.isNaN(Number(text)) ? text : Number(text);
@@ -83,7 +83,8 @@ export function valueOf({ type, choices }: FormField, text: string): unknown {
   const lines = text.split('\n').filter((line) => line.trim() !== '');
   if (type === 'lines') return lines;
   if (text.trim().startsWith('{')) return fromJson(text);
-  if (lines.some((line) => !line.includes('='))) throw new Error('must have name=value on every line');
+  if (lines.some((line) => !line.includes('=')))
+    throw new Error('must have name=value on every line');
   return Object.fromEntries(
     lines.map((line) => [line.split('=', 1)[0], line.replace(/^.*?=/, '')]),
   );
@@ -104,24 +105,24 @@ type Pairs = Readonly<Record<string, unknown>>;
  * undefined to omit the field. Unchanged values are sent only for required fields and for `put` and
  * `rule` commands.
  */
-export function saidOf(
+export function fieldValueToSend(
   field: FormField,
   verb: CommandVerb,
   before: string,
   after: string,
 ): unknown {
-  const value = valueOf(field, after);
+  const value = parseFieldValue(field, after);
   const isWhole = verb === 'put' || verb === 'rule';
   if (field.isRequired || isWhole) return value;
   if (before === after) return undefined;
   if (value === undefined) return field.isRemovable ? null : undefined;
   if (field.type !== 'pairs') return value;
-  const [old, fresh] = [(valueOf(field, before) ?? {}) as Pairs, value as Pairs];
+  const [old, fresh] = [(parseFieldValue(field, before) ?? {}) as Pairs, value as Pairs];
   const gone = Object.keys(old).filter((name) => !(name in fresh));
   const changed = Object.entries(fresh).filter(([name, one]) => old[name] !== one);
   return Object.fromEntries([...gone.map((name) => [name, null]), ...changed]);
 }
 
 /** Converts a command name to a label: `AssignResource` becomes `Assign resource`. */
-export const inWords = (command: string): string =>
+export const commandLabel = (command: string): string =>
   command.replace(/(?<!^)[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);

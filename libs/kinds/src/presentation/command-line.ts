@@ -1,7 +1,7 @@
 type Data = Readonly<Record<string, unknown>>;
 
 /** A command with the arguments that `metactl cmd` takes. */
-interface SaidCommand {
+interface CommandArguments {
   readonly command: string;
   readonly namespace: string;
   readonly data: Data;
@@ -9,7 +9,12 @@ interface SaidCommand {
 }
 
 /** Formats a command as a readable `metactl cmd` shell line that a user can copy. */
-export function commandLine({ command, namespace, data, expect = {} }: SaidCommand): string {
+export function formatMetactlCommand({
+  command,
+  namespace,
+  data,
+  expect = {},
+}: CommandArguments): string {
   const expected = Object.entries(expect).flatMap(([name, value]) => {
     if (value === true) return [name];
     return name === 'version' ? [`version=${value as number}`] : assigned([name, value]);

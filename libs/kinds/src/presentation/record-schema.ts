@@ -1,7 +1,7 @@
 import {
-  defaultOf,
+  fieldDefaultValue,
   isOptional,
-  keyFieldOf,
+  keyFieldDeclaration,
   type CommandVerb,
   type FieldDeclaration,
   type KindDeclaration,
@@ -23,7 +23,7 @@ const OWNED = { owner: TEXT, fence: WHOLE, ownedUntil: TIME };
 export function recordSchema(kind: KindDeclaration): JsonSchema {
   const { properties } = dataSchema(kind, 'put');
   const always = Object.entries(kind.fields).flatMap(([name, field]) =>
-    isOptional(field) && defaultOf(field) === null ? [] : [name],
+    isOptional(field) && fieldDefaultValue(field) === null ? [] : [name],
   );
   const required = [...kind.key, ...always, ...(kind.ttl === true ? ['ttlMs'] : [])];
   return {
@@ -46,7 +46,7 @@ type Properties = Readonly<Record<string, JsonSchema>>;
 /** Returns the JSON Schema of a command's data. It omits byte limits, which it cannot express. */
 export function dataSchema(kind: KindDeclaration, verb: Exclude<CommandVerb, 'rule'>): JsonSchema {
   const key = Object.fromEntries(
-    kind.key.map((name) => [name, valueSchema(keyFieldOf(kind, name), false)]),
+    kind.key.map((name) => [name, valueSchema(keyFieldDeclaration(kind, name), false)]),
   );
   const { properties, required } = takenBy(kind, verb);
   return {

@@ -1,18 +1,23 @@
-import { CommittedEvent, eventClassOf, PROLONGED, type EventClass } from '@metad/eventsourcing';
+import {
+  CommittedEvent,
+  eventClassOf,
+  LEASE_PROLONGED_EVENT,
+  type EventClass,
+} from '@metad/eventsourcing';
 import type { KindDeclaration } from '../index.js';
 
 /**
  * Returns a class for every event of a kind, for use in `@EventsHandler`. Kinds that are declared
  * at run time have no classes in the source, so theirs are generated.
  */
-export const everyEventOf = ({ kind, events }: KindDeclaration): readonly EventClass[] =>
+export const eventClassesOf = ({ kind, events }: KindDeclaration): readonly EventClass[] =>
   Object.keys(events).map((type) => eventClassOf(kind, type) ?? classNamed(type));
 
 /**
  * Event that tells projections that a lease now ends later than their rows show. Only projections
  * receive this event.
  */
-export const LeaseProlonged = classNamed(PROLONGED);
+export const LeaseProlonged = classNamed(LEASE_PROLONGED_EVENT);
 
 function classNamed(name: string): EventClass {
   return Object.defineProperty(class extends CommittedEvent {}, 'name', { value: name });

@@ -2,19 +2,19 @@ import { EventsHandler } from '@nestjs/cqrs';
 import type { StoredRecord, Value } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../index.js';
 import { Projection, RecordProjection, type Row } from '@metad/projection';
-import { everyEventOf, LeaseProlonged } from './event-classes.js';
-import { rowOf, tableOf } from '../queries/table.js';
+import { eventClassesOf, LeaseProlonged } from './event-classes.js';
+import { recordToRowMapper, tableShapeOf } from '../queries/table.js';
 
 /** Creates the projection class that maintains a kind's SQL table. */
 export function projectionFor(
   kind: KindDeclaration,
-  shape = tableOf(kind),
+  shape = tableShapeOf(kind),
 ): new () => RecordProjection<Value> {
-  const toRow = rowOf(kind);
+  const toRow = recordToRowMapper(kind);
   const { keyColumns } = shape;
 
   @Projection({ name: shape.name, tables: [shape] })
-  @EventsHandler(...everyEventOf(kind), LeaseProlonged)
+  @EventsHandler(...eventClassesOf(kind), LeaseProlonged)
   class KindProjection extends RecordProjection<Value> {
     readonly kind = kind.kind;
     protected readonly table = shape;

@@ -3,8 +3,8 @@ import { EventsHandler } from '@nestjs/cqrs';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { canonicalJson } from '@metad/foundation';
 import { Projection, RecordProjection, type Row, type TableShape } from '@metad/projection';
-import { everyEventOf } from './event-classes.js';
-import { withPast } from '../queries/record-columns.js';
+import { eventClassesOf } from './event-classes.js';
+import { withHistoryExpressions } from '../queries/record-columns.js';
 
 /** SQL expressions that rebuild a route's past column values from row `c` of the `change` table. */
 const PAST: Readonly<Record<string, string>> = {
@@ -26,7 +26,7 @@ const ROUTE_TABLE: TableShape = {
   keyColumns: 3,
   filters: ['backends'],
   writes: 'upsert',
-  columns: withPast(ROUTE_COLUMNS, PAST),
+  columns: withHistoryExpressions(ROUTE_COLUMNS, PAST),
   recordsOf: {
     kind: routingTable.kind,
     join: `CROSS JOIN json_to_recordset(c.record -> 'routes')
@@ -36,7 +36,7 @@ const ROUTE_TABLE: TableShape = {
 
 /** Projects the routes of all routing tables into one SQL table, with one row per route. */
 @Projection({ name: 'route', tables: [ROUTE_TABLE] })
-@EventsHandler(...everyEventOf(routingTable))
+@EventsHandler(...eventClassesOf(routingTable))
 export class RouteProjection extends RecordProjection<RoutingTableData> {
   readonly kind = routingTable.kind;
   protected readonly table = ROUTE_TABLE;

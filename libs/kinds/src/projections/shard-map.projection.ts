@@ -3,8 +3,8 @@ import { EventsHandler } from '@nestjs/cqrs';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { canonicalJson } from '@metad/foundation';
 import { Projection, RecordProjection, type Row, type TableShape } from '@metad/projection';
-import { everyEventOf } from './event-classes.js';
-import { withPast } from '../queries/record-columns.js';
+import { eventClassesOf } from './event-classes.js';
+import { withHistoryExpressions } from '../queries/record-columns.js';
 
 /** SQL expressions that rebuild a shard's past column values from row `c` of the `change` table. */
 const PAST: Readonly<Record<string, string>> = {
@@ -24,7 +24,7 @@ const SHARD_TABLE: TableShape = {
   keyColumns: 3,
   filters: ['node'],
   writes: 'upsert',
-  columns: withPast(SHARD_COLUMNS, PAST),
+  columns: withHistoryExpressions(SHARD_COLUMNS, PAST),
   recordsOf: {
     kind: shardMap.kind,
     join: `CROSS JOIN json_to_recordset(c.record -> 'shards')
@@ -34,7 +34,7 @@ const SHARD_TABLE: TableShape = {
 
 /** Projects the shards of all shard maps into one SQL table, with one row per shard. */
 @Projection({ name: 'shard', tables: [SHARD_TABLE] })
-@EventsHandler(...everyEventOf(shardMap))
+@EventsHandler(...eventClassesOf(shardMap))
 export class ShardProjection extends RecordProjection<ShardMapData> {
   readonly kind = shardMap.kind;
   protected readonly table = SHARD_TABLE;

@@ -1,8 +1,8 @@
-import { madeOnce } from '@metad/foundation';
+import { memoizeByObject } from '@metad/foundation';
 import type { KindDeclaration } from '../index.js';
 import { INSTANCE_QUERIES } from './instance.queries.js';
 import type { KindQueries } from './kind-queries.js';
-import { queriesOf as derivedQueriesOf } from './queries.js';
+import { deriveKindQueries as derivedQueriesOf } from './queries.js';
 import { ROUTING_TABLE_QUERIES } from './routing-table.queries.js';
 import { SHARD_MAP_QUERIES } from './shard-map.queries.js';
 
@@ -10,7 +10,7 @@ import { SHARD_MAP_QUERIES } from './shard-map.queries.js';
 const CODED: readonly KindQueries[] = [INSTANCE_QUERIES, SHARD_MAP_QUERIES, ROUTING_TABLE_QUERIES];
 
 /** Returns the queries that a kind supports, whether it is built in, custom or dynamic. */
-export const queriesOf = madeOnce(
+export const queriesOf = memoizeByObject(
   (kind: KindDeclaration): KindQueries =>
     CODED.find((coded) => coded.kind === kind.kind) ?? derivedQueriesOf(kind),
 );

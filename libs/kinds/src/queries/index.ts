@@ -3,26 +3,26 @@
  * routing and SQL, but runs nothing. Values from clients enter SQL only as bound parameters.
  */
 export { queriesOf } from './coded-queries.js';
-export { browse } from './search/browse.js';
-export { catalogOf } from './query-catalog.js';
+export { browseQuery } from './search/browse.js';
+export { queryCatalogOf } from './query-catalog.js';
 export type { QueryCatalog } from './query-catalog.js';
 export { catchupParams } from './shared-queries.js';
 export { decodeCursor, encodeCursor, queryHash } from './page-cursor.js';
-export { changingTableOf, tableOf } from './table.js';
-export { HISTORY_BEGINS } from './search/changed-since.js';
+export { dynamicKindTableShape, tableShapeOf } from './table.js';
+export { HISTORY_START_EVENT } from './search/changed-since.js';
 export {
-  changePasses,
-  parseFilter,
-  partitionsOf,
-  passesFields,
-  recordPasses,
+  changeMatchesFilter,
+  parseWatchFilter,
+  partitionsForFilter,
+  changeMatchesFields,
+  recordMatchesFilter,
 } from './watch-filter.js';
 export type { WatchFilter } from './watch-filter.js';
-export { withCell } from './record-columns.js';
+export { withMetadataCell } from './record-columns.js';
 export type {
-  Bind,
-  ChosenQuery,
-  Item,
+  BindSqlParameter,
+  DispatchingQuery,
+  QueryResultItem,
   ListQuery,
   OutcomeQuery,
   QueryDefinition,

@@ -1,6 +1,6 @@
 import { instance } from '../index.js';
 import { z } from 'zod';
-import { queriesOf } from './queries.js';
+import { deriveKindQueries } from './queries.js';
 import type { KindQueries } from './kind-queries.js';
 import { listQuery } from './query-definition.js';
 
@@ -16,7 +16,7 @@ const listServices = listQuery({
   toItem: ({ namespace, service, instances }) => ({ namespace, service, instances }),
 });
 
-const derived = queriesOf(instance);
+const derived = deriveKindQueries(instance);
 
 export const INSTANCE_QUERIES: KindQueries = {
   ...derived,

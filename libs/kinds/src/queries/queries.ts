@@ -1,7 +1,7 @@
 import {
   columnName,
   fieldColumns,
-  filteredFields,
+  filterableFields,
   filterNameOf,
   partitionKeyOf,
   queryNames,
@@ -10,21 +10,21 @@ import {
 } from '../index.js';
 import type { ColumnType } from '@metad/projection';
 import { z } from 'zod';
-import { equals } from './search/filters.js';
+import { equalsFilter } from './search/filters.js';
 import type { KindQueries } from './kind-queries.js';
 import {
   listQuery,
   recordQuery,
-  type Filter,
-  type Item,
+  type SqlFilter,
+  type QueryResultItem,
   type PartitionKey,
   type QueryDefinition,
   type SqlRow,
 } from './query-definition.js';
-import { isoTime, recordItem } from './record-columns.js';
-import { rulesOf } from '../rules/field-rules.js';
-import { paramOf } from './search/record-search.js';
-import { tableOf } from './table.js';
+import { isoTime, rowToRecordItem } from './record-columns.js';
+import { fieldRulesOf } from '../rules/field-rules.js';
+import { filterParamSchema } from './search/record-search.js';
+import { tableShapeOf } from './table.js';
 
 type Params = Readonly<Record<string, string>>;
 
@@ -37,32 +37,32 @@ export const partitionKeyFor =
     partitionKeyOf(kind, namespace, params);
 
 /** Returns the kind, partition key and record key functions shared by all single-record queries. */
-export const aboutOne = (kind: KindDeclaration) => ({
+export const singleRecordRouting = (kind: KindDeclaration) => ({
   kind: kind.kind,
   partitionKey: partitionKeyFor(kind),
   key: (params: Readonly<Record<string, unknown>>) => recordKeyOf(kind, params),
 });
 
 /** Builds a kind's `Get…` query, which looks up one record by its key. */
-export const getOf = (kind: KindDeclaration): QueryDefinition =>
+export const buildGetQuery = (kind: KindDeclaration): QueryDefinition =>
   recordQuery<Readonly<Record<string, unknown>>, never>({
     name: queryNames(kind).get,
     params: z.strictObject(
-      Object.fromEntries(kind.key.map((field) => [field, paramOf(kind, field)])),
+      Object.fromEntries(kind.key.map((field) => [field, filterParamSchema(kind, field)])),
     ),
-    ...aboutOne(kind),
+    ...singleRecordRouting(kind),
   });
 
 /** Builds a kind's `List…` query, with a filter for each indexed field. */
 function listOf(kind: KindDeclaration): QueryDefinition {
-  const { name, columns, keyColumns } = tableOf(kind);
+  const { name, columns, keyColumns } = tableShapeOf(kind);
   const params: Record<string, z.ZodType> = {};
-  const filters: Record<string, Filter> = {};
-  for (const field of filteredFields(kind)) {
+  const filters: Record<string, SqlFilter> = {};
+  for (const field of filterableFields(kind)) {
     const declared = kind.fields[field];
-    const rules = declared === undefined ? { filter: equals } : rulesOf(declared);
+    const rules = declared === undefined ? { filter: equalsFilter } : fieldRulesOf(declared);
     const param = filterNameOf(kind, field);
-    params[param] = paramOf(kind, field).optional();
+    params[param] = filterParamSchema(kind, field).optional();
     filters[param] = rules.filter(`"${columnName(field)}"`);
   }
   return listQuery<Params>({
@@ -92,7 +92,7 @@ const FROM_CELL: { readonly [T in ColumnType]?: (cell: unknown) => unknown } = {
 /**
  * Returns a function that converts an SQL row to the same API form as a record read from memory.
  */
-function itemOf(kind: KindDeclaration): (row: SqlRow) => Item {
+function itemOf(kind: KindDeclaration): (row: SqlRow) => QueryResultItem {
   const columns = fieldColumns(kind);
   return (row) => {
     const data: Record<string, unknown> = {};
@@ -100,20 +100,20 @@ function itemOf(kind: KindDeclaration): (row: SqlRow) => Item {
       const cell = row[name];
       if (cell !== null && cell !== undefined) data[field] = FROM_CELL[type]?.(cell) ?? cell;
     }
-    return recordItem(kind.kind, recordKeyOf(kind, data), row, data);
+    return rowToRecordItem(kind.kind, recordKeyOf(kind, data), row, data);
   };
 }
 
-export function queriesOf(kind: KindDeclaration): KindQueries {
-  const counted = ['namespace', ...filteredFields(kind)].filter((field) => {
+export function deriveKindQueries(kind: KindDeclaration): KindQueries {
+  const counted = ['namespace', ...filterableFields(kind)].filter((field) => {
     const type = kind.fields[field]?.type;
     return type !== 'labels' && type !== 'list' && type !== 'time';
   });
   return {
     kind: kind.kind,
-    queries: [getOf(kind), listOf(kind)],
+    queries: [buildGetQuery(kind), listOf(kind)],
     counted: {
-      view: tableOf(kind).name,
+      view: tableShapeOf(kind).name,
       fields: Object.fromEntries(counted.map((field) => [field, columnName(field)])),
     },
   };

@@ -1,8 +1,8 @@
-import { madeOnce } from '@metad/foundation';
-import type { AppliedKinds } from '../rules/index.js';
+import { memoizeByObject } from '@metad/foundation';
+import type { ActiveKinds } from '../rules/index.js';
 import { queriesOf } from './coded-queries.js';
 import type { QueryDefinition } from './query-definition.js';
-import { sharedQueries } from './shared-queries.js';
+import { crossKindQueries } from './shared-queries.js';
 
 /** Looks up query definitions by name. */
 export class QueryCatalog {
@@ -27,7 +27,7 @@ export class QueryCatalog {
 }
 
 /** Returns the catalog of all queries that are available for a set of kinds. */
-export const catalogOf = madeOnce(({ declarations }: AppliedKinds): QueryCatalog => {
+export const queryCatalogOf = memoizeByObject(({ declarations }: ActiveKinds): QueryCatalog => {
   const queries = declarations.flatMap((kind) => queriesOf(kind).queries);
-  return new QueryCatalog([...queries, ...sharedQueries(declarations)]);
+  return new QueryCatalog([...queries, ...crossKindQueries(declarations)]);
 });

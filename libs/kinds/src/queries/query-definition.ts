@@ -4,7 +4,7 @@ import type { z } from 'zod';
 /** A result row from the PostgreSQL driver, keyed by column name. */
 export type SqlRow = Readonly<Record<string, unknown>>;
 
-export type Item = Readonly<Record<string, unknown>>;
+export type QueryResultItem = Readonly<Record<string, unknown>>;
 
 /**
  * Returns the key that is hashed to find the one partition that can answer a query, or null if the
@@ -21,14 +21,14 @@ export interface RecordQuery<P = never, V extends Value = Value> {
   readonly partitionKey: PartitionKey<P>;
   key(params: P): string;
   /** Derives the result from the record, such as the shard for a key. Null means not found. */
-  answer?(record: StoredRecord<V>, params: P): Item | null;
+  answer?(record: StoredRecord<V>, params: P): QueryResultItem | null;
 }
 
 /** Adds a value to the statement and returns its placeholder. */
-export type Bind = (value: unknown) => string;
+export type BindSqlParameter = (value: unknown) => string;
 
 /** Builds the SQL condition for one query parameter. Values must be passed only through `bind`. */
-export type Filter = (value: never, bind: Bind) => string;
+export type SqlFilter = (value: never, bind: BindSqlParameter) => string;
 
 /** A query that returns the rows of an SQL view in pages. */
 export interface ListQuery<P = never> {
@@ -40,7 +40,7 @@ export interface ListQuery<P = never> {
   /** Name of the projection whose checkpoint determines how fresh the rows are. */
   readonly projection: string;
   /** The SQL `FROM` item: a view name, or a subquery with an alias. */
-  readonly from: string | ((params: P, bind: Bind) => string);
+  readonly from: string | ((params: P, bind: BindSqlParameter) => string);
   readonly columns: string;
   /** Columns that order the pages. Together they must be unique. */
   readonly order: readonly string[];
@@ -49,14 +49,14 @@ export interface ListQuery<P = never> {
   /** Maximum absolute value of each integer sort column. All other sort columns hold text. */
   readonly integers?: Readonly<Record<string, number>>;
   /** The SQL filter for each query parameter. */
-  readonly filters: { readonly [K in keyof P]-?: Filter };
+  readonly filters: { readonly [K in keyof P]-?: SqlFilter };
   /** Parameters that may hold a log position, which must belong to the current incarnation. */
   readonly moments?: readonly (keyof P & string)[];
-  toItem(row: SqlRow, params: P): Item;
+  toItem(row: SqlRow, params: P): QueryResultItem;
 }
 
 /** A query whose parameters, such as the kind, select the list query that is run. */
-export interface ChosenQuery<P = never> {
+export interface DispatchingQuery<P = never> {
   readonly mode: 'chosen';
   readonly name: string;
   readonly params: z.ZodType<P>;
@@ -83,14 +83,14 @@ interface EventsQuery {
 }
 
 export type QueryDefinition =
-  RecordQuery | ListQuery | ChosenQuery | RowQuery | OutcomeQuery | EventsQuery;
+  RecordQuery | ListQuery | DispatchingQuery | RowQuery | OutcomeQuery | EventsQuery;
 
 /** Type-checks a record query, then erases its parameter type so that it fits in the catalog. */
 export const recordQuery = <P, V extends Value>(query: Omit<RecordQuery<P, V>, 'mode'>) =>
   ({ mode: 'record', ...query }) as unknown as RecordQuery;
 export const listQuery = <P>(query: Omit<ListQuery<P>, 'mode'>) =>
   ({ mode: 'list', ...query }) as unknown as ListQuery;
-export const chosenQuery = <P>(query: Omit<ChosenQuery<P>, 'mode'>) =>
-  ({ mode: 'chosen', ...query }) as unknown as ChosenQuery;
+export const dispatchingQuery = <P>(query: Omit<DispatchingQuery<P>, 'mode'>) =>
+  ({ mode: 'chosen', ...query }) as unknown as DispatchingQuery;
 export const rowQuery = <P>(query: Omit<ListQuery<P>, 'mode'>) =>
   ({ mode: 'row', ...query }) as unknown as RowQuery;

@@ -1,7 +1,7 @@
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { Cell, Column } from '@metad/projection';
 import type { COMMON_COLUMNS, OWNER_COLUMNS, ViewColumn } from '../index.js';
-import type { Item, SqlRow } from './query-definition.js';
+import type { QueryResultItem, SqlRow } from './query-definition.js';
 
 /** A table column with a function that computes its value from a record. */
 export interface RecordColumn extends Column {
@@ -24,14 +24,14 @@ const CELLS: Readonly<Record<CellName | 'namespace', RecordColumn['cell']>> = {
 };
 
 /** Adds to a metadata column the function that computes its value from a record. */
-export const withCell = (column: ViewColumn): RecordColumn => ({
+export const withMetadataCell = (column: ViewColumn): RecordColumn => ({
   ...column,
   ...(column.name === 'updated_at' && { past: 'c.changed_at' }),
   cell: CELLS[column.name as CellName],
 });
 
 /** Adds to each column the SQL expression, given by column name, that computes its past values. */
-export const withPast = (
+export const withHistoryExpressions = (
   columns: readonly ViewColumn[],
   past: Readonly<Record<string, string>>,
 ): readonly Column[] =>
@@ -43,11 +43,11 @@ export const withPast = (
 type Taken = readonly [name: string, column: string, as?: (value: unknown) => unknown];
 
 /** Copies the listed columns from a row to a result item, skipping those that are null. */
-export function withPresent(
+export function addNonNullColumns(
   item: Record<string, unknown>,
   row: SqlRow,
   cells: readonly Taken[],
-): Item {
+): QueryResultItem {
   for (const [name, column, as] of cells) {
     const value = row[column] ?? null;
     if (value !== null) item[name] = as === undefined ? value : as(value);
@@ -56,11 +56,16 @@ export function withPresent(
 }
 
 /** Converts an SQL row to a record in API form. Owner and expiry are included only if present. */
-export function recordItem(kind: unknown, id: unknown, row: SqlRow, data: unknown): Item {
+export function rowToRecordItem(
+  kind: unknown,
+  id: unknown,
+  row: SqlRow,
+  data: unknown,
+): QueryResultItem {
   const { namespace, version, created_at: created, updated_at: updated } = row;
   const times = { createdAt: isoTime(created), updatedAt: isoTime(updated) };
   const item = { kind, namespace, id, version: Number(version), ...times, data };
-  return withPresent(item, row, [
+  return addNonNullColumns(item, row, [
     ['owner', 'owner'],
     ['fence', 'fence', Number],
     ['ownedUntil', 'owned_until', isoTime],

@@ -1,15 +1,15 @@
 import { type RoutingTableData, routingTable } from '../index.js';
 import { z } from 'zod';
-import { aboutOne, getOf, partitionKeyFor } from './queries.js';
-import { holds, equals } from './search/filters.js';
+import { singleRecordRouting, buildGetQuery, partitionKeyFor } from './queries.js';
+import { arrayContainsFilter, equalsFilter } from './search/filters.js';
 import type { KindQueries } from './kind-queries.js';
-import { listQuery, recordQuery, type Item, type SqlRow } from './query-definition.js';
-import { withPresent } from './record-columns.js';
-import { id, text } from '../rules/fields.js';
+import { listQuery, recordQuery, type QueryResultItem, type SqlRow } from './query-definition.js';
+import { addNonNullColumns } from './record-columns.js';
+import { idSchema, nonEmptyTextSchema } from '../rules/fields.js';
 import { resolveRoute, type RouteRequest } from '../rules/routing-table/route-match.js';
 
 const resolveParams = z.strictObject({
-  table: id,
+  table: idSchema,
   host: z.string().max(255).optional(),
   path: z.string().max(8_192).optional(),
   headers: z.record(z.string(), z.string()).optional(),
@@ -18,7 +18,7 @@ const resolveParams = z.strictObject({
 const resolve = recordQuery<z.infer<typeof resolveParams>, RoutingTableData>({
   name: 'ResolveRoute',
   params: resolveParams,
-  ...aboutOne(routingTable),
+  ...singleRecordRouting(routingTable),
   answer: ({ namespace, value, version }, { table, ...request }) => {
     // The cast is safe because the schema omits missing fields instead of making them undefined.
     const route = resolveRoute(value.routes, request as RouteRequest);
@@ -28,19 +28,19 @@ const resolve = recordQuery<z.infer<typeof resolveParams>, RoutingTableData>({
 
 const listRoutes = listQuery({
   name: 'ListRoutes',
-  params: z.strictObject({ backend: text.optional(), table: id.optional() }),
+  params: z.strictObject({ backend: nonEmptyTextSchema.optional(), table: idSchema.optional() }),
   partitionKey: partitionKeyFor(routingTable),
   projection: 'route',
   from: 'route',
   columns: 'namespace, table_name, route_id, host, path_prefix, headers, targets, priority',
   order: ['namespace', 'table_name', 'route_id'],
-  filters: { backend: holds('backends'), table: equals('table_name') },
+  filters: { backend: arrayContainsFilter('backends'), table: equalsFilter('table_name') },
   toItem: routeItem,
 });
 
-function routeItem(row: SqlRow): Item {
+function routeItem(row: SqlRow): QueryResultItem {
   const { namespace, table_name: table, route_id: routeId, targets, priority } = row;
-  const match = withPresent({}, row, [
+  const match = addNonNullColumns({}, row, [
     ['host', 'host'],
     ['pathPrefix', 'path_prefix'],
     ['headers', 'headers'],
@@ -50,6 +50,6 @@ function routeItem(row: SqlRow): Item {
 
 export const ROUTING_TABLE_QUERIES: KindQueries = {
   kind: routingTable.kind,
-  queries: [getOf(routingTable), resolve, listRoutes],
+  queries: [buildGetQuery(routingTable), resolve, listRoutes],
   counted: { view: 'route', fields: { namespace: 'namespace', table: 'table_name', host: 'host' } },
 };

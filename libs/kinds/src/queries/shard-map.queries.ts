@@ -1,17 +1,17 @@
 import { type ShardMapData, shardMap } from '../index.js';
 import { z } from 'zod';
-import { aboutOne, getOf, partitionKeyFor } from './queries.js';
-import { equals } from './search/filters.js';
+import { singleRecordRouting, buildGetQuery, partitionKeyFor } from './queries.js';
+import { equalsFilter } from './search/filters.js';
 import type { KindQueries } from './kind-queries.js';
-import { listQuery, recordQuery, type Item, type SqlRow } from './query-definition.js';
-import { id, text } from '../rules/fields.js';
+import { listQuery, recordQuery, type QueryResultItem, type SqlRow } from './query-definition.js';
+import { idSchema, nonEmptyTextSchema } from '../rules/fields.js';
 import { resolveShard } from '../rules/shard-map/resolve-shard.js';
 
 const resolve = recordQuery<{ readonly map: string; readonly key: string }, ShardMapData>({
   name: 'ResolveShard',
   // Every string, including the empty string, is a key of some shard.
-  params: z.strictObject({ map: id, key: z.string().max(4_096) }),
-  ...aboutOne(shardMap),
+  params: z.strictObject({ map: idSchema, key: z.string().max(4_096) }),
+  ...singleRecordRouting(shardMap),
   answer: ({ namespace, value, version }, { key: wanted }) => {
     const { map, keyspace } = value;
     return { namespace, map, keyspace, mapVersion: version, ...resolveShard(value, wanted) };
@@ -20,17 +20,17 @@ const resolve = recordQuery<{ readonly map: string; readonly key: string }, Shar
 
 const listShards = listQuery({
   name: 'ListShards',
-  params: z.strictObject({ node: text.optional(), map: id.optional() }),
+  params: z.strictObject({ node: nonEmptyTextSchema.optional(), map: idSchema.optional() }),
   partitionKey: partitionKeyFor(shardMap),
   projection: 'shard',
   from: 'shard',
   columns: 'namespace, map, shard_id, keyspace, range_start, range_end, node, replicas',
   order: ['namespace', 'map', 'shard_id'],
-  filters: { node: equals('node'), map: equals('map') },
+  filters: { node: equalsFilter('node'), map: equalsFilter('map') },
   toItem: shardItem,
 });
 
-function shardItem(row: SqlRow): Item {
+function shardItem(row: SqlRow): QueryResultItem {
   const { namespace, map, shard_id: shardId, keyspace, node, replicas } = row;
   const bound = (value: unknown) => (keyspace === 'hash' ? Number(value) : value);
   return {
@@ -47,7 +47,7 @@ function shardItem(row: SqlRow): Item {
 
 export const SHARD_MAP_QUERIES: KindQueries = {
   kind: shardMap.kind,
-  queries: [getOf(shardMap), resolve, listShards],
+  queries: [buildGetQuery(shardMap), resolve, listShards],
   counted: {
     view: 'shard',
     fields: { namespace: 'namespace', map: 'map', node: 'node', keyspace: 'keyspace' },

@@ -1,15 +1,15 @@
 import { z } from 'zod';
-import { DECLARATIONS, type KindDeclaration } from '../index.js';
-import { text } from '../rules/fields.js';
+import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '../index.js';
+import { nonEmptyTextSchema } from '../rules/fields.js';
 import type { QueryDefinition } from './query-definition.js';
-import { browse } from './search/browse.js';
-import { changedSince } from './search/changed-since.js';
-import { countBy, facets } from './search/counts.js';
-import { getAsOf, getHistory } from './search/past-queries.js';
+import { browseQuery } from './search/browse.js';
+import { changedSinceQuery } from './search/changed-since.js';
+import { countByQuery, facetsQuery } from './search/counts.js';
+import { asOfQuery, historyQuery } from './search/past-queries.js';
 
 type Kinds = readonly KindDeclaration[];
 
-const PLACES = DECLARATIONS.map(({ partitionKey }) => partitionKey.split('/'));
+const PLACES = BUILT_IN_DECLARATIONS.map(({ partitionKey }) => partitionKey.split('/'));
 
 /**
  * Returns true if `key`, or its part before the last slash, has the form of a partition key. Any
@@ -34,7 +34,7 @@ const getCommandOutcome: QueryDefinition = {
   name: 'GetCommandOutcome',
   params: z.strictObject({
     commandId: z.uuid(),
-    key: text
+    key: nonEmptyTextSchema
       .refine(isRoutingKey, `must be a routing key such as ${example}, not a record id`)
       .meta({ example }),
   }),
@@ -51,13 +51,13 @@ export const catchupParams = z.strictObject({
 const catchup: QueryDefinition = { mode: 'events', name: 'Catchup', params: catchupParams };
 
 /** Returns the queries that work across all the given kinds, such as history and search. */
-export const sharedQueries = (kinds: Kinds): readonly QueryDefinition[] => [
-  getHistory(kinds),
-  getAsOf(kinds),
-  changedSince(kinds),
-  browse(kinds),
-  countBy(kinds),
-  facets(kinds),
+export const crossKindQueries = (kinds: Kinds): readonly QueryDefinition[] => [
+  historyQuery(kinds),
+  asOfQuery(kinds),
+  changedSinceQuery(kinds),
+  browseQuery(kinds),
+  countByQuery(kinds),
+  facetsQuery(kinds),
   getCommandOutcome,
   catchup,
 ];

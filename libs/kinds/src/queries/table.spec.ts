@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Value } from '@metad/eventsourcing';
-import { recordOf } from '@metad/eventsourcing/testing';
+import { createTestRecord } from '@metad/eventsourcing/testing';
 import { projectionFor } from '../projections/projection.js';
-import { changingTableOf } from './table.js';
+import { dynamicKindTableShape } from './table.js';
 import { readKind } from '../rules/dynamic/read-kind.js';
 
 const pool = readKind(
@@ -15,13 +15,13 @@ const pool = readKind(
   [],
 );
 
-const shape = changingTableOf(pool);
+const shape = dynamicKindTableShape(pool);
 const projection = new (projectionFor(pool, shape))();
 
 /** Returns the leading cells of a row: the namespace, the key and the fields. */
 const cellsOf = (value: object) =>
   projection
-    .rowsOf(recordOf({ kind: 'gpu-pool', key: 'a', value: value as Value }))
+    .rowsOf(createTestRecord({ kind: 'gpu-pool', key: 'a', value: value as Value }))
     .flatMap(({ rows }) => rows.map((row) => row.slice(1, 6)));
 
 describe('the table of a dynamic kind', () => {

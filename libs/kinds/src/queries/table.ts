@@ -3,7 +3,7 @@ import { canonicalJson } from '@metad/foundation';
 import type { Cell, ColumnType, Row, TableShape } from '@metad/projection';
 import {
   columnName,
-  defaultOf,
+  fieldDefaultValue,
   fieldColumns,
   indexedFields,
   viewColumns,
@@ -11,7 +11,7 @@ import {
   type FieldColumn,
   type KindDeclaration,
 } from '../index.js';
-import { withCell, type RecordColumn } from './record-columns.js';
+import { withMetadataCell, type RecordColumn } from './record-columns.js';
 
 /** A column that holds a field of the record's data. */
 interface FieldCells extends RecordColumn {
@@ -57,10 +57,10 @@ function withFieldCell(column: FieldColumn, missing: object | null): FieldCells 
 /**
  * Returns the columns for a kind's fields in order, each with a function that computes its value.
  */
-export const fieldCells = (kind: KindDeclaration): readonly FieldCells[] =>
+export const fieldColumnsWithCells = (kind: KindDeclaration): readonly FieldCells[] =>
   fieldColumns(kind).map((column) => {
     const declared = kind.fields[column.field];
-    return withFieldCell(column, declared === undefined ? null : defaultOf(declared));
+    return withFieldCell(column, declared === undefined ? null : fieldDefaultValue(declared));
   });
 
 /** Returns the SQL equivalent of `CELL_OF` for a record stored in the `change` table. */
@@ -93,12 +93,12 @@ function pastCell(field: string, type: ColumnType, missing: object | null): stri
 }
 
 function recordColumns(kind: KindDeclaration): readonly RecordColumn[] {
-  const cells = new Map(fieldCells(kind).map((column) => [column.name, column]));
-  return viewColumns(kind).map((column) => cells.get(column.name) ?? withCell(column));
+  const cells = new Map(fieldColumnsWithCells(kind).map((column) => [column.name, column]));
+  return viewColumns(kind).map((column) => cells.get(column.name) ?? withMetadataCell(column));
 }
 
 /** Returns the definition of a kind's SQL table, which has one row per record. */
-export const tableOf = (kind: KindDeclaration): TableShape => ({
+export const tableShapeOf = (kind: KindDeclaration): TableShape => ({
   name: viewName(kind),
   about: kind.about,
   keyColumns: kind.key.length + 1,
@@ -114,8 +114,8 @@ export const tableOf = (kind: KindDeclaration): TableShape => ({
  * kind may be changed or recreated before its older events are projected, and the table must still
  * accept them.
  */
-export function changingTableOf(kind: KindDeclaration): TableShape {
-  const shape = tableOf(kind);
+export function dynamicKindTableShape(kind: KindDeclaration): TableShape {
+  const shape = tableShapeOf(kind);
   const columns = shape.columns.map((column, at) =>
     at < shape.keyColumns ? column : { ...column, optional: true },
   );
@@ -123,7 +123,7 @@ export function changingTableOf(kind: KindDeclaration): TableShape {
 }
 
 /** Returns a function that converts a record of the kind to its table row. */
-export function rowOf(kind: KindDeclaration): (record: StoredRecord) => Row {
+export function recordToRowMapper(kind: KindDeclaration): (record: StoredRecord) => Row {
   const columns = recordColumns(kind);
   return (record) => columns.map((column) => column.cell(record));
 }

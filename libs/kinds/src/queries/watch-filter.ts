@@ -1,18 +1,18 @@
 import { ALL_NAMESPACES, invalidField } from '@metad/contract';
 import type { RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { isObject, type PartitionId } from '@metad/foundation';
-import { filterTest, type RecordTest } from '../index.js';
-import type { AppliedKinds } from '../rules/index.js';
+import { buildRecordPredicate, type RecordPredicate } from '../index.js';
+import type { ActiveKinds } from '../rules/index.js';
 import {
-  kindsPassing,
+  findMatchingKinds,
   partitionKeysOf,
-  searchedKinds,
-  type SearchedKind,
+  requireMatchingKinds,
+  type KindMatchingFilter,
 } from './search/record-search.js';
 
 /** Provides the current set of kinds, which may change while a watch is open. */
 interface Kinds {
-  readonly now: AppliedKinds;
+  readonly now: ActiveKinds;
 }
 interface Partitions {
   partitions(): readonly PartitionId[];
@@ -35,9 +35,9 @@ export class WatchFilter {
   /** Canonical form of the filter. Equal filters have the same key regardless of field order. */
   readonly key: string;
   private readonly fields: Wanted;
-  private readonly testOf: Map<string, RecordTest> | null;
+  private readonly testOf: Map<string, RecordPredicate> | null;
   private keys: readonly string[] | null = [];
-  private seen: AppliedKinds;
+  private seen: ActiveKinds;
 
   /** Throws INVALID_ARGUMENT, naming the field, if the filter is invalid or can never match. */
   constructor(
@@ -54,13 +54,13 @@ export class WatchFilter {
     const sorted = Object.entries(wanted).sort(([a], [b]) => (a < b ? -1 : 1));
     this.key = JSON.stringify([namespace, sorted]);
     this.seen = kinds.now;
-    this.take(searchedKinds(wanted, 'filter', this.seen.declarations));
+    this.take(requireMatchingKinds(wanted, 'filter', this.seen.declarations));
   }
 
   /**
    * The record predicate for each kind that has the filtered fields. Null if no field is filtered.
    */
-  get tests(): ReadonlyMap<string, RecordTest> | null {
+  get tests(): ReadonlyMap<string, RecordPredicate> | null {
     if (this.kinds.now !== this.seen) this.follow();
     return this.testOf;
   }
@@ -79,24 +79,29 @@ export class WatchFilter {
       const definition = generation > seen.generation ? now.registry.kind(kind) : null;
       return definition === null ? [] : [definition.declaration];
     });
-    this.take(kindsPassing(this.wanted, changed));
+    this.take(findMatchingKinds(this.wanted, changed));
   }
 
-  private take(found: readonly SearchedKind[]): void {
-    for (const { kind } of found) this.testOf?.set(kind.kind, filterTest(kind, this.fields));
+  private take(found: readonly KindMatchingFilter[]): void {
+    for (const { kind } of found)
+      this.testOf?.set(kind.kind, buildRecordPredicate(kind, this.fields));
     const keys = partitionKeysOf(found, this.namespace);
     this.keys = this.keys && keys && [...new Set([...this.keys, ...keys])];
   }
 }
 
 /** Parses a watch filter. Throws INVALID_ARGUMENT if the filter is invalid or can never match. */
-export function parseFilter(namespace: string, filter: unknown = {}, kinds: Kinds): WatchFilter {
+export function parseWatchFilter(
+  namespace: string,
+  filter: unknown = {},
+  kinds: Kinds,
+): WatchFilter {
   if (!isObject(filter)) throw invalidField('filter', 'must be an object');
   return new WatchFilter(namespace, { ...filter }, kinds);
 }
 
 /** Returns, in order, this node's partitions that can hold records which match the filter. */
-export function partitionsOf(
+export function partitionsForFilter(
   { partitionKeys }: WatchFilter,
   all: Partitions,
 ): readonly PartitionId[] {
@@ -106,21 +111,21 @@ export function partitionsOf(
 }
 
 /** Returns true if a change matches the filter's namespace, kind, id and fields. */
-export function changePasses(filter: WatchFilter, change: RecordChange): boolean {
+export function changeMatchesFilter(filter: WatchFilter, change: RecordChange): boolean {
   const { namespace, kind, key } = change;
   if (filter.namespace !== null && filter.namespace !== namespace) return false;
   if (filter.kind !== null && filter.kind !== kind) return false;
   if (filter.id !== null && filter.id !== key) return false;
-  return passesFields(filter, change);
+  return changeMatchesFields(filter, change);
 }
 
 /** Returns true if a change matches the filter's fields. Does not check namespace, kind or id. */
-export function passesFields(filter: WatchFilter, { after, before }: RecordChange): boolean {
+export function changeMatchesFields(filter: WatchFilter, { after, before }: RecordChange): boolean {
   if (filter.tests === null) return true;
-  return recordPasses(filter, after) || recordPasses(filter, before);
+  return recordMatchesFilter(filter, after) || recordMatchesFilter(filter, before);
 }
 
-export function recordPasses({ tests }: WatchFilter, record: StoredRecord | null): boolean {
+export function recordMatchesFilter({ tests }: WatchFilter, record: StoredRecord | null): boolean {
   if (record === null) return false;
   return tests === null || tests.get(record.kind)?.(record) === true;
 }

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import type { FieldFault, MetadError } from '@metad/contract';
+import type { FieldError, MetadError } from '@metad/contract';
 import { checkCommand } from './check-command.js';
-import { KINDS } from './index.js';
+import { BUILT_IN_KINDS } from './index.js';
 import type { Routing } from './kind.js';
 
 const partitionOf = ({ key }: Routing): number => (key.includes('acme') ? 1 : 2);
 const check = (command: string, data: Record<string, unknown>, expected?: unknown) =>
-  checkCommand(KINDS, 'prod', command, { data, expect: expected }, partitionOf);
+  checkCommand(BUILT_IN_KINDS, 'prod', command, { data, expect: expected }, partitionOf);
 const refusal = (command: string, data: Record<string, unknown>, expected?: unknown) => {
   try {
     check(command, data, expected);
@@ -16,7 +16,7 @@ const refusal = (command: string, data: Record<string, unknown>, expected?: unkn
   throw new Error('was not refused');
 };
 const faults = (command: string, data: Record<string, unknown>, expected?: unknown) =>
-  (refusal(command, data, expected).details['faults'] as FieldFault[]).map(({ field }) => field);
+  (refusal(command, data, expected).details['faults'] as FieldError[]).map(({ field }) => field);
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
 
 describe('command validation', () => {
@@ -92,16 +92,16 @@ describe('command validation', () => {
   it('routes a tenant to the partition of its resources', () => {
     const routed: Routing[] = [];
     const spy = (routing: Routing) => routed.push(routing);
-    checkCommand(KINDS, 'prod', 'EvictTenant', { data: { tenantId: 'acme' } }, spy);
-    checkCommand(KINDS, 'prod', 'ReleaseResource', { data: db1 }, spy);
+    checkCommand(BUILT_IN_KINDS, 'prod', 'EvictTenant', { data: { tenantId: 'acme' } }, spy);
+    checkCommand(BUILT_IN_KINDS, 'prod', 'ReleaseResource', { data: db1 }, spy);
     const [tenant, resource] = routed;
     expect(tenant).toEqual({ key: 'tenants/acme/resources', prefix: true });
     expect(resource).toEqual(tenant);
   });
 
   it('routes renewals to the partition of the instances', () => {
-    const renew = KINDS.command('RenewInstances')?.definition;
-    const one = KINDS.command('DeregisterInstance')?.definition;
+    const renew = BUILT_IN_KINDS.command('RenewInstances')?.definition;
+    const one = BUILT_IN_KINDS.command('DeregisterInstance')?.definition;
     const service = { service: 'api', instanceId: 'i', instanceIds: ['i'] };
     expect(renew?.routing('prod', service)).toEqual({ key: 'services/prod/api', prefix: true });
     expect(one?.routing('prod', service)).toEqual(renew?.routing('prod', service));

@@ -1,11 +1,11 @@
 import {
-  faultsOf,
+  collectFieldErrors,
   invalidArgument,
   LIMITS,
   MetadError,
   unknownField,
-  unknownName,
-  type FieldFault,
+  unknownNameError,
+  type FieldError,
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import type { Routing } from './kind.js';
@@ -46,7 +46,7 @@ export function checkCommand(
 ): CheckedCommand {
   if (command === BATCH) return checkBatch(registry, namespace, request, partitionOf);
   const registered = registry.command(command);
-  if (registered === null) throw unknownName('UNKNOWN_COMMAND', command, namesIn(registry));
+  if (registered === null) throw unknownNameError('UNKNOWN_COMMAND', command, namesIn(registry));
   return checkOne(registered, namespace, request, partitionOf);
 }
 
@@ -60,10 +60,10 @@ export function checkSetRecord(
   request: { readonly data: Data; readonly expect?: unknown },
   partitionOf: PartitionOf,
 ): CheckedCommand {
-  const registered = registry.setting(request.data);
+  const registered = registry.setRecordCommand(request.data);
   if (registered !== null) return checkOne(registered, namespace, request, partitionOf);
   const known = registry.kinds.map(({ kind }) => kind);
-  throw unknownName('UNKNOWN_KIND', String(request.data['kind']), known);
+  throw unknownNameError('UNKNOWN_KIND', String(request.data['kind']), known);
 }
 
 function checkOne(
@@ -91,7 +91,7 @@ function checkBatch(
   partitionOf: PartitionOf,
 ): CheckedCommand {
   const commands = batchOf(request);
-  const faults: FieldFault[] = [];
+  const faults: FieldError[] = [];
   const steps = commands.map((one, at) => checkStep(registry, one, at, faults));
   refuseIf(faults);
   const checked = steps as CheckedStep[];
@@ -101,7 +101,8 @@ function checkBatch(
   });
   const partition = keys[0]?.partition ?? 0;
   if (keys.some((key) => key.partition !== partition)) {
-    const message = 'the commands of this batch belong to different partitions; send one batch for each partition';
+    const message =
+      'the commands of this batch belong to different partitions; send one batch for each partition';
     throw new MetadError('CROSS_PARTITION', message, { keys });
   }
   const grows = checked.some(({ registered }) => registered.definition.grows);
@@ -110,11 +111,14 @@ function checkBatch(
 
 function batchOf(request: { readonly data: Data; readonly expect?: unknown }): unknown[] {
   const { commands, ...others } = request.data;
-  const faults: FieldFault[] = Object.keys(others).map((name) =>
+  const faults: FieldError[] = Object.keys(others).map((name) =>
     unknownField(`data.${name}`, ['commands']),
   );
   if (request.expect !== undefined) {
-    faults.push({ field: 'expect', reason: 'must be set on the individual commands, not on the batch' });
+    faults.push({
+      field: 'expect',
+      reason: 'must be set on the individual commands, not on the batch',
+    });
   }
   if (!Array.isArray(commands) || commands.length === 0) {
     faults.push({ field: 'data.commands', reason: 'must be a list of at least one command' });
@@ -131,7 +135,7 @@ function checkStep(
   registry: KindRegistry,
   one: unknown,
   at: number,
-  faults: FieldFault[],
+  faults: FieldError[],
 ): CheckedStep | null {
   const path = `data.commands.${at}`;
   if (!isObject(one)) {
@@ -144,10 +148,13 @@ function checkStep(
   }
   const registered = typeof command === 'string' ? registry.command(command) : null;
   if (registered === null && typeof command === 'string' && command !== BATCH) {
-    throw unknownName('UNKNOWN_COMMAND', command, namesIn(registry), { at });
+    throw unknownNameError('UNKNOWN_COMMAND', command, namesIn(registry), { at });
   }
   if (registered === null || registered.definition.report !== undefined) {
-    faults.push({ field: `${path}.command`, reason: 'is not a command that is allowed in a batch' });
+    faults.push({
+      field: `${path}.command`,
+      reason: 'is not a command that is allowed in a batch',
+    });
     return null;
   }
   faults.push(...expectationFaults(registered, expect, `${path}.expect`));
@@ -156,15 +163,15 @@ function checkStep(
 }
 
 /** Returns up to 20 validation errors in a command's data, with paths from the request's root. */
-function dataFaults({ definition }: RegisteredCommand, data: unknown, path: string): FieldFault[] {
-  return definition.plain?.(data) === true ? [] : faultsOf(definition.schema, data, path);
+function dataFaults({ definition }: RegisteredCommand, data: unknown, path: string): FieldError[] {
+  return definition.plain?.(data) === true ? [] : collectFieldErrors(definition.schema, data, path);
 }
 
 function expectationFaults({ kind }: RegisteredCommand, expect: unknown, path: string) {
-  return expect === undefined ? [] : faultsOf(kind.expectation, expect, path);
+  return expect === undefined ? [] : collectFieldErrors(kind.expectation, expect, path);
 }
 
-function refuseIf(faults: readonly FieldFault[]): void {
+function refuseIf(faults: readonly FieldError[]): void {
   if (faults.length > 0) throw invalidArgument(faults);
 }
 

@@ -1,43 +1,60 @@
 import { once } from '@metad/foundation';
 import {
   isOptional,
-  keyFieldOf,
+  keyFieldDeclaration,
   partitionKeyOf,
   recordKeyOf,
   type CommandVerb,
   type KindDeclaration,
 } from '../index.js';
 import { z } from 'zod';
-import { keyedBy, text, ttlMs, ttlMsMax, ttlMsMin } from './fields.js';
-import type { CommandDefinition, RecordForm } from './kind.js';
-import { plainObject, plainText, plainWhole, type PlainCheck } from './plain-data.js';
-import { rulesOf } from './field-rules.js';
+import {
+  objectWithKeyLimit,
+  nonEmptyTextSchema,
+  ttlMsSchema,
+  ttlMsMax,
+  ttlMsMin,
+} from './fields.js';
+import type { CommandDefinition, RecordValidators } from './kind.js';
+import {
+  fastCheckObject,
+  fastCheckText,
+  fastCheckInteger,
+  type FastValidator,
+} from './plain-data.js';
+import { fieldRulesOf } from './field-rules.js';
 
-interface Taken {
+interface FieldValidator {
   readonly schema: () => z.ZodType;
-  readonly plain: PlainCheck;
+  readonly plain: FastValidator;
   readonly isOptional?: boolean;
 }
-type Taking = Readonly<Record<string, Taken>>;
+type FieldValidators = Readonly<Record<string, FieldValidator>>;
 
-const name: Taken = { schema: () => text, plain: plainText };
-const ttl: Taken = { schema: () => ttlMs, plain: plainWhole(ttlMsMin, ttlMsMax) };
-const mayEnd = { ttlMs: { ...ttl, schema: () => ttlMs.nullable(), isOptional: true } };
+const name: FieldValidator = { schema: () => nonEmptyTextSchema, plain: fastCheckText };
+const ttl: FieldValidator = {
+  schema: () => ttlMsSchema,
+  plain: fastCheckInteger(ttlMsMin, ttlMsMax),
+};
+const mayEnd = { ttlMs: { ...ttl, schema: () => ttlMsSchema.nullable(), isOptional: true } };
 
-function ttlTaken({ ttl: declared }: KindDeclaration, verb: 'merge' | 'patch' | 'put'): Taking {
+function ttlTaken(
+  { ttl: declared }: KindDeclaration,
+  verb: 'merge' | 'patch' | 'put',
+): FieldValidators {
   if (declared === undefined) return {};
   if (declared === true) return { ttlMs: { ...ttl, isOptional: verb === 'patch' } };
   return verb === 'put' ? { ttlMs: { ...ttl, isOptional: true } } : mayEnd;
 }
 
 /** Returns the fields that a command with this verb takes in addition to the record's key. */
-function takenBy(verb: Exclude<CommandVerb, 'rule'>, kind: KindDeclaration): Taking {
+function takenBy(verb: Exclude<CommandVerb, 'rule'>, kind: KindDeclaration): FieldValidators {
   switch (verb) {
     case 'merge':
     case 'patch':
     case 'put': {
       const fields = Object.entries(kind.fields).map(([field, declared]) => {
-        const { schemas, plain } = rulesOf(declared);
+        const { schemas, plain } = fieldRulesOf(declared);
         const may = isOptional(declared);
         const changes = may && verb !== 'put';
         const schema = (): z.ZodType => {
@@ -62,7 +79,7 @@ function takenBy(verb: Exclude<CommandVerb, 'rule'>, kind: KindDeclaration): Tak
 const REMOVALS: readonly CommandVerb[] = ['delete', 'release'];
 
 /** Returns the functions that find the partition key and the record key of a kind's commands. */
-export const aboutRecord = (kind: KindDeclaration) => ({
+export const recordRouting = (kind: KindDeclaration) => ({
   kind: kind.kind,
   routing: (namespace: string, data: Readonly<Record<string, unknown>>) => ({
     key: partitionKeyOf(kind, namespace, data) ?? '',
@@ -72,12 +89,15 @@ export const aboutRecord = (kind: KindDeclaration) => ({
 });
 
 /** Returns the fast check and the full schema for the data of a command with this verb. */
-export function formOf(kind: KindDeclaration, verb: Exclude<CommandVerb, 'rule'>): RecordForm {
-  const key = kind.key.map((field): [string, Taken] => {
-    const { schemas, plain } = rulesOf(keyFieldOf(kind, field));
+export function commandValidators(
+  kind: KindDeclaration,
+  verb: Exclude<CommandVerb, 'rule'>,
+): RecordValidators {
+  const key = kind.key.map((field): [string, FieldValidator] => {
+    const { schemas, plain } = fieldRulesOf(keyFieldDeclaration(kind, field));
     return [field, { schema: () => schemas().schema, plain }];
   });
-  const taken: Taking = { ...Object.fromEntries(key), ...takenBy(verb, kind) };
+  const taken: FieldValidators = { ...Object.fromEntries(key), ...takenBy(verb, kind) };
   // Build the schema lazily. It takes ten times the memory of the rest, and is needed only for data
   // that fails the fast check.
   return { plain: plainOf(taken), schema: once(() => schemaOf(kind, taken)) };
@@ -86,11 +106,11 @@ export function formOf(kind: KindDeclaration, verb: Exclude<CommandVerb, 'rule'>
 /**
  * Returns the validation and routing of each declared command of a kind, except `rule` commands.
  */
-export function commandsOf(kind: KindDeclaration): readonly CommandDefinition[] {
-  const about = aboutRecord(kind) as Omit<CommandDefinition, 'name' | 'schema' | 'grows'>;
+export function declaredCommands(kind: KindDeclaration): readonly CommandDefinition[] {
+  const about = recordRouting(kind) as Omit<CommandDefinition, 'name' | 'schema' | 'grows'>;
   return Object.entries(kind.commands).flatMap(([command, verb]) => {
     if (verb === 'rule') return [];
-    const { plain, schema } = formOf(kind, verb);
+    const { plain, schema } = commandValidators(kind, verb);
     const definition = {
       ...about,
       name: command,
@@ -104,20 +124,20 @@ export function commandsOf(kind: KindDeclaration): readonly CommandDefinition[] 
   });
 }
 
-function schemaOf({ key }: KindDeclaration, taken: Taking): z.ZodType {
+function schemaOf({ key }: KindDeclaration, taken: FieldValidators): z.ZodType {
   const schemas = Object.entries(taken).map(([field, one]) => {
     return [field, one.isOptional === true ? one.schema().optional() : one.schema()] as const;
   });
   const shape = Object.fromEntries(schemas);
-  return key.length > 1 ? keyedBy(shape, ...key) : z.strictObject(shape);
+  return key.length > 1 ? objectWithKeyLimit(shape, ...key) : z.strictObject(shape);
 }
 
-function plainOf(taken: Taking): PlainCheck {
+function plainOf(taken: FieldValidators): FastValidator {
   const where = (isOptional: boolean) =>
     Object.fromEntries(
       Object.entries(taken)
         .filter(([, one]) => (one.isOptional ?? false) === isOptional)
         .map(([field, { plain }]) => [field, plain]),
     );
-  return plainObject(where(false), where(true));
+  return fastCheckObject(where(false), where(true));
 }

@@ -2,38 +2,43 @@ import type { Decider, DomainEvent, KindCommand, Value } from '@metad/eventsourc
 import { invariant, once } from '@metad/foundation';
 import type { z } from 'zod';
 import type { KindDeclaration } from '../index.js';
-import { commandsOf, formOf } from './commands.js';
+import { declaredCommands, commandValidators } from './commands.js';
 import { DeclaredDecider } from './declared/declared.decider.js';
 import { SET_RECORD, type SetRecord } from './declared/set-record.js';
-import { expectationOf } from './expectation.js';
-import type { CommandDefinition, KindDefinition, RecordForm, Restate } from './kind.js';
+import { expectSchemaOf } from './expectation.js';
+import type {
+  CommandDefinition,
+  KindDefinition,
+  RecordValidators,
+  SetRecordHandler,
+} from './kind.js';
 
 /** The code that implements the commands and events which a kind declares as `rule`. */
 interface CodedRules<V extends Value, C extends KindCommand, E extends DomainEvent> {
   readonly commands: readonly CommandDefinition[];
   readonly decider: Decider<V, C, E>;
   /** Schema and `SetRecord` handler, for kinds whose records hold more than the declared fields. */
-  readonly whole?: { readonly schema: () => z.ZodType; readonly restate: Restate<V> };
+  readonly whole?: { readonly schema: () => z.ZodType; readonly restate: SetRecordHandler<V> };
 }
 
 /**
  * Builds a kind's definition from its declaration and, optionally, the code for `rule` commands.
  */
-export function kindOf<V extends Value, C extends KindCommand, E extends DomainEvent>(
+export function buildKindDefinition<V extends Value, C extends KindCommand, E extends DomainEvent>(
   declaration: KindDeclaration,
   coded?: CodedRules<V, C, E>,
 ): KindDefinition {
   const declared = new DeclaredDecider(declaration);
-  const expectation = once(() => expectationOf(declaration));
-  const commands = [...commandsOf(declaration), ...(coded?.commands ?? [])];
+  const expectation = once(() => expectSchemaOf(declaration));
+  const commands = [...declaredCommands(declaration), ...(coded?.commands ?? [])];
   const isWhole = Object.keys(declaration.commands).length === commands.length;
   invariant(isWhole, 'every command of a kind must be declared and have a schema');
   // The cast is safe because a decider receives only its own kind's records and commands.
   const rules = coded?.decider as unknown as Decider | undefined;
-  const restate = coded?.whole?.restate as Restate | undefined;
-  const form: RecordForm = coded?.whole
+  const restate = coded?.whole?.restate as SetRecordHandler | undefined;
+  const form: RecordValidators = coded?.whole
     ? { plain: () => false, schema: coded.whole.schema }
-    : formOf(declaration, 'put');
+    : commandValidators(declaration, 'put');
   return {
     kind: declaration.kind,
     declaration,

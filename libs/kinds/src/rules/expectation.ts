@@ -1,7 +1,7 @@
 import type { KindDeclaration } from '../index.js';
 import { z } from 'zod';
-import { text } from './fields.js';
-import { rulesOf } from './field-rules.js';
+import { nonEmptyTextSchema } from './fields.js';
+import { fieldRulesOf } from './field-rules.js';
 
 const wholeFrom1 = 'must be a whole number from 1';
 const version = z.int(wholeFrom1).min(1, wholeFrom1);
@@ -13,24 +13,28 @@ const orNone = (schema: z.ZodType): z.ZodType => schema.nullable().optional();
  * Conditions that can never hold fail validation, instead of causing a conflict that no client
  * could resolve.
  */
-export function expectationOf({
+export function expectSchemaOf({
   fields,
   owner,
 }: Pick<KindDeclaration, 'fields' | 'owner'>): z.ZodType {
   const declared = Object.entries(fields).map(([name, field]) => {
-    return [name, orNone(rulesOf(field).schemas().schema)] as const;
+    return [name, orNone(fieldRulesOf(field).schemas().schema)] as const;
   });
   const shape = {
     version: version.optional(),
     absent: isTrue,
     exists: isTrue,
-    ...(owner === true && { owner: orNone(text), fence: orNone(version) }),
+    ...(owner === true && { owner: orNone(nonEmptyTextSchema), fence: orNone(version) }),
     ...Object.fromEntries(declared),
   };
   return z.strictObject(shape, 'must be an object').superRefine((expect, context) => {
     const names = Object.keys(expect);
     if (names.length === 0) context.addIssue('must name at least one field');
     if (names.length < 2 || !('absent' in expect)) return;
-    context.addIssue({ code: 'custom', path: ['absent'], message: 'cannot be combined with other conditions' });
+    context.addIssue({
+      code: 'custom',
+      path: ['absent'],
+      message: 'cannot be combined with other conditions',
+    });
   });
 }

@@ -1,20 +1,34 @@
-import { madeOnce, once } from '@metad/foundation';
+import { memoizeByObject, once } from '@metad/foundation';
 import type { FieldDeclaration } from '../index.js';
 import { z } from 'zod';
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
-import { distinct, id, json, jsonPatch, labels, labelsPatch, text } from './fields.js';
 import {
-  plainBoolean,
-  plainId,
-  plainLabels,
-  plainList,
-  plainNumber,
-  plainText,
-  plainWhole,
-  type PlainCheck,
+  distinctListSchema,
+  idSchema,
+  jsonValueSchema,
+  jsonPatchSchema,
+  labelsSchema,
+  labelsPatchSchema,
+  nonEmptyTextSchema,
+} from './fields.js';
+import {
+  fastCheckBoolean,
+  fastCheckId,
+  fastCheckLabels,
+  fastCheckList,
+  fastCheckNumber,
+  fastCheckText,
+  fastCheckInteger,
+  type FastValidator,
 } from './plain-data.js';
-import { equals, holds, holdsJson, labelled, labelParam } from '../queries/search/filters.js';
-import type { Bind } from '../queries/query-definition.js';
+import {
+  equalsFilter,
+  arrayContainsFilter,
+  jsonContainsFilter,
+  labelFilter,
+  labelParam,
+} from '../queries/search/filters.js';
+import type { BindSqlParameter } from '../queries/query-definition.js';
 
 /** The Zod schemas of one field. They are built lazily, when the fast check is not enough. */
 interface FieldSchemas {
@@ -29,8 +43,8 @@ interface FieldSchemas {
 interface FieldRules {
   readonly schemas: () => FieldSchemas;
   /** Fast check that lets common values skip the schema. */
-  readonly plain: PlainCheck;
-  filter(column: string): (value: never, bind: Bind) => string;
+  readonly plain: FastValidator;
+  filter(column: string): (value: never, bind: BindSqlParameter) => string;
 }
 
 /**
@@ -64,8 +78,8 @@ function numberRules(type: 'integer' | 'number', { min, max }: Bounds = {}) {
     const parse = (text: string): number => (form.test(text) ? Number(text) : Number.NaN);
     return { schema, param: orText(schema, parse, range) };
   });
-  const plain = isWhole ? plainWhole(low, high) : plainNumber(low, high);
-  return { schemas, plain, filter: equals };
+  const plain = isWhole ? fastCheckInteger(low, high) : fastCheckNumber(low, high);
+  return { schemas, plain, filter: equalsFilter };
 }
 
 const truth = 'must be true or false';
@@ -80,7 +94,7 @@ const isTime = (text: string): boolean => {
   const millis = parseIsoTime(text);
   return millis !== null && formatIsoTime(millis) === text;
 };
-const plainTime: PlainCheck = (value) => typeof value === 'string' && isTime(value);
+const plainTime: FastValidator = (value) => typeof value === 'string' && isTime(value);
 /**
  * Schema of a time. Only the canonical format is allowed, because times are compared as strings.
  */
@@ -92,30 +106,33 @@ function listRules({ of = 'text', max }: Extract<FieldDeclaration, { type: 'list
   return {
     schemas: once(() => {
       const { schema, param } = one.schemas();
-      return { schema: distinct<unknown>(schema, max), param };
+      return { schema: distinctListSchema<unknown>(schema, max), param };
     }),
-    plain: plainList(one.plain, max),
-    filter: isText ? holds : holdsJson,
+    plain: fastCheckList(one.plain, max),
+    filter: isText ? arrayContainsFilter : jsonContainsFilter,
   };
 }
 
 /** Builds the rules for a field type that has no options. */
-const fixed = (plain: PlainCheck, schema: z.ZodType, others: Partial<FieldSchemas> = {}) => {
+const fixed = (plain: FastValidator, schema: z.ZodType, others: Partial<FieldSchemas> = {}) => {
   const schemas = { schema, param: schema, ...others };
-  return { schemas: () => schemas, plain, filter: equals };
+  return { schemas: () => schemas, plain, filter: equalsFilter };
 };
 
-const TEXT = fixed(plainText, text);
-const ID = fixed(plainId, id);
+const TEXT = fixed(fastCheckText, nonEmptyTextSchema);
+const ID = fixed(fastCheckId, idSchema);
 const TIME = fixed(plainTime, time);
-const BOOLEAN = fixed(plainBoolean, boolean, { param: isTrue });
-const JSON_RULES = fixed(() => false, json, { patch: jsonPatch, param: z.never() });
+const BOOLEAN = fixed(fastCheckBoolean, boolean, { param: isTrue });
+const JSON_RULES = fixed(() => false, jsonValueSchema, {
+  patch: jsonPatchSchema,
+  param: z.never(),
+});
 const LABELS = {
-  ...fixed(plainLabels, labels, { patch: labelsPatch, param: labelParam }),
-  filter: labelled,
+  ...fixed(fastCheckLabels, labelsSchema, { patch: labelsPatchSchema, param: labelParam }),
+  filter: labelFilter,
 };
 
-export const rulesOf = madeOnce((field: FieldDeclaration): FieldRules => {
+export const fieldRulesOf = memoizeByObject((field: FieldDeclaration): FieldRules => {
   switch (field.type) {
     case 'text':
       return TEXT;
@@ -130,12 +147,12 @@ export const rulesOf = madeOnce((field: FieldDeclaration): FieldRules => {
       return TIME;
     case 'enum': {
       const { values } = field;
-      const plain: PlainCheck = (value) => values.includes(value as string);
+      const plain: FastValidator = (value) => values.includes(value as string);
       const schemas = once(() => {
         const schema = z.enum(values, `must be one of ${values.join(', ')}`);
         return { schema, param: schema };
       });
-      return { schemas, plain, filter: equals };
+      return { schemas, plain, filter: equalsFilter };
     }
     case 'json':
       return JSON_RULES;

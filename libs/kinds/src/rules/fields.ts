@@ -18,7 +18,7 @@ const within = (bytesMax: number) => (text: string) => Buffer.byteLength(text) <
 /**
  * Schema of an id: 1 to 512 bytes of UTF-8 without `/`, which separates the ids in a record key.
  */
-export const id = z
+export const idSchema = z
   .string()
   .min(1, 'must not be empty')
   .regex(CLEAN, unclean)
@@ -26,13 +26,13 @@ export const id = z
   .refine(within(LIMITS.keyBytesMax), `must not exceed ${LIMITS.keyBytesMax} bytes (keyBytesMax)`);
 
 /** Schema of a string of up to 1,024 bytes, which may be empty. */
-export const cleanText = z
+export const textSchema = z
   .string()
   .regex(CLEAN, unclean)
   .refine(within(textBytesMax), `must not exceed ${textBytesMax} bytes`);
 
 /** Schema of a non-empty string, such as the name of a node, a cell, an owner or an address. */
-export const text = cleanText.min(1, 'must not be empty');
+export const nonEmptyTextSchema = textSchema.min(1, 'must not be empty');
 
 const entriesMax = LIMITS.labelsMax;
 const entryBytesMax = LIMITS.labelBytesMax;
@@ -55,12 +55,14 @@ function checkPairs(pairs: Pairs, context: z.RefinementCtx): void {
 }
 
 /** Schema of labels, metadata or headers: up to 64 pairs, with 256 bytes per name and per value. */
-export const labels = z.record(z.string(), z.string()).superRefine(checkPairs);
+export const labelsSchema = z.record(z.string(), z.string()).superRefine(checkPairs);
 /** Schema of a change to labels, in which null removes a label. */
-export const labelsPatch = z.record(z.string(), z.string().nullable()).superRefine(checkPairs);
+export const labelsPatchSchema = z
+  .record(z.string(), z.string().nullable())
+  .superRefine(checkPairs);
 
 /** Builds the schema of a list of up to `countMax` distinct values. */
-export const distinct = <One>(one: z.ZodType<One>, countMax: number) =>
+export const distinctListSchema = <One>(one: z.ZodType<One>, countMax: number) =>
   z
     .array(one)
     .max(countMax, `must not exceed ${countMax} entries`)
@@ -83,14 +85,14 @@ function isSoundJson(value: unknown, mayRemove: boolean): boolean {
 const unsound = 'must not hold null, \\u0000 or half a surrogate pair';
 
 /** Schema of a JSON value without nulls. Only the record size limit bounds its size. */
-export const json = z.unknown().refine((value) => isSoundJson(value, false), unsound);
-export const jsonPatch = z.unknown().refine((value) => isSoundJson(value, true), unsound);
+export const jsonValueSchema = z.unknown().refine((value) => isSoundJson(value, false), unsound);
+export const jsonPatchSchema = z.unknown().refine((value) => isSoundJson(value, true), unsound);
 
 export const ttlMsMin = 100;
 export const ttlMsMax = 30 * 24 * 3_600_000;
 
 /** Schema of a TTL in milliseconds, from 100 ms to 30 days. */
-export const ttlMs = z
+export const ttlMsSchema = z
   .int('must be a whole number of milliseconds')
   .min(ttlMsMin, `must be at least ${ttlMsMin}`)
   .max(ttlMsMax, `must not exceed ${ttlMsMax}`);
@@ -99,7 +101,10 @@ export const ttlMs = z
  * Builds a command schema that also checks that the key fields, joined with slashes, fit within the
  * key size limit.
  */
-export const keyedBy = <S extends z.ZodRawShape>(shape: S, ...fields: (keyof S & string)[]) =>
+export const objectWithKeyLimit = <S extends z.ZodRawShape>(
+  shape: S,
+  ...fields: (keyof S & string)[]
+) =>
   z.strictObject(shape).superRefine((data, context) => {
     const key = fields.map((field) => (data as Readonly<Record<string, unknown>>)[field]).join('/');
     if (within(LIMITS.keyBytesMax)(key)) return;

@@ -11,13 +11,13 @@ import { KindRegistry } from './kind-registry.js';
 import { ROUTING_TABLE_KIND } from './routing-table/routing-table.kind.js';
 import { INSTANCE_KIND } from './instance.js';
 import { SHARD_MAP_KIND } from './shard-map/shard-map.kind.js';
-import { kindOf } from './define-kind.js';
+import { buildKindDefinition } from './define-kind.js';
 import { resource, tenant } from '../index.js';
 
 /** Registry of the built-in kinds, which every cluster has by default. */
-export const KINDS = new KindRegistry([
-  kindOf(tenant),
-  kindOf(resource),
+export const BUILT_IN_KINDS = new KindRegistry([
+  buildKindDefinition(tenant),
+  buildKindDefinition(resource),
   INSTANCE_KIND,
   SHARD_MAP_KIND,
   ROUTING_TABLE_KIND,
@@ -29,17 +29,21 @@ export type { CheckedCommand, CheckedStep } from './check-command.js';
 export { KindRegistry } from './kind-registry.js';
 export type { RegisteredCommand } from './kind-registry.js';
 export type { KindDefinition, Routing } from './kind.js';
-export { kindOf } from './define-kind.js';
-export { wholeRecord } from './declared/whole-record.js';
-export { UniqueValues } from './declared/unique-values.js';
+export { buildKindDefinition } from './define-kind.js';
+export { withFieldDefaults } from './declared/whole-record.js';
+export { UniqueIndex } from './declared/unique-values.js';
 export { readKind, readNewKind } from './dynamic/read-kind.js';
-export { AppliedKinds, changeSince, stateAfter } from './dynamic/applied-kinds.js';
-export { differences, isNarrower, lastingFaults } from './dynamic/kind-changes.js';
+export { ActiveKinds, kindsChangeSince, kindsStateAfter } from './dynamic/applied-kinds.js';
+export {
+  diffDeclarations,
+  isStricterDeclaration,
+  immutablePropertyErrors,
+} from './dynamic/kind-changes.js';
 export type {
-  AppliedKind,
+  DynamicKind,
   KindsChange,
   KindsState,
   OffendingRecord,
-  RefusedChange,
-  Written,
+  RejectedKindChange,
+  RawKindDeclaration,
 } from './dynamic/applied-kinds.js';

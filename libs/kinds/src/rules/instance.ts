@@ -2,16 +2,16 @@ import { reject, renew } from '@metad/eventsourcing';
 import type { Decider } from '@metad/eventsourcing';
 import { z } from 'zod';
 import { instance, recordKeyOf } from '../index.js';
-import { aboutRecord } from './commands.js';
-import { kindOf } from './define-kind.js';
-import { id } from './fields.js';
+import { recordRouting } from './commands.js';
+import { buildKindDefinition } from './define-kind.js';
+import { idSchema } from './fields.js';
 import type { CommandDefinition } from './kind.js';
 
 const renewedMax = 1_000;
 
 const renewInstances = z.strictObject({
-  service: id,
-  instanceIds: z.array(id).min(1).max(renewedMax, `must not exceed ${renewedMax} entries`),
+  service: idSchema,
+  instanceIds: z.array(idSchema).min(1).max(renewedMax, `must not exceed ${renewedMax} entries`),
 });
 export type RenewInstances = z.infer<typeof renewInstances>;
 
@@ -20,7 +20,7 @@ const keysOf = ({ service, instanceIds }: RenewInstances): string[] =>
 
 /** The `RenewInstances` command, which renews each instance separately and reports missing ones. */
 const renewal: CommandDefinition<RenewInstances> = {
-  ...aboutRecord(instance),
+  ...recordRouting(instance),
   name: 'RenewInstances',
   schema: renewInstances,
   grows: false,
@@ -40,7 +40,7 @@ const decider: Decider = {
   evolve: (value) => value,
 };
 
-export const INSTANCE_KIND = kindOf(instance, {
+export const INSTANCE_KIND = buildKindDefinition(instance, {
   commands: [renewal as CommandDefinition],
   decider,
 });

@@ -1,6 +1,6 @@
 import { invariant } from '@metad/foundation';
 import type { Value } from '@metad/eventsourcing';
-import { settingOf, type SetRecord } from './declared/set-record.js';
+import { setRecordDefinition, type SetRecord } from './declared/set-record.js';
 import type { CommandDefinition, KindDefinition } from './kind.js';
 
 /** A command together with the kind that it belongs to. */
@@ -39,10 +39,10 @@ export class KindRegistry {
   }
 
   /** Returns the `SetRecord` command for the kind in `data`. `command()` never returns it. */
-  setting(data: Value): RegisteredCommand | null {
+  setRecordCommand(data: Value): RegisteredCommand | null {
     const kind = this.kind(data['kind'] as string);
     if (kind === null) return null;
-    return { kind, definition: settingOf(kind, data as SetRecord) };
+    return { kind, definition: setRecordDefinition(kind, data as SetRecord) };
   }
 
   commandNames(): string[] {

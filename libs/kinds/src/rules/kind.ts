@@ -2,14 +2,14 @@ import type {
   Decider,
   Decision,
   DomainEvent,
-  LeaseOf,
+  LeaseTarget,
   Rejection,
   StoredRecord,
   Value,
 } from '@metad/eventsourcing';
 import type { z } from 'zod';
 import type { KindDeclaration } from '../index.js';
-import type { PlainCheck } from './plain-data.js';
+import type { FastValidator } from './plain-data.js';
 
 /** The key that is hashed to choose a command's partition. */
 export interface Routing {
@@ -29,7 +29,7 @@ export interface CommandDefinition<D = unknown> {
    */
   readonly schema: z.ZodType;
   /** Fast check that lets common data skip the schema. Worthwhile for high-volume commands. */
-  readonly plain?: PlainCheck;
+  readonly plain?: FastValidator;
   routing(namespace: string, data: D): Routing;
   /** Returns the keys of the records that the command targets: one, unless `report` is defined. */
   recordKeys(data: D): readonly string[];
@@ -44,8 +44,8 @@ export interface CommandDefinition<D = unknown> {
 }
 
 /** The fast check and the full schema that validate the data of a record or a command. */
-export interface RecordForm {
-  readonly plain: PlainCheck;
+export interface RecordValidators {
+  readonly plain: FastValidator;
   readonly schema: () => z.ZodType;
 }
 
@@ -53,7 +53,10 @@ export interface RecordForm {
  * Implements `SetRecord` for a kind with coded events. Returns the events that turn `before` into
  * `after`, or a rejection. One of the two values may be null.
  */
-export type Restate<V extends Value = Value> = (before: V | null, after: V | null) => Decision;
+export type SetRecordHandler<V extends Value = Value> = (
+  before: V | null,
+  after: V | null,
+) => Decision;
 
 /**
  * A kind as the state machine uses it: its declaration, commands, validators and decider. `evolve`
@@ -63,11 +66,11 @@ export interface KindDefinition extends Decider {
   readonly kind: string;
   readonly declaration: KindDeclaration;
   readonly commands: readonly CommandDefinition[];
-  readonly form: RecordForm;
+  readonly form: RecordValidators;
   /** Schema of the `expect` conditions that the kind's commands accept. */
   readonly expectation: z.ZodType;
   /** Returns the event to emit when a record's TTL or its ownership's TTL runs out. */
-  expiryOf(lease: LeaseOf, record: StoredRecord): DomainEvent;
+  expiryOf(lease: LeaseTarget, record: StoredRecord): DomainEvent;
   /** Returns a rejection if a record violates the declaration. Only dynamic kinds define this. */
   readonly misfitOf?: (record: StoredRecord, isNew: boolean) => Rejection | null;
   /** The pending definition, which records must also satisfy, or null if removal is pending. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { kindOf, KINDS, readKind } from './index.js';
+import { buildKindDefinition, BUILT_IN_KINDS, readKind } from './index.js';
 
 /** A kind with a field of every type that an application can declare. */
 const written = readKind(
@@ -21,7 +21,7 @@ const written = readKind(
   [],
 );
 
-const definitions = [...KINDS.kinds, kindOf(written)]
+const definitions = [...BUILT_IN_KINDS.kinds, buildKindDefinition(written)]
   .flatMap(({ commands }) => commands)
   .flatMap((definition) =>
     definition.plain === undefined ? [] : [{ ...definition, plain: definition.plain }],

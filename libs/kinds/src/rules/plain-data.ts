@@ -5,7 +5,7 @@ import { isObject } from '@metad/foundation';
  * schema, and covers the usual case of short printable ASCII. False means that the schema must
  * decide.
  */
-export type PlainCheck = (value: unknown) => boolean;
+export type FastValidator = (value: unknown) => boolean;
 
 const labelsMax = 64;
 const unprintable = /[^ -~]/;
@@ -15,7 +15,7 @@ const unprintable = /[^ -~]/;
  * string would allocate backtracking state for every character.
  */
 const textWithout =
-  (pattern: RegExp, charsMin: number, charsMax: number): PlainCheck =>
+  (pattern: RegExp, charsMin: number, charsMax: number): FastValidator =>
   (value) =>
     typeof value === 'string' &&
     value.length >= charsMin &&
@@ -23,11 +23,11 @@ const textWithout =
     !pattern.test(value);
 
 /** Fast check for an id. Three ids of the maximum length still fit within `keyBytesMax`. */
-export const plainId = textWithout(/[^ -.0-~]/, 1, 128);
-export const plainText = textWithout(unprintable, 1, 1_024);
+export const fastCheckId = textWithout(/[^ -.0-~]/, 1, 128);
+export const fastCheckText = textWithout(unprintable, 1, 1_024);
 const isPlainLabel = textWithout(unprintable, 0, 256);
 
-export function plainLabels(value: unknown): boolean {
+export function fastCheckLabels(value: unknown): boolean {
   if (!isObject(value)) return false;
   let left = labelsMax;
   for (const name in value) {
@@ -37,21 +37,21 @@ export function plainLabels(value: unknown): boolean {
   return true;
 }
 
-export const plainWhole =
-  (min: number, max: number): PlainCheck =>
+export const fastCheckInteger =
+  (min: number, max: number): FastValidator =>
   (value) =>
     Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max;
 
-export const plainNumber =
-  (min: number, max: number): PlainCheck =>
+export const fastCheckNumber =
+  (min: number, max: number): FastValidator =>
   (value) =>
     typeof value === 'number' && value >= min && value <= max;
 
-export const plainBoolean: PlainCheck = (value) => typeof value === 'boolean';
+export const fastCheckBoolean: FastValidator = (value) => typeof value === 'boolean';
 
 /** Builds a fast check for a list of up to `max` distinct values. */
-export const plainList =
-  (one: PlainCheck, max: number): PlainCheck =>
+export const fastCheckList =
+  (one: FastValidator, max: number): FastValidator =>
   (value) =>
     Array.isArray(value) &&
     value.length <= max &&
@@ -61,10 +61,10 @@ export const plainList =
 /**
  * Builds a fast check for an object with all `required` fields and otherwise only `optional` ones.
  */
-export function plainObject(
-  required: Readonly<Record<string, PlainCheck>>,
-  optional: Readonly<Record<string, PlainCheck>> = {},
-): PlainCheck {
+export function fastCheckObject(
+  required: Readonly<Record<string, FastValidator>>,
+  optional: Readonly<Record<string, FastValidator>> = {},
+): FastValidator {
   const checks = new Map(Object.entries({ ...optional, ...required }));
   const needed = Object.keys(required);
   return (value) => {

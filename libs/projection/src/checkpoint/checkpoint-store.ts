@@ -1,6 +1,6 @@
 import { logIndex, logTime, partitionId, term, type PartitionId } from '@metad/foundation';
 import { Cursor, DatabaseWentBack, FencedError, type CheckpointMove } from './checkpoint.js';
-import type { Fault, ProjectionVersion } from '../processor/projection-version.js';
+import type { ProjectionFault, ProjectionVersion } from '../processor/projection-version.js';
 import { RowDigest } from '../table/row-digest.js';
 import type { SqlSession } from '../postgres/sql-database.js';
 
@@ -19,7 +19,7 @@ const moveWhere = (rows: string): string => `UPDATE projection_checkpoint c
 
 const MOVE = { name: 'move checkpoints beside', text: moveWhere('') };
 /** Moves checkpoints only if their version is still live: another node may have replaced it. */
-const MOVE_IN_USE = {
+const MOVE_IF_LIVE = {
   name: 'move checkpoints',
   text: moveWhere(`AND EXISTS (SELECT FROM projection_version v
     WHERE v.projection = c.projection AND v.version = c.version AND v.state = 'live')`),
@@ -36,7 +36,10 @@ const LOCK = `SELECT FROM projection_checkpoint c
  * writer finds out whether its tables are still live. Returns the live version number, or null if
  * there is none.
  */
-export async function holdTables(session: SqlSession, projection: string): Promise<number | null> {
+export async function blockLiveTableWriters(
+  session: SqlSession,
+  projection: string,
+): Promise<number | null> {
   const { rows } = await session.run<{ readonly version: number }>({
     text: `SELECT version
       FROM projection_checkpoint c JOIN projection_version v USING (projection, version)
@@ -89,7 +92,7 @@ export async function moveCheckpoints(
     moves.map((m) => m.to.digest.rows),
     moves.map((m) => m.from.digest.toString()),
   ];
-  const statement = { ...(isShared ? MOVE_IN_USE : MOVE), values };
+  const statement = { ...(isShared ? MOVE_IF_LIVE : MOVE), values };
   const { rows, count } = await session.run<{ readonly place: number }>(statement);
   if (count === moves.length) return NONE;
   const moved = new Set(rows.map(({ place }) => place));
@@ -97,7 +100,7 @@ export async function moveCheckpoints(
 }
 
 /** The version and progress of a projection's live tables, as a writer last saw them. */
-export interface RememberedTables {
+export interface ExpectedTableProgress {
   readonly projection: string;
   readonly version: number;
   /** The sum of the checkpoint indexes. Every earlier state of the tables has a smaller sum. */
@@ -109,11 +112,11 @@ export interface RememberedTables {
  * `DatabaseWentBack` if a projection's checkpoints are lower or it has no live version. Higher
  * checkpoints or a different live version are normal, because other nodes also write.
  */
-export async function confirmCheckpoints(
+export async function checkForLostCommits(
   session: SqlSession,
-  remembered: readonly RememberedTables[],
+  remembered: readonly ExpectedTableProgress[],
 ): Promise<void> {
-  const { rows } = await session.run<RememberedTables>({
+  const { rows } = await session.run<ExpectedTableProgress>({
     text: `SELECT v.projection, v.version, coalesce(sum(c.index), 0)::float8 AS indexes
       FROM projection_version v LEFT JOIN projection_checkpoint c USING (projection, version)
       WHERE v.state = 'live' GROUP BY v.projection, v.version`,
@@ -121,7 +124,9 @@ export async function confirmCheckpoints(
   for (const { projection, version, indexes } of remembered) {
     const found = rows.find((row) => row.projection === projection);
     if (!found) {
-      throw new DatabaseWentBack(`projection ${projection} has no live version, but version ${version} was live before`);
+      throw new DatabaseWentBack(
+        `projection ${projection} has no live version, but version ${version} was live before`,
+      );
     }
     if (found.version !== version || found.indexes >= indexes) continue;
     const held = `the tables of ${projection} hold ${found.indexes} entries`;
@@ -178,7 +183,7 @@ export async function loadCursors(
  * Reloads the cursors of the given partitions for all versions in one statement. Skips partitions
  * for which `isWanted` is false when the result arrives.
  */
-export async function readCursors(
+export async function reloadCursors(
   session: SqlSession,
   versions: readonly ProjectionVersion[],
   partitions: readonly PartitionId[],
@@ -208,7 +213,7 @@ export async function readCursors(
  * Stops a version that another node has replaced, until this node opens the new live tables. List
  * queries already read the new tables.
  */
-const REPLACED: Fault = {
+const REPLACED: ProjectionFault = {
   kind: 'ahead',
   reason: 'another node has activated a new version of the tables and dropped this version',
 };
@@ -220,9 +225,10 @@ function setCursor(version: ProjectionVersion, row: CheckpointRow): void {
   version.cursors.set(cursor.partition, cursor);
 }
 
-const OUTDATED: Fault = {
+const OUTDATED: ProjectionFault = {
   kind: 'outdated',
-  reason: 'the row digests were computed by a different release of metad; the tables need a rebuild',
+  reason:
+    'the row digests were computed by a different release of metad; the tables need a rebuild',
 };
 
 /**

@@ -14,7 +14,7 @@ export interface Checkpoint {
 }
 
 /** The primary key of a row in the checkpoint table. */
-interface CursorName {
+interface CheckpointKey {
   readonly projection: string;
   readonly version: number;
   readonly partition: PartitionId;
@@ -30,7 +30,7 @@ export class Cursor {
   time: LogTime;
   readonly digest: RowDigest;
 
-  constructor(name: CursorName, start: Checkpoint) {
+  constructor(name: CheckpointKey, start: Checkpoint) {
     this.projection = name.projection;
     this.version = name.version;
     this.partition = name.partition;

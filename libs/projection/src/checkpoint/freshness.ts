@@ -1,4 +1,4 @@
-import { Rounds, type Clock, type PartitionId } from '@metad/foundation';
+import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import type { OrderedProcessor } from '../processor/processor.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 
@@ -12,17 +12,17 @@ interface FreshnessPorts {
   onTrouble(reason: string, error: unknown): void;
 }
 
-const everyMs = 1_000;
+const reportIntervalMs = 1_000;
 
 /**
  * Starts a task that records in the schema, once per second, how current the tables are. The task
  * runs even when no rows are written, because SQL clients cannot ask a node.
  */
-export function noteFreshness(ports: FreshnessPorts): Rounds {
-  const rounds = new Rounds(
+export function startFreshnessReporting(ports: FreshnessPorts): PeriodicTask {
+  const rounds = new PeriodicTask(
     ports.clock,
-    everyMs,
-    () => note(ports),
+    reportIntervalMs,
+    () => recordFreshness(ports),
     (error) => ports.onTrouble('failed to record the freshness of the projection tables', error),
   );
   rounds.start();
@@ -34,12 +34,12 @@ export function noteFreshness(ports: FreshnessPorts): Rounds {
  * leader, because this node may then be missing entries. Skips tables that hold less than this node
  * wrote, because the database may have lost commits.
  */
-async function note(ports: FreshnessPorts): Promise<void> {
+async function recordFreshness(ports: FreshnessPorts): Promise<void> {
   const { database, processor, clock } = ports;
   const isCutOff = ports.partitions().some((partition) => ports.leaderOf(partition) === null);
   if (isCutOff || processor.state !== 'running') return;
   const now = clock.now();
-  const sound = processor.versions.filter(({ fault }) => fault === null);
+  const healthy = processor.versions.filter(({ fault }) => fault === null);
   await database.run({
     name: 'note freshness',
     text: `INSERT INTO projection_freshness AS f (projection, version, current_at)
@@ -51,12 +51,12 @@ async function note(ports: FreshnessPorts): Promise<void> {
       ON CONFLICT (projection, version) DO UPDATE SET current_at = EXCLUDED.current_at
         WHERE f.current_at < EXCLUDED.current_at`,
     values: [
-      sound.map(({ name }) => name),
-      sound.map(({ version }) => version),
-      sound.map(({ name }) =>
+      healthy.map(({ name }) => name),
+      healthy.map(({ version }) => version),
+      healthy.map(({ name }) =>
         processor.durable(name).reduce((sum, { checkpoint }) => sum + checkpoint.index, 0),
       ),
-      sound.map(({ name }) => Math.floor(now - (processor.lag(name)?.lagMs() ?? 0))),
+      healthy.map(({ name }) => Math.floor(now - (processor.lag(name)?.lagMs() ?? 0))),
     ],
   });
 }

@@ -2,17 +2,19 @@ import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
 import { Column } from 'typeorm/decorator/columns/Column.js';
 import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
 import { Entity } from 'typeorm/decorator/entity/Entity.js';
-import { asNumber, readAs } from '../postgres/columns.js';
+import { bigintToNumberTransformer, createReadTransformer } from '../postgres/columns.js';
 
-export type LetterState = 'waiting' | 'retried' | 'skipped';
+export type DeadLetterState = 'waiting' | 'retried' | 'skipped';
 
 /** The API reports these times in PostgreSQL's text format: `2026-01-31 12:00:00.123+00`. */
-const asSqlText = readAs((time: Date) => time.toISOString().replace('T', ' ').replace('Z', '+00'));
+const asSqlText = createReadTransformer((time: Date) =>
+  time.toISOString().replace('T', ' ').replace('Z', '+00'),
+);
 
 /** A change that a projection's handler rejected, or a later change of the same record. */
 @Entity('projection_dead_letter')
 export class DeadLetterEntity {
-  @PrimaryColumn('bigint', { generated: 'identity', transformer: asNumber })
+  @PrimaryColumn('bigint', { generated: 'identity', transformer: bigintToNumberTransformer })
   readonly id!: number;
 
   @Column('text')
@@ -24,7 +26,7 @@ export class DeadLetterEntity {
   @Column('integer')
   readonly partition!: number;
 
-  @Column('bigint', { transformer: asNumber })
+  @Column('bigint', { transformer: bigintToNumberTransformer })
   readonly index!: number;
 
   @Column('text')
@@ -46,7 +48,7 @@ export class DeadLetterEntity {
   readonly reason!: string;
 
   @Column('text')
-  readonly state!: LetterState;
+  readonly state!: DeadLetterState;
 
   @Column('text', { name: 'decided_by', nullable: true })
   readonly decidedBy!: string | null;

@@ -1,19 +1,19 @@
 import type { RecordChange } from '@metad/eventsourcing';
-import { partitionId, Rounds, type Clock, type PartitionId } from '@metad/foundation';
+import { partitionId, PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import { Any } from 'typeorm/find-options/operator/Any.js';
 import { FencedError } from '../checkpoint/checkpoint.js';
-import { readCursors } from '../checkpoint/checkpoint-store.js';
+import { reloadCursors } from '../checkpoint/checkpoint-store.js';
 import { databaseTime } from '../postgres/columns.js';
 import { repositoryOf } from '../postgres/repository.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
-import { seal, writeBatch } from '../processor/batch-writer.js';
+import { sealBatch, writeBatch } from '../processor/batch-writer.js';
 import { HandlerFailure } from '../processor/feed.js';
 import type { OrderedProcessor } from '../processor/processor.js';
 import { recordKey, type ProjectionVersion } from '../processor/projection-version.js';
-import { DeadLetterEntity, type LetterState } from './dead-letter.entity.js';
-import { AFTER_SKIPPED } from './parked.js';
+import { DeadLetterEntity, type DeadLetterState } from './dead-letter.entity.js';
+import { PREVIOUS_CHANGE_SKIPPED_REASON } from './parked.js';
 
-export type StoredLetter = DeadLetterEntity;
+export type StoredDeadLetter = DeadLetterEntity;
 
 interface DeadLetterPorts {
   readonly database: SqlDatabase;
@@ -36,12 +36,12 @@ const attemptsMax = 20;
  * become letters until all of them have been retried or skipped.
  */
 export class DeadLetters {
-  private readonly rounds: Rounds;
+  private readonly rounds: PeriodicTask;
 
   constructor(private readonly ports: DeadLetterPorts) {
     const onTrouble = (error: unknown): void =>
       ports.onTrouble('failed to retry dead letters', error);
-    this.rounds = new Rounds(
+    this.rounds = new PeriodicTask(
       ports.clock,
       resumeIntervalMs,
       () => this.resumeAfterSkips(),
@@ -50,12 +50,15 @@ export class DeadLetters {
   }
 
   /** Returns the letters in the given state, oldest first. */
-  async list(limit: number, state: LetterState = 'waiting'): Promise<readonly StoredLetter[]> {
+  async list(
+    limit: number,
+    state: DeadLetterState = 'waiting',
+  ): Promise<readonly StoredDeadLetter[]> {
     const letters = await repositoryOf(this.ports.database, DeadLetterEntity);
     return letters.find({ where: { state }, order: { id: 'ASC' }, take: limit });
   }
 
-  async show(id: number): Promise<StoredLetter | null> {
+  async show(id: number): Promise<StoredDeadLetter | null> {
     const letters = await repositoryOf(this.ports.database, DeadLetterEntity);
     return letters.findOneBy({ id });
   }
@@ -74,7 +77,7 @@ export class DeadLetters {
    * their rows in one transaction. Returns the number of changes. If the handler throws, nothing is
    * written and the promise rejects.
    */
-  retry(letter: StoredLetter, actor: string): Promise<number> {
+  retry(letter: StoredDeadLetter, actor: string): Promise<number> {
     return this.ports.processor.exclusive(() => this.replay(letter, actor));
   }
 
@@ -83,7 +86,7 @@ export class DeadLetters {
    * verification reports them, until the next change is applied to the state that preceded the
    * skipped one. Returns false unless `letter` is the oldest waiting letter of its record.
    */
-  skip(letter: StoredLetter, actor: string): Promise<boolean> {
+  skip(letter: StoredDeadLetter, actor: string): Promise<boolean> {
     const { database, processor } = this.ports;
     return processor.exclusive(async () => {
       this.versionOf(letter);
@@ -91,8 +94,8 @@ export class DeadLetters {
       const [oldest, ...later] = letters.filter(({ state }) => state === 'waiting');
       if (oldest?.id !== letter.id) return false;
       const work = async (session: SqlSession): Promise<void> => {
-        await decide(session, [letter.id], 'skipped', actor);
-        await setReason(session, later, AFTER_SKIPPED);
+        await resolveLetters(session, [letter.id], 'skipped', actor);
+        await setReason(session, later, PREVIOUS_CHANGE_SKIPPED_REASON);
       };
       return database.transaction(work, { durable: true }).then(
         () => true,
@@ -111,7 +114,7 @@ export class DeadLetters {
     const onePerRecord = await letters
       .createQueryBuilder()
       .distinctOn(['projection', 'version', 'kind', 'namespace', 'record_key'])
-      .where({ state: 'waiting', reason: AFTER_SKIPPED })
+      .where({ state: 'waiting', reason: PREVIOUS_CHANGE_SKIPPED_REASON })
       .getMany();
     for (const letter of onePerRecord) {
       const isOurs = this.ports.writes?.(partitionId(letter.partition)) !== false;
@@ -131,7 +134,7 @@ export class DeadLetters {
    * Applies a record's waiting dead letters. Must run between two batches. If another node writes
    * the same rows or resolves the same letters meanwhile, reloads the checkpoints and tries again.
    */
-  private async replay(letter: StoredLetter, actor: string): Promise<number> {
+  private async replay(letter: StoredDeadLetter, actor: string): Promise<number> {
     const version = this.versionOf(letter);
     for (let attempt = 1; ; attempt += 1) {
       const letters = await this.unapplied(letter);
@@ -142,7 +145,7 @@ export class DeadLetters {
         return waiting.length;
       } catch (error) {
         if (!(error instanceof FencedError) || attempt === attemptsMax) throw error;
-        await readCursors(this.ports.database, [version], [partitionId(letter.partition)]);
+        await reloadCursors(this.ports.database, [version], [partitionId(letter.partition)]);
       }
     }
   }
@@ -153,7 +156,7 @@ export class DeadLetters {
    */
   private async write(
     version: ProjectionVersion,
-    letters: readonly StoredLetter[],
+    letters: readonly StoredDeadLetter[],
     before: RecordChange['before'],
     actor: string,
   ): Promise<void> {
@@ -165,17 +168,19 @@ export class DeadLetters {
       // A letter stores only its own change, so the handler sees no other changes of the entry.
       const entry = { ...letter.entry, changes: [change], prolonged: [] };
       try {
-        batch.fold(version, cursor, change, entry);
+        batch.applyChange(version, cursor, change, entry);
       } catch (error) {
         throw new HandlerFailure(version, cursor.partition, entry, change, error);
       }
     }
     const ids = letters.map((letter) => letter.id);
-    await writeBatch(this.ports, seal(batch), (session) => decide(session, ids, 'retried', actor));
+    await writeBatch(this.ports, sealBatch(batch), (session) =>
+      resolveLetters(session, ids, 'retried', actor),
+    );
   }
 
   /** Returns the record's letters since its last retried one: first skipped, then waiting ones. */
-  private async unapplied(letter: StoredLetter): Promise<readonly StoredLetter[]> {
+  private async unapplied(letter: StoredDeadLetter): Promise<readonly StoredDeadLetter[]> {
     const { projection, version, kind, namespace } = letter;
     const letters = await repositoryOf(this.ports.database, DeadLetterEntity);
     const all = await letters.find({
@@ -185,12 +190,12 @@ export class DeadLetters {
     return all.slice(all.findLastIndex(({ state }) => state === 'retried') + 1);
   }
 
-  private find({ projection, version }: StoredLetter): ProjectionVersion | undefined {
+  private find({ projection, version }: StoredDeadLetter): ProjectionVersion | undefined {
     const { versions } = this.ports.processor;
     return versions.find((found) => found.name === projection && found.version === version);
   }
 
-  private versionOf(letter: StoredLetter): ProjectionVersion {
+  private versionOf(letter: StoredDeadLetter): ProjectionVersion {
     const found = this.find(letter);
     if (found) return found;
     const { projection, version } = letter;
@@ -200,7 +205,7 @@ export class DeadLetters {
   }
 }
 
-async function decide(
+async function resolveLetters(
   session: SqlSession,
   ids: readonly number[],
   state: 'retried' | 'skipped',
@@ -211,12 +216,13 @@ async function decide(
     { id: Any(ids), state: 'waiting' },
     { state, decidedBy: actor, decidedAt: databaseTime },
   );
-  if (affected !== ids.length) throw new FencedError('another node has already retried or skipped the dead letters');
+  if (affected !== ids.length)
+    throw new FencedError('another node has already retried or skipped the dead letters');
 }
 
 async function setReason(
   session: SqlSession,
-  letters: readonly StoredLetter[],
+  letters: readonly StoredDeadLetter[],
   reason: string,
 ): Promise<void> {
   const repository = await repositoryOf(session, DeadLetterEntity);

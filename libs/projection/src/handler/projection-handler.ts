@@ -46,7 +46,7 @@ export type FailurePolicy =
   | 'park';
 
 /** Identifies the declaration behind a projection that can change while records exist. */
-interface AppliedSource {
+interface DeclarationGenerations {
   /**
    * The generation of kinds in which the projection's kind was created. A later kind with the same
    * name has a different value. Null for a custom projection that is compiled into the application.
@@ -68,5 +68,5 @@ export interface ProjectionDefinition {
    * Omitted for the projection of a compiled-in kind. If it is set, the projection's first table is
    * filled from the existing records before it goes live.
    */
-  readonly applied?: AppliedSource;
+  readonly applied?: DeclarationGenerations;
 }

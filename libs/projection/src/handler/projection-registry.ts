@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { DiscoveryService } from '@nestjs/core';
 import type { ProjectionDefinition } from './projection-handler.js';
-import { projectionOf } from './projection.decorator.js';
+import { getProjectionDefinition } from './projection.decorator.js';
 
 /** Finds the application's projections through Nest's discovery service. */
 @Injectable()
@@ -14,20 +14,22 @@ export class ProjectionRegistry {
       .getProviders()
       .map((wrapper): unknown => wrapper.instance)
       .filter((instance): instance is object => typeof instance === 'object' && instance !== null);
-    return orderDefinitions([...new Set(instances)].flatMap((i) => projectionOf(i) ?? []));
+    return sortAndValidateProjections(
+      [...new Set(instances)].flatMap((i) => getProjectionDefinition(i) ?? []),
+    );
   }
 }
 
 /** Sorts projections by name. Throws if two of them have the same name or table. */
-export function orderDefinitions(
+export function sortAndValidateProjections(
   definitions: readonly ProjectionDefinition[],
 ): readonly ProjectionDefinition[] {
-  refuseRepeats(definitions.map((definition) => definition.name));
-  refuseRepeats(definitions.flatMap((d) => d.tables.map((table) => table.name)));
+  rejectDuplicates(definitions.map((definition) => definition.name));
+  rejectDuplicates(definitions.flatMap((d) => d.tables.map((table) => table.name)));
   return [...definitions].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function refuseRepeats(names: readonly string[]): void {
+function rejectDuplicates(names: readonly string[]): void {
   const repeated = names.find((name, at) => names.indexOf(name) !== at);
   if (repeated) throw new TypeError(`two projections use the same name or table: ${repeated}`);
 }

@@ -5,7 +5,7 @@ import { EventsHandler } from '@nestjs/cqrs';
 import { Test } from '@nestjs/testing';
 import { CommittedEvent } from '@metad/eventsourcing';
 import { ProjectionRegistry } from './projection-registry.js';
-import { handledEventsOf, Projection, projectionOf } from './projection.decorator.js';
+import { handledEventsOf, Projection, getProjectionDefinition } from './projection.decorator.js';
 
 class Opened extends CommittedEvent {}
 class Closed extends CommittedEvent {}
@@ -33,10 +33,10 @@ describe('@Projection', () => {
   });
 
   it('subscribes to the events that @EventsHandler lists', () => {
-    const definition = projectionOf(new DoorProjection());
+    const definition = getProjectionDefinition(new DoorProjection());
     expect(definition).toMatchObject({ name: 'door', onFailure: 'halt' });
     expect(definition?.events).toEqual(new Set(['Opened', 'Closed']));
-    expect(projectionOf(new EveryEventProjection())?.events).toBeNull();
+    expect(getProjectionDefinition(new EveryEventProjection())?.events).toBeNull();
   });
 
   it('requires @EventsHandler', () => {
@@ -44,7 +44,7 @@ describe('@Projection', () => {
     class Deaf {
       handle() {}
     }
-    expect(() => projectionOf(new Deaf())).toThrow('needs @EventsHandler');
+    expect(() => getProjectionDefinition(new Deaf())).toThrow('needs @EventsHandler');
   });
 
   it('is found by discovery, unlike other event handlers', async () => {

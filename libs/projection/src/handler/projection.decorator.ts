@@ -40,7 +40,7 @@ export const handledEventsOf = (handlerClass: object): readonly EventClass[] =>
   (Reflect.getMetadata(EVENTS_HANDLER_METADATA, handlerClass) as EventClass[] | undefined) ?? [];
 
 /** Returns the definition of a `@Projection` instance, or null for any other object. */
-export function projectionOf(instance: object): ProjectionDefinition | null {
+export function getProjectionDefinition(instance: object): ProjectionDefinition | null {
   const type = instance.constructor;
   const options = Reflect.getMetadata(PROJECTION_METADATA, type) as ProjectionOptions | undefined;
   if (options === undefined) return null;

@@ -1,10 +1,10 @@
 import type { Cell } from '../table/table-shape.js';
 
 /** PostgreSQL's names for the element types that an array parameter may have. */
-export type ElementType = 'text' | 'integer' | 'bigint' | 'double precision' | 'boolean';
+export type PgArrayElementType = 'text' | 'integer' | 'bigint' | 'double precision' | 'boolean';
 
 /** PostgreSQL's type OIDs for array elements. They are part of the protocol and never change. */
-const OIDS: Readonly<Record<ElementType, number>> = {
+const OIDS: Readonly<Record<PgArrayElementType, number>> = {
   text: 25,
   integer: 23,
   bigint: 20,
@@ -23,7 +23,7 @@ let scratch = Buffer.allocUnsafe(64 * 1024);
  * Encodes a one-dimensional array in PostgreSQL's binary format, which needs no escaping or
  * parsing. Throws TypeError for a cell of the wrong type, which the server would misread.
  */
-export function binaryArray(type: ElementType, cells: readonly Cell[]): Buffer {
+export function encodeBinaryArray(type: PgArrayElementType, cells: readonly Cell[]): Buffer {
   let at = HEADER_BYTES;
   let nulls = 0;
   for (const cell of cells) {
@@ -44,7 +44,11 @@ export function binaryArray(type: ElementType, cells: readonly Cell[]): Buffer {
   return Buffer.from(scratch.subarray(0, at));
 }
 
-function writeElement(type: ElementType, cell: string | number | boolean, at: number): number {
+function writeElement(
+  type: PgArrayElementType,
+  cell: string | number | boolean,
+  at: number,
+): number {
   switch (type) {
     case 'text': {
       if (typeof cell !== 'string') break;

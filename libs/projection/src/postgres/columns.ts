@@ -4,10 +4,10 @@ import type { ValueTransformer } from 'typeorm';
 export const databaseTime = (): string => 'clock_timestamp()';
 
 /** Returns a transformer that converts the values read from a column, except for null. */
-export const readAs = <T>(convert: (value: T) => unknown): ValueTransformer => ({
+export const createReadTransformer = <T>(convert: (value: T) => unknown): ValueTransformer => ({
   from: (value: T | null) => (value === null ? null : convert(value)),
   to: (value: unknown) => value,
 });
 
 /** Reads a `bigint` column as a number. The driver returns it as a string. */
-export const asNumber = readAs(Number);
+export const bigintToNumberTransformer = createReadTransformer(Number);

@@ -7,7 +7,7 @@ const TAG = /^COPY (\d+)$/;
  * A custom node-postgres query that runs `COPY … FROM STDIN` with rows from one buffer. The driver
  * returns no promise for custom queries, so `done` settles when the server has finished.
  */
-export class CopyIn implements Submittable {
+export class CopyFromStdinQuery implements Submittable {
   readonly done: Promise<number>;
   /** The completion callback. node-postgres wraps it to enforce the query timeout. */
   callback: (error: Error | null, count?: number) => void = () => undefined;

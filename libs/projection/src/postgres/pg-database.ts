@@ -1,7 +1,7 @@
 import { Client, Pool, types } from 'pg';
 import type { ClientConfig, CustomTypesConfig, PoolClient, QueryResult } from 'pg';
-import { CopyIn } from './copy-in.js';
-import { quoted } from '../table/statements.js';
+import { CopyFromStdinQuery } from './copy-in.js';
+import { quoteIdentifier } from '../table/statements.js';
 import { sqlStateOf } from './sql-database.js';
 import type {
   SqlDatabase,
@@ -33,13 +33,13 @@ type Backend = 'direct' | 'pooler' | 'pglite';
 const defaultConnectTimeoutMs = 5_000;
 
 /** Returns the current connection URL of the database, including its credentials. */
-export const urlOf = ({ url }: Pick<PgDatabaseOptions, 'url'>): string =>
+export const resolveDatabaseUrl = ({ url }: Pick<PgDatabaseOptions, 'url'>): string =>
   typeof url === 'string' ? url : url();
 
 const clientOf = (options: PgDatabaseOptions) =>
   class extends Client {
     constructor(config?: ClientConfig) {
-      super({ ...config, connectionString: urlOf(options) });
+      super({ ...config, connectionString: resolveDatabaseUrl(options) });
     }
   };
 
@@ -66,7 +66,7 @@ export class PgDatabase implements SqlDatabase {
     this.pool = new Pool({
       Client: clientOf(options),
       max: options.connectionsMax,
-      ...silenceLimits(options),
+      ...clientTimeoutOptions(options),
       application_name: options.applicationName,
       ...(options.timesAsText === true && { types: TIMES_AS_TEXT }),
     });
@@ -80,14 +80,14 @@ export class PgDatabase implements SqlDatabase {
 
   async run<R extends object>(statement: Statement): Promise<SqlResult<R>> {
     try {
-      return await this.holding((client) =>
+      return await this.withConnection((client) =>
         this.isDirect(client)
           ? this.runOn<R>(client, statement)
-          : this.within(client, {}, (session) => session.run<R>(statement)),
+          : this.runTransaction(client, {}, (session) => session.run<R>(statement)),
       );
     } catch (error) {
       const { name, ...unnamed } = statement;
-      if (name === undefined || !isOutdated(error)) throw error;
+      if (name === undefined || !isStalePreparedStatement(error)) throw error;
       return this.run(unnamed);
     }
   }
@@ -96,7 +96,7 @@ export class PgDatabase implements SqlDatabase {
     work: (session: SqlSession) => Promise<T>,
     options: TransactionOptions = {},
   ): Promise<T> {
-    return this.holding((client) => this.within(client, options, work));
+    return this.withConnection((client) => this.runTransaction(client, options, work));
   }
 
   /** Closes the pool after the connections in use have been released. */
@@ -104,7 +104,7 @@ export class PgDatabase implements SqlDatabase {
     return this.pool.end();
   }
 
-  private async within<T>(
+  private async runTransaction<T>(
     client: PoolClient,
     { frozen, durable, lockMs }: TransactionOptions,
     work: (session: SqlSession) => Promise<T>,
@@ -133,7 +133,8 @@ export class PgDatabase implements SqlDatabase {
     { name, text, values, rows: copied, asInsert }: Statement,
   ): Promise<SqlResult<R>> {
     if (asInsert && this.backends.get(client) === 'pglite') return this.runOn(client, asInsert());
-    if (copied) return { rows: [], count: await client.query(new CopyIn(text, copied)).done };
+    if (copied)
+      return { rows: [], count: await client.query(new CopyFromStdinQuery(text, copied)).done };
     const named = name && this.isDirect(client) ? { name } : {};
     const query = { text, values: values ? [...values] : [], ...named };
     const { rows, rowCount }: QueryResult<R> = await client.query<R>(query);
@@ -144,7 +145,7 @@ export class PgDatabase implements SqlDatabase {
    * Runs `work` on a pooled connection and then releases it. The connection is closed after any
    * failure other than an ordinary SQL error.
    */
-  private async holding<T>(work: (client: PoolClient) => Promise<T>): Promise<T> {
+  private async withConnection<T>(work: (client: PoolClient) => Promise<T>): Promise<T> {
     const client = await this.pool.connect();
     let broken = false;
     const onError = (): void => {
@@ -152,7 +153,7 @@ export class PgDatabase implements SqlDatabase {
     };
     client.on('error', onError);
     try {
-      if (!this.backends.has(client)) await this.meet(client);
+      if (!this.backends.has(client)) await this.detectBackend(client);
       return await work(client);
     } catch (error) {
       broken ||= !isStatementError(error);
@@ -167,7 +168,7 @@ export class PgDatabase implements SqlDatabase {
    * Detects whether a new connection is direct, pooled or PGlite. A pooler reports its own process
    * ID for cancellation, which differs from `pg_backend_pid()`.
    */
-  private async meet(client: PoolClient): Promise<void> {
+  private async detectBackend(client: PoolClient): Promise<void> {
     const { rows } = await client.query<{ pid: number; version: string }>(
       'SELECT pg_backend_pid() AS pid, version()',
     );
@@ -202,7 +203,7 @@ const IDLE_WITHOUT_LIMIT = 'idle_in_transaction_session_timeout = 0';
  * Returns the client-side timeouts for a server that has stopped responding. They limit the wait
  * for a connection and for a statement, and TCP keep-alive detects dead idle connections.
  */
-export const silenceLimits = ({
+export const clientTimeoutOptions = ({
   statementTimeoutMs,
   connectTimeoutMs = defaultConnectTimeoutMs,
 }: Pick<PgDatabaseOptions, 'statementTimeoutMs' | 'connectTimeoutMs'>) => ({
@@ -217,7 +218,7 @@ const settingsOf = ({
   statementTimeoutMs,
   lockMs = 10_000,
 }: PgDatabaseOptions): readonly string[] => [
-  `search_path = ${quoted(schema)}`,
+  `search_path = ${quoteIdentifier(schema)}`,
   'synchronous_commit = off',
   `statement_timeout = ${statementTimeoutMs}`,
   `lock_timeout = ${lockMs}`,
@@ -229,9 +230,9 @@ const settingsOf = ({
 /** True for an SQL error that leaves the connection and its prepared statements usable. */
 function isStatementError(error: unknown): boolean {
   const code = sqlStateOf(error);
-  return code !== null && !/^(08|57)/.test(code) && !isOutdated(error);
+  return code !== null && !/^(08|57)/.test(code) && !isStalePreparedStatement(error);
 }
 
 /** True if a prepared statement failed because a table change altered its result columns. */
-const isOutdated = (error: unknown): boolean =>
+const isStalePreparedStatement = (error: unknown): boolean =>
   sqlStateOf(error) === '0A000' && /cached plan/.test((error as Error).message);

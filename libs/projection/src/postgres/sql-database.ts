@@ -50,7 +50,7 @@ export interface SqlDatabase extends SqlSession {
 }
 
 /** Returns a database whose transactions are all part of the open transaction of `session`. */
-export const joining = (session: SqlSession): SqlDatabase => ({
+export const databaseInTransaction = (session: SqlSession): SqlDatabase => ({
   run: (statement) => session.run(statement),
   transaction: (work) => work(session),
   close: async () => undefined,
@@ -75,7 +75,7 @@ export function sqlStateOf(error: unknown): string | null {
  * Classifies an error by its SQLSTATE. An error without one counts as a connection failure, unless
  * it is a TypeError or RangeError from this code.
  */
-export function failureOf(error: unknown): SqlFailure {
+export function classifySqlError(error: unknown): SqlFailure {
   if (error instanceof TypeError || error instanceof RangeError) return 'other';
   const code = sqlStateOf(error);
   if (code === null || /^(08|40|53|55|57|58)/.test(code)) return 'unavailable';

@@ -1,11 +1,11 @@
 import { expect, it } from '@jest/globals';
-import { StatementNames } from './statement-names.js';
+import { PreparedStatementNames } from './statement-names.js';
 
-const ask = (names: StatementNames, text: string, times: number): (string | undefined)[] =>
+const ask = (names: PreparedStatementNames, text: string, times: number): (string | undefined)[] =>
   Array.from({ length: times }, () => names.nameOf(text));
 
 it('gives a frequently used statement a stable name', () => {
-  const names = new StatementNames();
+  const names = new PreparedStatementNames();
   const found = ask(names, 'SELECT 1', 10);
   expect(found.slice(0, 7)).toEqual(Array(7).fill(undefined));
   expect(new Set(found.slice(7)).size).toBe(1);
@@ -14,7 +14,7 @@ it('gives a frequently used statement a stable name', () => {
 });
 
 it('limits the number of names, however many distinct statements there are', () => {
-  const names = new StatementNames();
+  const names = new PreparedStatementNames();
   const found = new Set<string | undefined>();
   for (let at = 0; at < 5_000; at += 1) {
     for (const name of ask(names, `SELECT ${at}`, 8)) found.add(name);

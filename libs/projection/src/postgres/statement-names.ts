@@ -10,7 +10,7 @@ const COUNTED_MAX = 1_024;
  * takes longer than fetching a page of rows. The number of names is limited, because clients can
  * cause any number of distinct queries.
  */
-export class StatementNames {
+export class PreparedStatementNames {
   private readonly names = new Map<string, string>();
   private readonly uses = new Map<string, number>();
 

@@ -3,7 +3,7 @@ import { FencedError, type CheckpointMove, type Cursor } from '../checkpoint/che
 import { lockCheckpoints, moveCheckpoints } from '../checkpoint/checkpoint-store.js';
 import { sqlStateOf, type SqlDatabase, type SqlSession } from '../postgres/sql-database.js';
 import type { RowBuffer } from '../table/row-buffer.js';
-import type { Fault, ProjectionVersion, VersionedTable } from './projection-version.js';
+import type { ProjectionFault, ProjectionVersion, VersionedTable } from './projection-version.js';
 import { appendStatement, deleteStatement, upsertStatement } from '../table/statements.js';
 
 /**
@@ -15,10 +15,10 @@ export interface SealedBatch {
   readonly moves: readonly CheckpointMove[];
 }
 
-export const seal = (batch: Batch): SealedBatch => ({ batch, moves: batch.moves() });
+export const sealBatch = (batch: Batch): SealedBatch => ({ batch, moves: batch.moves() });
 
 /** The SQLSTATE codes of errors that affect one table and leave the other tables writable. */
-const TABLE_FAULTS: Readonly<Record<string, Fault['kind']>> = {
+const TABLE_FAULTS: Readonly<Record<string, ProjectionFault['kind']>> = {
   '42P01': 'missing',
   '42703': 'missing',
   '42501': 'locked',
@@ -26,7 +26,7 @@ const TABLE_FAULTS: Readonly<Record<string, Fault['kind']>> = {
 };
 
 /** Returns whether an error means that a table is `missing` or `locked`, or null if neither. */
-export const tableFaultOf = (error: unknown): Fault['kind'] | null =>
+export const classifyTableError = (error: unknown): ProjectionFault['kind'] | null =>
   TABLE_FAULTS[sqlStateOf(error) ?? ''] ?? null;
 
 /** Thrown when a whole batch is rolled back because one table is locked or missing. */
@@ -38,7 +38,7 @@ export class TableFailure extends Error {
 
   constructor(
     private readonly table: VersionedTable,
-    private readonly kind: Fault['kind'],
+    private readonly kind: ProjectionFault['kind'],
     cause: unknown,
   ) {
     super(`the table ${table.name} cannot be written: ${(cause as Error).message}`);
@@ -64,7 +64,7 @@ export class TableFailure extends Error {
 /** Lock timeout of a batch. A locked table delays the other projections once, for this long. */
 const lockMs = 1_000;
 
-export interface WritePorts {
+export interface BatchWriterPorts {
   readonly database: SqlDatabase;
   readonly incarnation: string;
   /** True if other nodes write the same tables. A conflict then drops only one cursor's rows. */
@@ -80,7 +80,7 @@ export interface WritePorts {
  * `TableFailure` if a table is locked or missing.
  */
 export async function writeBatch(
-  { database, incarnation, isShared }: WritePorts,
+  { database, incarnation, isShared }: BatchWriterPorts,
   { batch, moves }: SealedBatch,
   also?: (session: SqlSession) => Promise<void>,
 ): Promise<ReadonlySet<Cursor>> {
@@ -90,7 +90,9 @@ export async function writeBatch(
       const lost = await moveCheckpoints(session, incarnation, moves, isShared);
       if (lost.size > 0 && isShared !== true) {
         const held = moves.length - lost.size;
-        throw new FencedError(`only ${held} of ${moves.length} checkpoints had the expected position`);
+        throw new FencedError(
+          `only ${held} of ${moves.length} checkpoints had the expected position`,
+        );
       }
       for (const buffer of batch.tables()) await writeRows(session, buffer, lost);
       for (const letter of batch.deadLetters()) {
@@ -122,13 +124,16 @@ async function writeRows(
     const left = added.filter(({ row }) => Number(row[table.shape.keyColumns]) < 0);
     if (left.length > 0) await session.run(deleteStatement(table, left));
   } catch (error) {
-    const fault = tableFaultOf(error);
+    const fault = classifyTableError(error);
     throw fault === null ? error : new TableFailure(table, fault, error);
   }
 }
 
 /** Returns true if all checkpoints match the batch's end: it committed, but the reply was lost. */
-export async function wasWritten(database: SqlDatabase, { moves }: SealedBatch): Promise<boolean> {
+export async function wasBatchCommitted(
+  database: SqlDatabase,
+  { moves }: SealedBatch,
+): Promise<boolean> {
   const { rows } = await database.run<{ readonly reached: string }>({
     text: `SELECT count(*) AS reached FROM projection_checkpoint c
       JOIN unnest($1::text[], $2::integer[], $3::integer[], $4::bigint[], $5::text[])
@@ -176,5 +181,8 @@ async function insertLetter(session: SqlSession, letter: DeadLetter): Promise<vo
       follows,
     ],
   });
-  if (count === 0) throw new FencedError(`the dead letters of record ${change.key} have already been retried or skipped`);
+  if (count === 0)
+    throw new FencedError(
+      `the dead letters of record ${change.key} have already been retried or skipped`,
+    );
 }

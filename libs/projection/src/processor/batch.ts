@@ -9,7 +9,7 @@ import { ProjectionDispatch, type ProjectionEventBus } from '../handler/projecti
 import type { RowSink } from '../handler/projection-handler.js';
 import type { ProjectionVersion, VersionedTable } from './projection-version.js';
 import { RowBuffer } from '../table/row-buffer.js';
-import { keyOf, rowText, type Row, type TableShape } from '../table/table-shape.js';
+import { rowKeyOf, rowText, type Row, type TableShape } from '../table/table-shape.js';
 
 /** A change that waits for an operator instead of being projected. */
 export interface DeadLetter {
@@ -73,7 +73,7 @@ export class Batch {
    * Publishes one change to a projection, whose handler adds its rows to this batch. If the handler
    * throws, the exception propagates and the caller must discard the batch.
    */
-  fold(
+  applyChange(
     version: ProjectionVersion,
     cursor: Cursor,
     change: RecordChange,
@@ -152,7 +152,7 @@ class BatchSink implements RowSink {
     const [table, cursor] = this.target(shape);
     const buffer = this.batch.bufferOf(table);
     if (shape.writes === 'sum') {
-      this.replaceAdded(buffer, cursor, before, after);
+      this.replaceSums(buffer, cursor, before, after);
     } else if (before.length <= 1 && after.length <= 1) {
       this.replaceOne(buffer, cursor, before[0], after[0]);
     } else {
@@ -183,9 +183,9 @@ class BatchSink implements RowSink {
     after: readonly Row[],
   ): void {
     const { seed, shape } = buffer.table;
-    const old = new Map(before.map((row) => [keyOf(shape, row), row]));
+    const old = new Map(before.map((row) => [rowKeyOf(shape, row), row]));
     for (const row of after) {
-      const key = keyOf(shape, row);
+      const key = rowKeyOf(shape, row);
       const was = old.get(key);
       old.delete(key);
       if (was && isSameRow(was, row)) continue;
@@ -200,7 +200,7 @@ class BatchSink implements RowSink {
   }
 
   /** Updates a record's contribution to a table of sums. Most changes leave it the same. */
-  private replaceAdded(
+  private replaceSums(
     buffer: RowBuffer,
     cursor: Cursor,
     before: readonly Row[],
@@ -227,7 +227,8 @@ class BatchSink implements RowSink {
 
   private target(shape: TableShape): [VersionedTable, Cursor] {
     const { version, cursor } = this;
-    if (!version || !cursor) throw new TypeError('a RowSink can be used only while its handler is running');
+    if (!version || !cursor)
+      throw new TypeError('a RowSink can be used only while its handler is running');
     return [version.tableOf(shape), cursor];
   }
 }

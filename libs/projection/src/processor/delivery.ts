@@ -1,13 +1,13 @@
 import { delay, type Clock } from '@metad/foundation';
 import {
   TableFailure,
-  wasWritten,
+  wasBatchCommitted,
   writeBatch,
   type SealedBatch,
-  type WritePorts,
+  type BatchWriterPorts,
 } from './batch-writer.js';
 import { FencedError, type Cursor } from '../checkpoint/checkpoint.js';
-import { failureOf, sqlStateOf } from '../postgres/sql-database.js';
+import { classifySqlError, sqlStateOf } from '../postgres/sql-database.js';
 
 export interface BackOff {
   readonly firstMs: number;
@@ -16,7 +16,7 @@ export interface BackOff {
 
 export const defaultBackOff: BackOff = { firstMs: 50, mostMs: 2_000 };
 
-interface DeliveryPorts extends WritePorts {
+interface DeliveryPorts extends BatchWriterPorts {
   readonly clock: Clock;
   readonly backOff: BackOff;
   /** Called with the error before each retry delay, and with null after a successful write. */
@@ -32,7 +32,7 @@ interface DeliveryPorts extends WritePorts {
 /** The SQLSTATE code with which PostgreSQL cancels a statement that exceeds its timeout. */
 const QUERY_CANCELED = '57014';
 
-export const isTooSlow = (error: unknown): boolean => sqlStateOf(error) === QUERY_CANCELED;
+export const isStatementTimeout = (error: unknown): boolean => sqlStateOf(error) === QUERY_CANCELED;
 
 /**
  * Writes a batch, and retries with backoff for as long as the database is unreachable. A commit
@@ -40,21 +40,21 @@ export const isTooSlow = (error: unknown): boolean => sqlStateOf(error) === QUER
  * cannot help: a conflict with another writer, invalid data or a missing table. Returns the cursors
  * that another writer of shared tables has moved.
  */
-export async function deliver(
+export async function writeBatchWithRetry(
   ports: DeliveryPorts,
   sealed: SealedBatch,
 ): Promise<ReadonlySet<Cursor>> {
   let lost: ReadonlySet<Cursor> = new Set();
   for (let attempt = 0; ; attempt += 1) {
     try {
-      if (attempt > 0 && (await wasWritten(ports.database, sealed))) break;
+      if (attempt > 0 && (await wasBatchCommitted(ports.database, sealed))) break;
       lost = await writeBatch(ports, sealed);
       break;
     } catch (error) {
-      if (error instanceof FencedError || failureOf(error) !== 'unavailable') throw error;
-      const isHopeless = isTooSlow(error) || error instanceof TableFailure;
+      if (error instanceof FencedError || classifySqlError(error) !== 'unavailable') throw error;
+      const isHopeless = isStatementTimeout(error) || error instanceof TableFailure;
       if (ports.isStopped() || (ports.makesOthers && isHopeless)) throw error;
-      ports.onWaiting(describe(error));
+      ports.onWaiting(describeFailure(error));
       await delay(ports.clock, backOffMs(ports.backOff, attempt));
     }
   }
@@ -70,7 +70,7 @@ export const backOffDelay = (clock: Clock, attempt: number): Promise<void> =>
   delay(clock, backOffMs(defaultBackOff, attempt));
 
 /** Formats an error for operators: its code, such as the SQLSTATE, followed by its message. */
-export function describe(error: unknown): string {
+export function describeFailure(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = (error as { readonly code?: unknown }).code;
   const message = error.message || error.name;

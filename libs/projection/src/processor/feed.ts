@@ -27,20 +27,20 @@ export class HandlerFailure extends Error {
     if (version.definition.onFailure === 'park') {
       version.parked.set(recordKey(change), { reason: message, hasLetter: false });
     } else {
-      const kind = this.cause instanceof ColumnLacking ? 'outdated' : 'handler';
+      const kind = this.cause instanceof MissingColumnError ? 'outdated' : 'handler';
       version.fault = { kind, reason: message };
     }
   }
 }
 
 /** Thrown when a record needs a column that was declared after the live tables were built. */
-class ColumnLacking extends Error {
+class MissingColumnError extends Error {
   constructor(column: string) {
     super(`the live tables have no column ${column} yet; new tables are being built`);
   }
 }
 
-export interface FeedLimits {
+export interface BatchReadLimits {
   /** Number of changes at which a batch is full. The last entry may exceed the limit. */
   readonly changesMax: number;
   /** Maximum number of log entries requested in one read. */
@@ -48,19 +48,19 @@ export interface FeedLimits {
 }
 
 /** Returns the last index to read in a partition: the log's head, or the target of a rebuild. */
-export type Limit = (partition: PartitionId) => LogIndex;
+export type ReadLimit = (partition: PartitionId) => LogIndex;
 
 /**
  * Reads entries of one partition into `batch` until the batch is full or the limit is reached. Each
  * projection version receives only the entries after its own cursor. Returns true if any entries
  * were read.
  */
-export async function feedPartition(
+export async function readPartitionIntoBatch(
   source: EntrySource,
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
   batch: Batch,
-  limits: FeedLimits & { readonly limit: Limit },
+  limits: BatchReadLimits & { readonly limit: ReadLimit },
 ): Promise<boolean> {
   const cursors = cursorsOf(versions, partition);
   const after = lowest(cursors);
@@ -68,18 +68,21 @@ export async function feedPartition(
   if (after === null || after >= limit) return false;
   const wanted = Math.min(limits.readEntriesMax, limit - after);
   const entries = await source.read(partition, after, wanted);
-  judgeTerms(entries, after, cursors);
-  const interested = interestOf(cursors);
+  checkTerms(entries, after, cursors);
+  const interested = subscribersByEventType(cursors);
   let expected = after + 1;
   let last: AppliedEntry | null = null;
   for (const entry of entries) {
-    invariant(entry.index === expected, 'an entry source must return every index once and in order');
+    invariant(
+      entry.index === expected,
+      'an entry source must return every index once and in order',
+    );
     expected += 1;
     batch.count(entry);
     const { changes, prolonged } = entry;
     for (const change of prolonged.length === 0 ? changes : [...changes, ...prolonged]) {
       for (const [version, cursor] of interested(change.type)) {
-        if (cursor.index < entry.index) foldChange(entry, change, version, cursor, batch);
+        if (cursor.index < entry.index) applyOrParkChange(entry, change, version, cursor, batch);
       }
     }
     last = entry;
@@ -92,16 +95,19 @@ export async function feedPartition(
   return entries.length > 0;
 }
 
-type Fed = readonly [ProjectionVersion, Cursor];
+type VersionCursor = readonly [ProjectionVersion, Cursor];
 
-const cursorsOf = (versions: readonly ProjectionVersion[], partition: PartitionId): Fed[] =>
+const cursorsOf = (
+  versions: readonly ProjectionVersion[],
+  partition: PartitionId,
+): VersionCursor[] =>
   versions.flatMap((version) => {
     const cursor = version.fault ? undefined : version.cursors.get(partition);
     return cursor ? [[version, cursor] as const] : [];
   });
 
 /** Returns the projection versions with the lowest cursor in a partition. */
-export function lowestAt(
+export function slowestVersions(
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
 ): readonly ProjectionVersion[] {
@@ -111,12 +117,12 @@ export function lowestAt(
 }
 
 /** Returns the lowest cursor index in a partition, or null if no version is running there. */
-export const lowestIndex = (
+export const lowestCursorIndex = (
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
 ): LogIndex | null => lowest(cursorsOf(versions, partition));
 
-function lowest(cursors: readonly Fed[]): LogIndex | null {
+function lowest(cursors: readonly VersionCursor[]): LogIndex | null {
   let index: LogIndex | null = null;
   for (const [, cursor] of cursors) {
     if (index === null || cursor.index < index) index = cursor.index;
@@ -128,10 +134,10 @@ function lowest(cursors: readonly Fed[]): LogIndex | null {
  * Marks a version as `foreign` if its checkpoint has a higher term than the next log entry. Terms
  * never decrease within a log, so such rows must come from a different log.
  */
-function judgeTerms(
+function checkTerms(
   entries: readonly AppliedEntry[],
   after: LogIndex,
-  cursors: readonly Fed[],
+  cursors: readonly VersionCursor[],
 ): void {
   for (const [version, cursor] of cursors) {
     const next = entries[cursor.index - after];
@@ -142,8 +148,10 @@ function judgeTerms(
 }
 
 /** Returns a memoized function that finds the versions which handle an event type. */
-function interestOf(cursors: readonly Fed[]): (type: string) => readonly Fed[] {
-  const found = new Map<string, readonly Fed[]>();
+function subscribersByEventType(
+  cursors: readonly VersionCursor[],
+): (type: string) => readonly VersionCursor[] {
+  const found = new Map<string, readonly VersionCursor[]>();
   return (type) => {
     let interested = found.get(type);
     if (!interested) {
@@ -154,7 +162,7 @@ function interestOf(cursors: readonly Fed[]): (type: string) => readonly Fed[] {
   };
 }
 
-function foldChange(
+function applyOrParkChange(
   entry: AppliedEntry,
   change: RecordChange,
   version: ProjectionVersion,
@@ -170,8 +178,8 @@ function foldChange(
   }
   try {
     const lacking = version.successor?.columnFor(change.after) ?? null;
-    if (lacking !== null) throw new ColumnLacking(lacking);
-    batch.fold(version, cursor, change, entry);
+    if (lacking !== null) throw new MissingColumnError(lacking);
+    batch.applyChange(version, cursor, change, entry);
   } catch (error) {
     throw new HandlerFailure(version, entry.partition, entry, change, error);
   }

@@ -9,7 +9,7 @@ interface Mark {
 }
 
 /** The entries of one partition, up to index `head`, that the tables do not contain yet. */
-interface Behind {
+interface PartitionBacklog {
   head: LogIndex;
   /** The timestamps of the missing entries, oldest first. Never empty. */
   marks: readonly Mark[];
@@ -22,7 +22,7 @@ const spacingMs = 4;
 /**
  * Entries also share a timestamp mark if they are within the current lag divided by this number.
  */
-const spacingPart = 16;
+const spacingDivisor = 16;
 
 /**
  * Measures how far a projection's tables lag behind this node's state machine, in entries and in
@@ -34,7 +34,7 @@ const spacingPart = 16;
  * tables' last entry. Limitation: the lag of empty tables counts from when they were loaded.
  */
 export class LagMeter {
-  private readonly behind = new Map<PartitionId, Behind>();
+  private readonly behind = new Map<PartitionId, PartitionBacklog>();
 
   constructor(
     private readonly source: EntrySource,
@@ -56,7 +56,7 @@ export class LagMeter {
     const { marks, head: above } = behind;
     behind.head = head;
     const [first, last] = [marks[0]?.at ?? at, marks.at(-1)?.at ?? at];
-    if (at - last < Math.max(spacingMs, (at - first) / spacingPart)) return;
+    if (at - last < Math.max(spacingMs, (at - first) / spacingDivisor)) return;
     behind.marks = [...marks, { above, at }];
     if (marks.length >= marksMax) behind.marks = behind.marks.filter((_, place) => place % 2 === 0);
   }

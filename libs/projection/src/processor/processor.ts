@@ -1,12 +1,17 @@
 import { delay, type PartitionId } from '@metad/foundation';
 import { Batch } from './batch.js';
-import { seal, TableFailure } from './batch-writer.js';
+import { sealBatch, TableFailure } from './batch-writer.js';
 import { DatabaseWentBack, FencedError } from '../checkpoint/checkpoint.js';
-import { confirmCheckpoints, loadCursors } from '../checkpoint/checkpoint-store.js';
-import { loadParked } from '../dead-letter/parked.js';
-import { backOffMs, deliver, describe, isTooSlow } from './delivery.js';
-import { feedPartition, HandlerFailure, lowestAt, lowestIndex } from './feed.js';
-import type { FeedLimits, Limit } from './feed.js';
+import { checkForLostCommits, loadCursors } from '../checkpoint/checkpoint-store.js';
+import { loadParkedRecords } from '../dead-letter/parked.js';
+import { backOffMs, writeBatchWithRetry, describeFailure, isStatementTimeout } from './delivery.js';
+import {
+  readPartitionIntoBatch,
+  HandlerFailure,
+  slowestVersions,
+  lowestCursorIndex,
+} from './feed.js';
+import type { BatchReadLimits, ReadLimit } from './feed.js';
 import type { LagMeter } from './lag-meter.js';
 import {
   defaultProcessorOptions,
@@ -15,15 +20,15 @@ import {
 } from './processor-options.js';
 import type { ProjectionVersion } from './projection-version.js';
 import { SharedCursors } from '../shared/shared-cursors.js';
-import { Sleep } from './sleep.js';
-import { Slices } from './slices.js';
+import { InterruptibleSleep } from './sleep.js';
+import { TimeSlicer } from './slices.js';
 import type { Watermark } from './watermark.js';
-import { WrittenTables, type DurableCheckpoint } from './written-tables.js';
+import { CheckpointCache, type DurableCheckpoint } from './written-tables.js';
 
 type ProcessorState = 'starting' | 'running' | 'waiting' | 'stopped';
 
 /** A task that is queued to run between two batches. */
-interface Exclusive {
+interface ExclusiveTask {
   readonly run: () => Promise<void>;
   readonly reject: (error: Error) => void;
 }
@@ -58,11 +63,11 @@ export class OrderedProcessor {
   reason: string | null = null;
   /** Monotonic time at which the processor's loop was last active. */
   heartbeat: number;
-  private readonly written: WrittenTables;
+  private readonly written: CheckpointCache;
   private readonly dirty = new Set<PartitionId>();
-  private readonly exclusives: Exclusive[] = [];
+  private readonly exclusives: ExclusiveTask[] = [];
   private readonly shared: SharedCursors;
-  private readonly pause: Sleep;
+  private readonly pause: InterruptibleSleep;
   /** True while the processor waits for more changes. New log entries do not wake it then. */
   private isGathering = false;
   /** True during the delay after a failure. Neither new entries nor readers shorten the delay. */
@@ -72,7 +77,7 @@ export class OrderedProcessor {
    */
   private failures = 0;
   /** The message of the last reported failure, so that repeats are not reported again. */
-  private told: string | null = null;
+  private lastReportedFailure: string | null = null;
   private confirmedAt = 0;
   private stopped = false;
   private reload = true;
@@ -90,11 +95,11 @@ export class OrderedProcessor {
     this.changesMax = this.options.changesMax;
     this.heartbeat = ports.clock.monotonic();
     const names = live.map(({ name }) => name);
-    this.written = new WrittenTables(ports.source, ports.clock, names, () => {
+    this.written = new CheckpointCache(ports.source, ports.clock, names, () => {
       this.shared.awaited();
       this.hurry();
     });
-    this.pause = new Sleep(ports.clock);
+    this.pause = new InterruptibleSleep(ports.clock);
     const shared = { ...ports, live: () => this.live, hurry: () => this.hurry() };
     this.shared = new SharedCursors(shared, this.written);
   }
@@ -189,7 +194,7 @@ export class OrderedProcessor {
    */
   private async confirm(): Promise<void> {
     this.confirmedAt = this.ports.clock.monotonic();
-    await confirmCheckpoints(this.ports.database, this.written.remembered(this.live));
+    await checkForLostCommits(this.ports.database, this.written.remembered(this.live));
   }
 
   /** Handles a failure of the processor's loop. All checkpoints are reloaded afterwards. */
@@ -197,15 +202,15 @@ export class OrderedProcessor {
     this.reload = true;
     if (error instanceof HandlerFailure) return error.holdBack(this.ports);
     if (error instanceof TableFailure && error.holdBack(this.live, this.ports)) return;
-    if (isTooSlow(error)) this.changesMax = Math.max(changesMin, this.changesMax >> 1);
+    if (isStatementTimeout(error)) this.changesMax = Math.max(changesMin, this.changesMax >> 1);
     if (error instanceof FencedError) return this.sleep(fencedMs);
     // Forget the cached checkpoints and continue from what the database holds now.
     if (error instanceof DatabaseWentBack) this.written.forget();
     this.state = 'waiting';
-    this.reason = describe(error);
-    const isNews = this.failures === 0 || this.reason !== this.told;
+    this.reason = describeFailure(error);
+    const isNews = this.failures === 0 || this.reason !== this.lastReportedFailure;
     if (isNews) this.ports.onTrouble?.(this.reason, error);
-    this.told = this.reason;
+    this.lastReportedFailure = this.reason;
     const waitMs = backOffMs(this.options.backOff, this.failures);
     this.failures += 1;
     this.isBackingOff = true;
@@ -220,7 +225,7 @@ export class OrderedProcessor {
     if (this.isLoaded) await this.confirm();
     for (const version of this.live) {
       const incarnations = await loadCursors(database, version, partitions, incarnation);
-      await loadParked(database, version);
+      await loadParkedRecords(database, version);
       await this.ports.inspect?.(version, incarnations);
     }
     for (const version of this.live) this.written.loaded(version);
@@ -243,7 +248,7 @@ export class OrderedProcessor {
         await writing;
       }
       this.heartbeat = this.ports.clock.monotonic();
-      await this.look();
+      await this.confirmIfDue();
       if (this.exclusives.length > 0) {
         await this.write(batch);
         await this.runExclusives();
@@ -260,7 +265,7 @@ export class OrderedProcessor {
   }
 
   /** Checks the database for lost commits, at most once per `confirmMs`. */
-  private async look(): Promise<void> {
+  private async confirmIfDue(): Promise<void> {
     if (this.heartbeat - this.confirmedAt >= confirmMs) await this.confirm();
   }
 
@@ -274,7 +279,7 @@ export class OrderedProcessor {
   private async gather(batch: Batch): Promise<void> {
     const limit = (p: PartitionId) => this.ports.source.head(p);
     const limits = { ...this.options, changesMax: this.changesMax, limit };
-    const slices = new Slices(this.ports.clock, this.options.sliceMs);
+    const slices = new TimeSlicer(this.ports.clock, this.options.sliceMs);
     // A Set also iterates over elements added during the loop, so a partition with more entries
     // gets another turn after all the others.
     let replayed: PartitionId | null = null;
@@ -296,22 +301,26 @@ export class OrderedProcessor {
   }
 
   private isReplayed(partition: PartitionId): boolean {
-    const after = lowestIndex(partition, this.live);
+    const after = lowestCursorIndex(partition, this.live);
     return after !== null && this.ports.source.isReplayed?.(partition, after) === true;
   }
 
   /** Reads a partition's next entries into the batch. Returns false if there are none. */
-  private async feed(partition: PartitionId, batch: Batch, limits: FeedLimits & { limit: Limit }) {
+  private async feed(
+    partition: PartitionId,
+    batch: Batch,
+    limits: BatchReadLimits & { limit: ReadLimit },
+  ) {
     if (!this.live.some((version) => version.cursors.has(partition))) {
       this.reload ||= this.ports.partitions().includes(partition);
       return false;
     }
     try {
-      return await feedPartition(this.ports.source, partition, this.live, batch, limits);
+      return await readPartitionIntoBatch(this.ports.source, partition, this.live, batch, limits);
     } catch (error) {
       if (this.ports.isCompacted?.(error) !== true) throw error;
-      const reason = describe(error);
-      for (const version of lowestAt(partition, this.live)) {
+      const reason = describeFailure(error);
+      for (const version of slowestVersions(partition, this.live)) {
         version.fault = { kind: 'compacted', reason };
       }
       this.ports.onTrouble?.(reason, error);
@@ -327,8 +336,8 @@ export class OrderedProcessor {
 
   private async write(batch: Batch): Promise<void> {
     if (batch.isEmpty) return;
-    const sealed = seal(batch);
-    const lost = await deliver(
+    const sealed = sealBatch(batch);
+    const lost = await writeBatchWithRetry(
       {
         ...this.ports,
         isShared: true,

@@ -1,9 +1,9 @@
-import { PROLONGED, type RecordChange } from '@metad/eventsourcing';
+import { LEASE_PROLONGED_EVENT, type RecordChange } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import type { Cursor } from '../checkpoint/checkpoint.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
-import type { Successor } from './successor.js';
-import { seedOf } from '../table/row-digest.js';
+import type { PendingTableDeclaration } from './successor.js';
+import { tableHashSeed } from '../table/row-digest.js';
 import { tableName, type TableShape } from '../table/table-shape.js';
 
 /** A table of one projection version, with its SQL name and the hash seed for its rows. */
@@ -14,7 +14,7 @@ export interface VersionedTable {
 }
 
 /** The reason why a projection version has stopped receiving events. */
-export interface Fault {
+export interface ProjectionFault {
   readonly kind:
     /** The projection's handler threw, and its failure policy is `halt`. */
     | 'handler'
@@ -52,9 +52,9 @@ export class ProjectionVersion {
   /** Records whose changes wait as dead letters, by `recordKey`. Only with the policy `park`. */
   readonly parked = new Map<string, Parked>();
   /** While a fault is set, the version receives no events. */
-  fault: Fault | null = null;
+  fault: ProjectionFault | null = null;
   /** The projection's newer declaration, if any. Set until rebuilt tables replace this version. */
-  successor: Successor | null = null;
+  successor: PendingTableDeclaration | null = null;
 
   constructor(
     readonly definition: ProjectionDefinition,
@@ -63,7 +63,7 @@ export class ProjectionVersion {
     this.tables = definition.tables.map((shape) => ({
       shape,
       name: tableName(shape, version),
-      seed: seedOf(shape.name),
+      seed: tableHashSeed(shape.name),
     }));
   }
 
@@ -77,7 +77,7 @@ export class ProjectionVersion {
   }
 
   /** True if the tables match the projection's current declaration. */
-  get isInStep(): boolean {
+  get matchesDeclaration(): boolean {
     return this.successor === null && !this.isFrozen;
   }
 
@@ -88,7 +88,7 @@ export class ProjectionVersion {
 
   handles(type: string): boolean {
     const { events } = this.definition;
-    return events === null ? type !== PROLONGED : events.has(type);
+    return events === null ? type !== LEASE_PROLONGED_EVENT : events.has(type);
   }
 }
 

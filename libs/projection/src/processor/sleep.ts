@@ -1,7 +1,7 @@
 import type { Clock } from '@metad/foundation';
 
 /** A delay that can be ended early by calling `wake`. */
-export class Sleep {
+export class InterruptibleSleep {
   private end: () => void = () => undefined;
 
   constructor(private readonly clock: Clock) {}

@@ -2,7 +2,7 @@ import type { StoredRecord } from '@metad/eventsourcing';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import type { TableShape } from '../table/table-shape.js';
 
-interface LackingColumn {
+interface MissingColumn {
   readonly name: string;
   readonly at: number;
   readonly missing: string | null;
@@ -13,8 +13,8 @@ interface LackingColumn {
  * until the first record that they cannot represent, so list results stay correct for the index
  * that they report.
  */
-export class Successor {
-  private readonly lacking = new Map<TableShape, readonly LackingColumn[]>();
+export class PendingTableDeclaration {
+  private readonly lacking = new Map<TableShape, readonly MissingColumn[]>();
 
   constructor(
     private readonly definition: ProjectionDefinition,

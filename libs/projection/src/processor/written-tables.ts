@@ -1,6 +1,6 @@
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import type { Checkpoint } from '../checkpoint/checkpoint.js';
-import type { RememberedTables } from '../checkpoint/checkpoint-store.js';
+import type { ExpectedTableProgress } from '../checkpoint/checkpoint-store.js';
 import type { EntrySource } from './entry-source.js';
 import { LagMeter } from './lag-meter.js';
 import type { ProjectionVersion } from './projection-version.js';
@@ -15,7 +15,7 @@ export interface DurableCheckpoint {
  * Caches the checkpoints, watermark and lag of every projection, as last read or written by this
  * process. The database may have lost commits since; `remembered` returns the values to check.
  */
-export class WrittenTables {
+export class CheckpointCache {
   private readonly watermarks = new Map<string, Watermark>();
   private readonly checkpoints = new Map<string, Map<PartitionId, Checkpoint>>();
   private readonly meters = new Map<string, LagMeter>();
@@ -74,7 +74,7 @@ export class WrittenTables {
     return [...checkpoints].map(([partition, checkpoint]) => ({ partition, checkpoint }));
   }
 
-  remembered(versions: readonly ProjectionVersion[]): readonly RememberedTables[] {
+  remembered(versions: readonly ProjectionVersion[]): readonly ExpectedTableProgress[] {
     return versions.map(({ name: projection, version }) => {
       const indexes = this.of(projection).reduce((sum, one) => sum + one.checkpoint.index, 0);
       return { projection, version, indexes };

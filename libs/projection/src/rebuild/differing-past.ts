@@ -2,13 +2,13 @@ import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { RowSink } from '../handler/projection-handler.js';
 import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
-import { keyOf, rowText, type Row, type TableShape } from '../table/table-shape.js';
-import { Differences, differingColumns } from './differing-rows.js';
+import { rowKeyOf, rowText, type Row, type TableShape } from '../table/table-shape.js';
+import { RowDifferenceCollector, differingColumns } from './differing-rows.js';
 import type { KeyDifference, PartitionScan } from './differing-rows.js';
 import { scanRows } from './row-scan.js';
 
 /** Reads the log entries that are still available, for the verification of history tables. */
-export interface PastSource {
+export interface HistoryLogSource {
   /** Returns up to `entriesMax` consecutive entries after index `after`. */
   read(
     partition: PartitionId,
@@ -27,13 +27,13 @@ const entriesMax = 1_000;
  * rows and compares them in chunks, since both are in log order. It reports nothing for entries
  * that are no longer available or that precede the snapshot from which the table was built.
  */
-export async function differingPast(
+export async function findHistoryDifferences(
   { session, version, partition, slices }: PartitionScan,
-  source: PastSource,
+  source: HistoryLogSource,
   end: LogIndex,
 ): Promise<readonly KeyDifference[]> {
-  const found = new Differences(partition);
-  const early = new Differences(partition);
+  const found = new RowDifferenceCollector(partition);
+  const early = new RowDifferenceCollector(partition);
   let hasBegun = false;
   /** Log index of the first stored row that matches its regenerated row. */
   let first = Number.POSITIVE_INFINITY;
@@ -42,11 +42,11 @@ export async function differingPast(
     const read = await source.read(partition, after, Math.min(entriesMax, end - after));
     const last = read.at(-1);
     if (!last) break;
-    const { rows: made, begins } = rowsOfPast(version, read);
+    const { rows: made, begins } = regenerateHistoryRows(version, read);
     for (const [table, missing] of made) {
       for await (const rows of scanRows(session, table, partition, { after, to: last.index })) {
         for (const { row } of rows) {
-          const key = keyOf(table.shape, row);
+          const key = rowKeyOf(table.shape, row);
           const expected = missing.get(key);
           missing.delete(key);
           if (expected && rowText(expected) === rowText(row)) first = Math.min(first, indexOf(row));
@@ -67,14 +67,17 @@ export async function differingPast(
 
 const indexOf = (row: Row): number => Number(row[0]);
 
-interface PastRows {
+interface HistoryRows {
   /** The regenerated history rows, by table and key. */
   readonly rows: ReadonlyMap<VersionedTable, Map<string, Row>>;
   /** The text of each initial row that a rebuild from a snapshot at these entries would produce. */
   readonly begins: ReadonlySet<string>;
 }
 
-function rowsOfPast(version: ProjectionVersion, entries: readonly AppliedEntry[]): PastRows {
+function regenerateHistoryRows(
+  version: ProjectionVersion,
+  entries: readonly AppliedEntry[],
+): HistoryRows {
   const { handler } = version.definition;
   const rows = new Map(version.tables.map((table) => [table, new Map<string, Row>()]));
   const begins = new Set<string>();
@@ -85,7 +88,7 @@ function rowsOfPast(version: ProjectionVersion, entries: readonly AppliedEntry[]
     },
   });
   const made = sinkOf((shape, row) =>
-    rows.get(version.tableOf(shape))?.set(keyOf(shape, row), row),
+    rows.get(version.tableOf(shape))?.set(rowKeyOf(shape, row), row),
   );
   const begun = sinkOf((_shape, row) => begins.add(rowText(row)));
   for (const entry of entries) {

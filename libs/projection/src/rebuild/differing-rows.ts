@@ -3,10 +3,10 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { Cursor } from '../checkpoint/checkpoint.js';
 import type { SqlSession } from '../postgres/sql-database.js';
 import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
-import type { Slices } from '../processor/slices.js';
+import type { TimeSlicer } from '../processor/slices.js';
 import { rowHash } from '../table/row-digest.js';
-import { Sums } from '../table/sums.js';
-import { keyOf, type Row, type TableShape } from '../table/table-shape.js';
+import { RowSums } from '../table/sums.js';
+import { rowKeyOf, type Row, type TableShape } from '../table/table-shape.js';
 import { scanRows } from './row-scan.js';
 
 export interface KeyDifference {
@@ -19,13 +19,13 @@ export interface KeyDifference {
 }
 
 /** Maximum number of differing keys that a verification report lists. */
-export const differencesMax = 100;
+export const maxReportedDifferences = 100;
 
 export interface PartitionScan {
   readonly session: SqlSession;
   readonly version: ProjectionVersion;
   readonly partition: PartitionId;
-  readonly slices: Slices;
+  readonly slices: TimeSlicer;
 }
 
 /** Calls `visit` once for each row that the state machine's records should produce. */
@@ -35,7 +35,7 @@ export function expectedRows(
   version: ProjectionVersion,
   { partition, index }: Cursor,
   source: RecordSource,
-  slices: Slices,
+  slices: TimeSlicer,
 ): ExpectedRows {
   return async (visit) => {
     const { records } = await source.recordsAt(partition, index);
@@ -50,12 +50,12 @@ export function expectedRows(
 export async function visitRows(
   version: ProjectionVersion,
   records: Iterable<StoredRecord>,
-  slices: Slices,
+  slices: TimeSlicer,
   visit: (table: VersionedTable, row: Row) => void,
 ): Promise<void> {
   const { handler } = version.definition;
   const summed = version.tables.filter(({ shape }) => shape.writes === 'sum');
-  const sums = new Map(summed.map((table) => [table, new Sums(table.shape)]));
+  const sums = new Map(summed.map((table) => [table, new RowSums(table.shape)]));
   for (const record of records) {
     for (const { table: shape, rows } of handler.rowsOf?.(record) ?? []) {
       const table = version.tableOf(shape);
@@ -81,21 +81,21 @@ interface RecordSource {
  * Finds the stored rows that differ from the state machine's records. It makes one pass over the
  * records, one over the rows, and a third to name the columns of changed rows.
  */
-export async function differingRows(
+export async function findRowDifferences(
   scan: PartitionScan,
   expected: ExpectedRows,
 ): Promise<readonly KeyDifference[]> {
   const { session, version, partition, slices } = scan;
   const hashes = new Map(version.tables.map((table) => [table, new Map<string, string>()]));
   await expected((table, row) => {
-    hashes.get(table)?.set(keyOf(table.shape, row), rowHash(table.seed, row));
+    hashes.get(table)?.set(rowKeyOf(table.shape, row), rowHash(table.seed, row));
   });
-  const found = new Differences(partition);
+  const found = new RowDifferenceCollector(partition);
   const changed = new Map<string, Row>();
   for (const [table, missing] of hashes) {
     for await (const rows of scanRows(session, table, partition)) {
       for (const { row } of rows) {
-        const key = keyOf(table.shape, row);
+        const key = rowKeyOf(table.shape, row);
         const hash = missing.get(key);
         missing.delete(key);
         if (hash === undefined) found.add(table, key, 'unexpected');
@@ -109,7 +109,7 @@ export async function differingRows(
   }
   if (changed.size > 0) {
     await expected((table, row) => {
-      const key = keyOf(table.shape, row);
+      const key = rowKeyOf(table.shape, row);
       const other = changed.get(`${table.name} ${key}`);
       if (other) found.add(table, key, 'changed', differingColumns(table.shape, row, other));
     });
@@ -121,13 +121,13 @@ export const differingColumns = ({ columns }: TableShape, row: Row, other: Row):
   columns.filter((_column, at) => row[at] !== other[at]).map(({ name }) => name);
 
 /** Collects the first `differencesMax` differing keys of a partition. */
-export class Differences {
+export class RowDifferenceCollector {
   readonly all: KeyDifference[] = [];
 
   constructor(private readonly partition: PartitionId) {}
 
   get isFull(): boolean {
-    return this.all.length >= differencesMax;
+    return this.all.length >= maxReportedDifferences;
   }
 
   add(

@@ -1,18 +1,18 @@
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
-import { quoted } from '../table/statements.js';
+import { quoteIdentifier } from '../table/statements.js';
 import { createTableStatements } from '../table/table-definition.js';
 import { tableName } from '../table/table-shape.js';
 
 /** The version number of the temporary reference tables. No real version has this number. */
-const MODEL = 0;
+const REFERENCE_VERSION = 0;
 
 /** Makes new tables temporary, so that creating them needs no CREATE privilege in the schema. */
 const TEMPORARY = `
   SELECT set_config('search_path', 'pg_temp, ' || quote_ident(current_schema()), true)`;
 
 /** Selects the indexes that table $2 has and table $1 lacks, ignoring their names. */
-const LACKING = `
+const SELECT_MISSING_INDEXES = `
   SELECT unique_index, definition FROM (
     SELECT indrelid, indisunique AS unique_index,
       substring(pg_get_indexdef(indexrelid) FROM ' (USING .*)$') AS definition
@@ -33,10 +33,14 @@ export function missingIndexes(
     const missing: string[] = [];
     await session.run({ text: TEMPORARY });
     for (const { name, shape } of version.tables) {
-      const [table, model] = [quoted(name), quoted(tableName(shape, MODEL))];
-      for (const text of await createTableStatements(shape, MODEL)) await session.run({ text });
+      const [table, model] = [
+        quoteIdentifier(name),
+        quoteIdentifier(tableName(shape, REFERENCE_VERSION)),
+      ];
+      for (const text of await createTableStatements(shape, REFERENCE_VERSION))
+        await session.run({ text });
       const { rows } = await session.run<{ unique_index: boolean; definition: string }>({
-        text: LACKING,
+        text: SELECT_MISSING_INDEXES,
         values: [table, model],
       });
       await session.run({ text: `DROP TABLE ${model}` });

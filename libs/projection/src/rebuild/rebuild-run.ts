@@ -1,22 +1,32 @@
 import { delay, logIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
-import { loadCursors, readCursors } from '../checkpoint/checkpoint-store.js';
+import { loadCursors, reloadCursors } from '../checkpoint/checkpoint-store.js';
 import { FencedError, type Checkpoint, type Cursor } from '../checkpoint/checkpoint.js';
-import { loadParked } from '../dead-letter/parked.js';
+import { loadParkedRecords } from '../dead-letter/parked.js';
 import type { Batch } from '../processor/batch.js';
-import { seal, writeBatch } from '../processor/batch-writer.js';
-import { backOffDelay, defaultBackOff, deliver, describe } from '../processor/delivery.js';
+import { sealBatch, writeBatch } from '../processor/batch-writer.js';
+import {
+  backOffDelay,
+  defaultBackOff,
+  writeBatchWithRetry,
+  describeFailure,
+} from '../processor/delivery.js';
 import type { EntrySource } from '../processor/entry-source.js';
-import { feedPartition, HandlerFailure } from '../processor/feed.js';
+import { readPartitionIntoBatch, HandlerFailure } from '../processor/feed.js';
 import type { OrderedProcessor } from '../processor/processor.js';
 import { recordKey, type ProjectionVersion } from '../processor/projection-version.js';
-import { failureOf, joining, type SqlDatabase, type SqlSession } from '../postgres/sql-database.js';
+import {
+  classifySqlError,
+  databaseInTransaction,
+  type SqlDatabase,
+  type SqlSession,
+} from '../postgres/sql-database.js';
 import type { RowDigest } from '../table/row-digest.js';
-import { sampleTables } from '../table/table-statistics.js';
-import type { Pace } from './pace.js';
-import { loadStates } from './snapshot-load.js';
+import { analyzeTables } from '../table/table-statistics.js';
+import type { JobThrottle } from './pace.js';
+import { loadRowsFromSnapshots } from './snapshot-load.js';
 import { activateVersion } from './version-catalog.js';
 import { digestRecords, verifyVersion, type RecordSource } from './verification.js';
-import type { MachineDigests, RecordsAt, VerificationPorts } from './verification.js';
+import type { StateMachineDigests, RecordsAtIndex, VerificationPorts } from './verification.js';
 import type { VerificationReport } from './verification.js';
 
 interface RebuildPorts {
@@ -29,12 +39,12 @@ interface RebuildPorts {
   /** Returns a partition's commit index in the cluster, or null if it cannot be determined now. */
   committed(partition: PartitionId): Promise<LogIndex | null>;
   /** Returns this node's current records of a kind, or of all kinds if `kind` is null. */
-  present(partition: PartitionId, kind: string | null): RecordsAt;
+  present(partition: PartitionId, kind: string | null): RecordsAtIndex;
 }
 
 export interface RebuildSource extends RecordSource {
   /** Returns the records in the partition's newest snapshot, or null if there is no snapshot. */
-  atSnapshot(partition: PartitionId): Promise<RecordsAt | null>;
+  atSnapshot(partition: PartitionId): Promise<RecordsAtIndex | null>;
 }
 
 export interface RebuildOptions {
@@ -71,7 +81,7 @@ export class VerificationFailed extends Error {
  * Aborts an activation because this node lags behind the live tables. The node may be cut off, so
  * the other writers must not stay blocked while it catches up.
  */
-class Behind extends Error {
+class NodeBehindError extends Error {
   constructor(what: string) {
     super(`this node has not caught up with the live tables: ${what}`);
   }
@@ -82,13 +92,13 @@ class Behind extends Error {
  */
 const nearEntries = 1_000;
 /** Interval between checks of how far this node has applied the log. */
-const currentMs = 20;
+const pollIntervalMs = 20;
 /**
  * Maximum polls for the live version to reach an index. After that, verification replays the log.
  */
-const looksMax = 500;
+const maxPolls = 500;
 /** Maximum polls for this node to catch up while all writers of the live tables are blocked. */
-const heldLooksMax = 25;
+const maxPollsWhileBlocking = 25;
 /** Maximum number of times that a rebuild reloads its checkpoints after a write conflict. */
 const fencedMax = 10;
 
@@ -112,7 +122,7 @@ export class RebuildRun {
   constructor(
     private readonly ports: RebuildPorts,
     readonly version: ProjectionVersion,
-    private readonly pace: Pace,
+    private readonly pace: JobThrottle,
     private readonly options: RebuildOptions,
   ) {}
 
@@ -126,16 +136,16 @@ export class RebuildRun {
 
   /** Loads the new version's checkpoints and applies entries until it is close to the live one. */
   async build(): Promise<void> {
-    await this.patiently(async () => {
+    await this.withRetry(async () => {
       await this.load();
-      await this.absorb();
-      await sampleTables(this.ports.database, this.version.tables);
+      await this.applyEntries();
+      await analyzeTables(this.ports.database, this.version.tables);
     });
   }
 
-  private async absorb(): Promise<void> {
+  private async applyEntries(): Promise<void> {
     if (this.options.source === 'snapshot') {
-      await loadStates(this.ports.database, this.version, {
+      await loadRowsFromSnapshots(this.ports.database, this.version, {
         changesMax: this.options.changesMax ?? 2_000,
         state: await this.states(),
         createBatch: () => this.ports.processor.createBatch(),
@@ -146,9 +156,9 @@ export class RebuildRun {
     // The log keeps growing, so repeat until a round finds only a few new entries.
     let before: number;
     do {
-      before = this.absorbed();
+      before = this.appliedEntries();
       for (const partition of this.ports.partitions()) await this.catchUp(partition);
-    } while (this.absorbed() - before > nearEntries);
+    } while (this.appliedEntries() - before > nearEntries);
   }
 
   /**
@@ -158,7 +168,7 @@ export class RebuildRun {
   async verify(): Promise<VerificationReport> {
     const { source, database, clock } = this.ports;
     const ports = { source, database, clock, turn: () => this.pace.turn() };
-    const report = await this.patiently(async () => {
+    const report = await this.withRetry(async () => {
       const known = await this.machineDigests(ports);
       return verifyVersion(ports, this.version, known);
     });
@@ -170,7 +180,7 @@ export class RebuildRun {
    * Computes the expected digests from this node's current state, and advances the new version to
    * exactly the same indexes. Otherwise verification would have to replay the log a second time.
    */
-  private async machineDigests(ports: VerificationPorts): Promise<MachineDigests> {
+  private async machineDigests(ports: VerificationPorts): Promise<StateMachineDigests> {
     const { handler } = this.version.definition;
     const digests = new Map<PartitionId, { index: LogIndex; digest: RowDigest }>();
     for (const partition of handler.rowsOf ? this.ports.partitions() : []) {
@@ -184,10 +194,10 @@ export class RebuildRun {
   private async catchUpTo(index: LogIndex, partition: PartitionId): Promise<void> {
     this.end = index;
     try {
-      for (let look = 0; look < looksMax; look += 1) {
+      for (let look = 0; look < maxPolls; look += 1) {
         await this.catchUp(partition);
         if ((this.version.cursors.get(partition)?.index ?? index) >= index) return;
-        await delay(this.ports.clock, currentMs);
+        await delay(this.ports.clock, pollIntervalMs);
       }
     } finally {
       this.end = null;
@@ -204,7 +214,7 @@ export class RebuildRun {
   activate(): Promise<boolean | null> {
     const { processor, database } = this.ports;
     let wasJoined = false;
-    return this.patiently(async () => {
+    return this.withRetry(async () => {
       // Batches that were part of a failed attempt have been rolled back with it.
       if (wasJoined) await this.load();
       for (const partition of this.ports.partitions()) await this.catchUp(partition);
@@ -212,7 +222,7 @@ export class RebuildRun {
         let equal: boolean | null = null;
         await activateVersion(database, this.version, async (session, inUse) => {
           wasJoined = session.isExclusive === true;
-          equal = await this.level(session, inUse);
+          equal = await this.catchUpWithLive(session, inUse);
         });
         processor.replace(this.version);
         return equal;
@@ -224,16 +234,20 @@ export class RebuildRun {
    * Catches up with the live tables while their writers are blocked. Returns whether the two
    * versions are equal, or null if they were not compared.
    */
-  private async level(session: SqlSession, inUse: number | null): Promise<boolean | null> {
+  private async catchUpWithLive(
+    session: SqlSession,
+    inUse: number | null,
+  ): Promise<boolean | null> {
     const partitions = this.ports.partitions();
     const live = this.live();
     // Another node has just activated a different version, which this node will open shortly.
-    if (inUse !== null && inUse !== live?.version) throw new Behind(`version ${inUse} has just been activated`);
-    if (live) await readCursors(session, [live], partitions);
+    if (inUse !== null && inUse !== live?.version)
+      throw new NodeBehindError(`version ${inUse} has just been activated`);
+    if (live) await reloadCursors(session, [live], partitions);
     // Copy the cursors now: a concurrent poll of the checkpoints may still return older values.
     const cursors = live && !live.fault ? [...live.cursors.values()] : [];
     this.held = new Map(cursors.map((cursor) => [cursor.partition, cursor.checkpoint()]));
-    this.joined = session.isExclusive ? joining(session) : null;
+    this.joined = session.isExclusive ? databaseInTransaction(session) : null;
     try {
       for (const partition of partitions) await this.catchUp(partition, false);
       return this.equalsLive(this.held);
@@ -249,14 +263,14 @@ export class RebuildRun {
   private async load(): Promise<void> {
     const read = async (database: SqlDatabase): Promise<void> => {
       await loadCursors(database, this.version, this.ports.partitions(), this.ports.incarnation);
-      await loadParked(database, this.version);
+      await loadParkedRecords(database, this.version);
     };
     if (this.joined) await read(this.joined);
-    else await this.patiently(() => read(this.ports.database));
+    else await this.withRetry(() => read(this.ports.database));
     if (this.version.fault) throw new Error(this.version.fault.reason);
   }
 
-  private absorbed(): number {
+  private appliedEntries(): number {
     return [...this.version.cursors.values()].reduce((sum, cursor) => sum + cursor.index, 0);
   }
 
@@ -265,7 +279,7 @@ export class RebuildRun {
    * from this node's current records, unless they must be compared with live tables, which may not
    * contain those records yet. All other tables start from the newest snapshot, which is older.
    */
-  private async states(): Promise<(partition: PartitionId) => Promise<RecordsAt | null>> {
+  private async states(): Promise<(partition: PartitionId) => Promise<RecordsAtIndex | null>> {
     const { ports } = this;
     const { handler, applied } = this.version.definition;
     if (this.options.compareWithLive !== false || !handler.rowsOf) {
@@ -284,7 +298,7 @@ export class RebuildRun {
       committed ??= await this.ports.committed(partition);
       if (committed !== null && this.ports.source.head(partition) >= committed) return;
       this.waiting = `waiting for partition ${partition}: this node is behind, or the partition has no leader`;
-      await delay(this.ports.clock, currentMs);
+      await delay(this.ports.clock, pollIntervalMs);
       await this.pace.turn();
     }
   }
@@ -314,8 +328,9 @@ export class RebuildRun {
     let writing: Promise<void> = Promise.resolve();
     // Rows that another node wrote may be ahead of what this one has applied.
     for (let looks = 0; this.ports.source.head(partition) < this.limit(partition); looks += 1) {
-      if (!paced && looks === heldLooksMax) throw new Behind(`partition ${partition}`);
-      await delay(this.ports.clock, currentMs);
+      if (!paced && looks === maxPollsWhileBlocking)
+        throw new NodeBehindError(`partition ${partition}`);
+      await delay(this.ports.clock, pollIntervalMs);
       if (paced) await this.pace.turn();
     }
     try {
@@ -345,7 +360,8 @@ export class RebuildRun {
         const limits = { changesMax, readEntriesMax: 512, limit };
         while (batch.changes < changesMax && batch.entries < changesMax * 4) {
           const { source } = this.ports;
-          if (!(await feedPartition(source, partition, [this.version], batch, limits))) break;
+          if (!(await readPartitionIntoBatch(source, partition, [this.version], batch, limits)))
+            break;
         }
         return batch;
       } catch (error) {
@@ -362,14 +378,14 @@ export class RebuildRun {
 
   private async write(batch: Batch): Promise<void> {
     // A statement of the activating transaction cannot be retried; `activate` repeats all of it.
-    if (this.joined) await writeBatch({ ...this.ports, database: this.joined }, seal(batch));
+    if (this.joined) await writeBatch({ ...this.ports, database: this.joined }, sealBatch(batch));
     else await this.deliver(batch);
     this.rows += batch.changes;
     this.pace.spend(batch.changes);
   }
 
   private async deliver(batch: Batch): Promise<void> {
-    await deliver(
+    await writeBatchWithRetry(
       {
         ...this.ports,
         backOff: defaultBackOff,
@@ -378,7 +394,7 @@ export class RebuildRun {
           this.waiting = reason;
         },
       },
-      seal(batch),
+      sealBatch(batch),
     );
   }
 
@@ -395,7 +411,7 @@ export class RebuildRun {
    * conflict, such as when the database has lost commits, it first reloads the version's
    * checkpoints. Pausing or cancelling the job interrupts the retries.
    */
-  async patiently<T>(work: () => Promise<T>): Promise<T> {
+  async withRetry<T>(work: () => Promise<T>): Promise<T> {
     for (let attempt = 0; ; attempt += 1) {
       try {
         const result = await work();
@@ -403,8 +419,9 @@ export class RebuildRun {
         return result;
       } catch (error) {
         const isFenced = error instanceof FencedError && this.fenced < fencedMax;
-        if (!isFenced && (failureOf(error) !== 'unavailable' || !isSqlTrouble(error))) throw error;
-        this.waiting = describe(error);
+        if (!isFenced && (classifySqlError(error) !== 'unavailable' || !isRetryableError(error)))
+          throw error;
+        this.waiting = describeFailure(error);
         await backOffDelay(this.ports.clock, attempt);
         await this.pace.turn();
         if (isFenced) {
@@ -420,7 +437,7 @@ export class RebuildRun {
  * True for database errors and for `NodeBehindError`. Other errors from this code have no error
  * code and must not be mistaken for a lost connection.
  */
-const isSqlTrouble = (error: unknown): boolean =>
-  error instanceof Behind ||
+const isRetryableError = (error: unknown): boolean =>
+  error instanceof NodeBehindError ||
   typeof (error as { readonly code?: unknown }).code === 'string' ||
   /connect|terminat|timeout/i.test((error as Error).message);

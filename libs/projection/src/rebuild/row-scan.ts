@@ -1,9 +1,9 @@
 import { partitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { SqlSession } from '../postgres/sql-database.js';
 import type { VersionedTable } from '../processor/projection-version.js';
-import type { Slices } from '../processor/slices.js';
+import type { TimeSlicer } from '../processor/slices.js';
 import { RowDigest } from '../table/row-digest.js';
-import { quoted, readBack } from '../table/statements.js';
+import { quoteIdentifier, selectCellSql } from '../table/statements.js';
 import { canonicalJson } from '@metad/foundation';
 import type { Cell, Column, Row } from '../table/table-shape.js';
 
@@ -31,14 +31,14 @@ export async function* scanRows(
   span?: LogSpan,
 ): AsyncIterable<readonly ScannedRow[]> {
   const columns = table.shape.columns;
-  const [index] = columns.map(({ name }) => quoted(name));
+  const [index] = columns.map(({ name }) => quoteIdentifier(name));
   const within = span ? `AND ${index} > ${span.after} AND ${index} <= ${span.to}` : '';
   const where = partition === null ? '' : `WHERE partition = ${Number(partition)} ${within}`;
-  const cursor = quoted(`scan ${table.name}`);
+  const cursor = quoteIdentifier(`scan ${table.name}`);
   await session.run({
     text: `DECLARE ${cursor} NO SCROLL CURSOR FOR
-      SELECT ${columns.map(readBack).join(', ')}, partition AS "metad partition"
-      FROM ${quoted(table.name)} ${where}`,
+      SELECT ${columns.map(selectCellSql).join(', ')}, partition AS "metad partition"
+      FROM ${quoteIdentifier(table.name)} ${where}`,
   });
   const fetch = () => session.run({ text: `FETCH ${FETCH_ROWS} FROM ${cursor}` });
   for (let next = fetch(); ;) {
@@ -78,7 +78,7 @@ function cellOf(column: Column, found: unknown): Cell {
 export async function digestRows(
   session: SqlSession,
   tables: readonly VersionedTable[],
-  slices: Slices,
+  slices: TimeSlicer,
 ): Promise<ReadonlyMap<PartitionId, RowDigest>> {
   const digests = new Map<PartitionId, RowDigest>();
   for (const table of tables) {

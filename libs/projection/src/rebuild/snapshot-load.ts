@@ -4,13 +4,13 @@ import type { SqlDatabase } from '../postgres/sql-database.js';
 import type { Batch } from '../processor/batch.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
 import { RowDigest } from '../table/row-digest.js';
-import { quoted } from '../table/statements.js';
-import type { RecordsAt } from './verification.js';
+import { quoteIdentifier } from '../table/statements.js';
+import type { RecordsAtIndex } from './verification.js';
 
 interface SnapshotLoadPorts {
   readonly changesMax: number;
   /** Returns the records from which the partition's rebuild starts, or null if there are none. */
-  state(partition: PartitionId): Promise<RecordsAt | null>;
+  state(partition: PartitionId): Promise<RecordsAtIndex | null>;
   createBatch(): Batch;
   write(batch: Batch): Promise<void>;
   turn(): Promise<void>;
@@ -21,7 +21,7 @@ interface SnapshotLoadPorts {
  * checkpoint stays at 0 until the partition's last row is written, so an interrupted load deletes
  * the partition's rows and starts again.
  */
-export async function loadStates(
+export async function loadRowsFromSnapshots(
   database: SqlDatabase,
   version: ProjectionVersion,
   ports: SnapshotLoadPorts,
@@ -54,7 +54,7 @@ async function clear(
 ): Promise<void> {
   await database.transaction(async (session) => {
     for (const { name } of version.tables) {
-      const text = `DELETE FROM ${quoted(name)} WHERE partition = $1`;
+      const text = `DELETE FROM ${quoteIdentifier(name)} WHERE partition = $1`;
       await session.run({ text, values: [cursor.partition] });
     }
     const empty = new RowDigest();

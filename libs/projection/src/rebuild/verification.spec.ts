@@ -4,8 +4,8 @@ import { logIndex, logTime, partitionId, term } from '@metad/foundation';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import { ProjectionVersion } from '../processor/projection-version.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
-import { RowDigest, seedOf } from '../table/row-digest.js';
-import { recordOf } from '@metad/eventsourcing/testing';
+import { RowDigest, tableHashSeed } from '../table/row-digest.js';
+import { createTestRecord } from '@metad/eventsourcing/testing';
 import type { Row, TableShape } from '../table/table-shape.js';
 import { verifyVersion, type RecordSource } from './verification.js';
 
@@ -18,12 +18,12 @@ const shape: TableShape = {
   columns: [{ name: 'id', type: 'text' }],
 };
 const ids = (count: number): string[] => Array.from({ length: count }, (_, at) => `thing-${at}`);
-const record = (key: string): StoredRecord => recordOf({ kind: 'thing', key });
+const record = (key: string): StoredRecord => createTestRecord({ kind: 'thing', key });
 
 /** A fake database with one partition, whose table and checkpoint both match `stored`. */
 function tableOf(stored: readonly string[]): SqlDatabase {
   const digest = new RowDigest();
-  for (const id of stored) digest.add(seedOf(shape.name), [id]);
+  for (const id of stored) digest.add(tableHashSeed(shape.name), [id]);
   const checkpoint = {
     partition: 1,
     index: '9',

@@ -4,17 +4,22 @@ import type { Cursor } from '../checkpoint/checkpoint.js';
 import { loadCursors } from '../checkpoint/checkpoint-store.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import { ProjectionVersion, type VersionedTable } from '../processor/projection-version.js';
-import { Slices } from '../processor/slices.js';
+import { TimeSlicer } from '../processor/slices.js';
 import { RowDigest } from '../table/row-digest.js';
-import { differingPast, type PastSource } from './differing-past.js';
-import { differencesMax, differingRows, expectedRows, visitRows } from './differing-rows.js';
+import { findHistoryDifferences, type HistoryLogSource } from './differing-past.js';
+import {
+  maxReportedDifferences,
+  findRowDifferences,
+  expectedRows,
+  visitRows,
+} from './differing-rows.js';
 import type { KeyDifference } from './differing-rows.js';
 import { missingIndexes } from './missing-indexes.js';
 import { digestRows } from './row-scan.js';
 import type { Row } from '../table/table-shape.js';
 
 /** The records of one partition's state machine at one log index. */
-export interface RecordsAt {
+export interface RecordsAtIndex {
   readonly index: LogIndex;
   readonly term: Term;
   readonly time: LogTime;
@@ -23,8 +28,8 @@ export interface RecordsAt {
 }
 
 /** Supplies the state machine's records, with which verification compares the tables. */
-export interface RecordSource extends PastSource {
-  recordsAt(partition: PartitionId, index: LogIndex): Promise<RecordsAt>;
+export interface RecordSource extends HistoryLogSource {
+  recordsAt(partition: PartitionId, index: LogIndex): Promise<RecordsAtIndex>;
 }
 
 /** The verification result of one partition: three digests at the same index, which must match. */
@@ -61,7 +66,7 @@ export interface VerificationPorts {
 }
 
 /** The expected digest of each partition, computed from the state machine, with its log index. */
-export type MachineDigests = ReadonlyMap<
+export type StateMachineDigests = ReadonlyMap<
   PartitionId,
   { readonly index: LogIndex; readonly digest: RowDigest }
 >;
@@ -80,7 +85,7 @@ const queues = new WeakMap<SqlDatabase, Promise<unknown>>();
 export function verifyVersion(
   ports: VerificationPorts,
   version: ProjectionVersion,
-  known: MachineDigests = new Map(),
+  known: StateMachineDigests = new Map(),
 ): Promise<VerificationReport> {
   const before = queues.get(ports.database) ?? Promise.resolve();
   const verified = before.then(() => verify(ports, version, known));
@@ -92,7 +97,7 @@ export function verifyVersion(
 }
 
 /** A time slicer that also pauses or aborts together with its job. */
-class PacedSlices extends Slices {
+class ThrottledTimeSlicer extends TimeSlicer {
   constructor(private readonly ports: Pick<VerificationPorts, 'clock' | 'turn'>) {
     super(ports.clock);
   }
@@ -106,14 +111,14 @@ class PacedSlices extends Slices {
 async function verify(
   ports: VerificationPorts,
   version: ProjectionVersion,
-  known: MachineDigests,
+  known: StateMachineDigests,
 ): Promise<VerificationReport> {
   const { database, source } = ports;
   await ports.turn();
   const lacking = await missingIndexes(database, version);
   return database.transaction(
     async (session) => {
-      const slices = new PacedSlices(ports);
+      const slices = new ThrottledTimeSlicer(ports);
       const cursors = await frozenCursors(session, version);
       const found = await digestRows(session, version.tables, slices);
       const partitions: PartitionFinding[] = [];
@@ -124,13 +129,13 @@ async function verify(
         const { partition, index } = cursor;
         const rows = found.get(partition) ?? new RowDigest();
         const machine = isPresent ? await machineDigest(ports, version, cursor, known) : null;
-        const finding = judge(cursor, rows, machine);
+        const finding = compareDigests(cursor, rows, machine);
         partitions.push(finding);
         if (finding.equal) continue;
         const scan = { session, version, partition, slices };
         const expected = expectedRows(version, cursor, source, slices);
-        if (isPresent) differences.push(...(await differingRows(scan, expected)));
-        else if (isPast) differences.push(...(await differingPast(scan, source, index)));
+        if (isPresent) differences.push(...(await findRowDifferences(scan, expected)));
+        else if (isPast) differences.push(...(await findHistoryDifferences(scan, source, index)));
       }
       const equal = partitions.every((finding) => finding.equal);
       return {
@@ -138,7 +143,7 @@ async function verify(
         version: version.version,
         equal,
         partitions,
-        differences: differences.slice(0, differencesMax),
+        differences: differences.slice(0, maxReportedDifferences),
         missingIndexes: lacking,
       };
     },
@@ -156,7 +161,11 @@ async function frozenCursors(
   return [...frozen.cursors.values()];
 }
 
-function judge(cursor: Cursor, found: RowDigest, machine: RowDigest | null): PartitionFinding {
+function compareDigests(
+  cursor: Cursor,
+  found: RowDigest,
+  machine: RowDigest | null,
+): PartitionFinding {
   const { partition, index, digest } = cursor;
   return {
     partition,
@@ -173,7 +182,7 @@ async function machineDigest(
   ports: VerificationPorts,
   version: ProjectionVersion,
   { partition, index }: Cursor,
-  known: MachineDigests,
+  known: StateMachineDigests,
 ): Promise<RowDigest> {
   const held = known.get(partition);
   if (held?.index === index) return held.digest;
@@ -189,6 +198,6 @@ export async function digestRecords(
 ): Promise<RowDigest> {
   const digest = new RowDigest();
   const add = (table: VersionedTable, row: Row): void => digest.include(table, row);
-  await visitRows(version, records, new PacedSlices(ports), add);
+  await visitRows(version, records, new ThrottledTimeSlicer(ports), add);
   return digest;
 }

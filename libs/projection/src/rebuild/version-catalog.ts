@@ -1,18 +1,18 @@
 import type { FindOptionsWhere } from 'typeorm';
 import { In } from 'typeorm/find-options/operator/In.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
-import { holdTables } from '../checkpoint/checkpoint-store.js';
+import { blockLiveTableWriters } from '../checkpoint/checkpoint-store.js';
 import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import { databaseTime } from '../postgres/columns.js';
 import { repositoryOf } from '../postgres/repository.js';
 import { sqlStateOf } from '../postgres/sql-database.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
-import { ProjectionVersion, type Fault } from '../processor/projection-version.js';
-import { quoted } from '../table/statements.js';
+import { ProjectionVersion, type ProjectionFault } from '../processor/projection-version.js';
+import { quoteIdentifier } from '../table/statements.js';
 import { createTableStatements } from '../table/table-definition.js';
-import { sampleStatements } from '../table/table-statistics.js';
-import { isShown, showTable } from '../table/table-view.js';
+import { statisticsTargetStatements } from '../table/table-statistics.js';
+import { viewHasAllColumns, createOrReplaceView } from '../table/table-view.js';
 import { tableName, type TableShape } from '../table/table-shape.js';
 import { JobEntity } from './job.entity.js';
 import { VersionEntity, type VersionState } from './version.entity.js';
@@ -22,7 +22,7 @@ const NOT_LIVE = Not<VersionState>('live');
 type CataloguedVersion = Pick<VersionEntity, 'projection' | 'version' | 'state' | 'source'>;
 
 /** Returns the versions of all projections, oldest first. */
-export async function cataloguedVersions(
+export async function listProjectionVersions(
   session: SqlSession,
 ): Promise<readonly CataloguedVersion[]> {
   const catalog = await repositoryOf(session, VersionEntity);
@@ -33,7 +33,7 @@ export async function cataloguedVersions(
 }
 
 /** Serializes the parts of a declaration that rows depend on. Comments are not among them. */
-export const shapeOf = ({ tables }: Pick<ProjectionDefinition, 'tables'>): string =>
+export const serializeTableShapes = ({ tables }: Pick<ProjectionDefinition, 'tables'>): string =>
   JSON.stringify(tables, (name, value: unknown) => {
     if (name === 'about' || name === 'missing') return undefined;
     if (name === 'further') return (value as NonNullable<TableShape['further']>)('', '');
@@ -51,7 +51,7 @@ const WRITERS_TIMEOUT = `SET LOCAL lock_timeout = '2s'`;
  * because they are built before they go live, unless `createAll` is set. If a declaration has
  * changed, the old tables stay live, marked with a fault, until new ones are built.
  */
-export function openVersions(
+export function openLiveVersions(
   database: SqlDatabase,
   definitions: readonly ProjectionDefinition[],
   createAll = false,
@@ -94,14 +94,16 @@ async function openLive(
   definition: ProjectionDefinition,
   { version, shape }: VersionEntity,
 ): Promise<ProjectionVersion> {
-  const isSame = shape === shapeOf(definition);
+  const isSame = shape === serializeTableShapes(definition);
   if (!isSame) await outdate(session, definition);
   // A custom projection may have changed completely, so its views stay as they are until a rebuild.
   const isCustom = definition.applied?.since === null;
   for (const table of isSame || isCustom ? [] : definition.tables) {
-    if (table.view || (await isShown(session, table))) continue;
+    if (table.view || (await viewHasAllColumns(session, table))) continue;
     const held = (JSON.parse(shape) as TableShape[]).find(({ name }) => name === table.name);
-    await showTable(session, table, version, held?.columns).catch(ignoreInsufficientPrivilege);
+    await createOrReplaceView(session, table, version, held?.columns).catch(
+      ignoreInsufficientPrivilege,
+    );
   }
   return isSame ? new ProjectionVersion(definition, version) : faulty(definition, version, CHANGED);
 }
@@ -111,15 +113,15 @@ function ignoreInsufficientPrivilege(error: unknown): void {
   if (sqlStateOf(error) !== '42501') throw error;
 }
 
-function faulty(definition: ProjectionDefinition, version: number, fault: Fault) {
+function faulty(definition: ProjectionDefinition, version: number, fault: ProjectionFault) {
   return Object.assign(new ProjectionVersion(definition, version), { fault });
 }
 
-const CHANGED: Fault = {
+const CHANGED: ProjectionFault = {
   kind: 'outdated',
   reason: 'the table declaration has changed; the tables need a rebuild',
 };
-const AHEAD: Fault = {
+const AHEAD: ProjectionFault = {
   kind: 'ahead',
   reason: 'the tables were built from a newer declaration that this node has not applied yet',
 };
@@ -129,7 +131,7 @@ async function outdate(session: SqlSession, definition: ProjectionDefinition): P
   const { name: projection } = definition;
   const catalog = await repositoryOf(session, VersionEntity);
   const jobs = await repositoryOf(session, JobEntity);
-  const where = { projection, shape: Not(shapeOf(definition)), state: NOT_LIVE };
+  const where = { projection, shape: Not(serializeTableShapes(definition)), state: NOT_LIVE };
   // The caller has locked the catalog, so both statements see the same rows.
   const versions = (await catalog.findBy(where)).map(({ version }) => version);
   await catalog.update(where, { state: 'outdated' });
@@ -147,7 +149,7 @@ async function outdate(session: SqlSession, definition: ProjectionDefinition): P
  * Drops the projections that are not in `known`: those of kinds that were removed up to
  * `generation`, and those that the application no longer declares.
  */
-export async function forgetKinds(
+export async function dropUnknownProjections(
   database: SqlDatabase,
   known: readonly string[],
   generation: number,
@@ -200,7 +202,7 @@ async function dropTables(
   rule: 'CASCADE' | 'RESTRICT',
 ): Promise<void> {
   for (const table of JSON.parse(shape) as TableShape[]) {
-    const name = quoted(tableName(table, version));
+    const name = quoteIdentifier(tableName(table, version));
     await session.run({ text: `DROP TABLE IF EXISTS ${name} ${rule}` });
   }
 }
@@ -210,7 +212,7 @@ export async function isWritable(
   database: SqlDatabase,
   { tables }: ProjectionVersion,
 ): Promise<boolean> {
-  const names = tables.map(({ name }) => quoted(name)).join(', ');
+  const names = tables.map(({ name }) => quoteIdentifier(name)).join(', ');
   const text = `LOCK TABLE ${names} IN ROW EXCLUSIVE MODE NOWAIT`;
   try {
     await database.transaction((session) => session.run({ text }));
@@ -236,13 +238,13 @@ export async function createVersion(
     version,
     state: 'building',
     source,
-    shape: shapeOf(definition),
+    shape: serializeTableShapes(definition),
     since: applied?.since ?? null,
     generation: applied?.generation ?? null,
   });
   for (const shape of definition.tables) {
     for (const text of await createTableStatements(shape, version)) await session.run({ text });
-    for (const text of sampleStatements(shape, version)) await session.run({ text });
+    for (const text of statisticsTargetStatements(shape, version)) await session.run({ text });
   }
   return version;
 }
@@ -279,7 +281,7 @@ export async function activateVersion(
 ): Promise<void> {
   const work = async (session: SqlSession): Promise<void> => {
     await session.run({ text: WRITERS_TIMEOUT });
-    await catchUp(session, await holdTables(session, version.name));
+    await catchUp(session, await blockLiveTableWriters(session, version.name));
     await session.run({ text: LOCK_TIMEOUT });
     await makeLive(session, version.definition, version.version);
   };
@@ -293,7 +295,7 @@ async function makeLive(
 ): Promise<void> {
   const { name: projection } = definition;
   const catalog = await repositoryOf(session, VersionEntity);
-  for (const shape of definition.tables) await showTable(session, shape, version);
+  for (const shape of definition.tables) await createOrReplaceView(session, shape, version);
   await catalog.update({ projection, state: 'live' }, { state: 'previous' });
   await catalog.update({ projection, version }, { state: 'live', activatedAt: databaseTime });
 }

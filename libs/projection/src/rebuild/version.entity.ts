@@ -1,7 +1,7 @@
 import { Column } from 'typeorm/decorator/columns/Column.js';
 import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
 import { Entity } from 'typeorm/decorator/entity/Entity.js';
-import { asNumber } from '../postgres/columns.js';
+import { bigintToNumberTransformer } from '../postgres/columns.js';
 
 /** A version is `outdated` when the declaration of its tables has changed since it was built. */
 export type VersionState = 'building' | 'live' | 'previous' | 'outdated';
@@ -26,11 +26,11 @@ export class VersionEntity {
   readonly shape!: string;
 
   /** The generation of kinds in which the kind was first applied; null if it is compiled in. */
-  @Column('bigint', { nullable: true, transformer: asNumber })
+  @Column('bigint', { nullable: true, transformer: bigintToNumberTransformer })
   readonly since!: number | null;
 
   /** The generation of kinds in which the kind last changed; 0 for an application's projection. */
-  @Column('bigint', { nullable: true, transformer: asNumber })
+  @Column('bigint', { nullable: true, transformer: bigintToNumberTransformer })
   readonly generation!: number | null;
 
   @Column('timestamptz', { name: 'created_at' })

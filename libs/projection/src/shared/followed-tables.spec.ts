@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import { ManualClock } from '../../../client/src/testing/index.js';
-import { FollowedTables } from './followed-tables.js';
+import { CheckpointPoller } from './followed-tables.js';
 import type { TableHint } from './table-hints.js';
 
 let clock: ManualClock;
-let followed: FollowedTables;
+let followed: CheckpointPoller;
 let awaited: PartitionId[];
 let looks: number;
 let told: TableHint[];
@@ -14,7 +14,7 @@ let fails: boolean;
 beforeEach(() => {
   [clock, awaited, looks, told, fails] = [new ManualClock(), [], 0, [], false];
   const hints = { tell: (hint: TableHint) => void told.push(hint), hear: () => () => undefined };
-  followed = new FollowedTables({
+  followed = new CheckpointPoller({
     clock,
     hints,
     awaited: () => awaited,

@@ -1,10 +1,10 @@
 import type { PartitionId } from '@metad/foundation';
 import { backOffMs, defaultBackOff } from '../processor/delivery.js';
 import type { ProcessorPorts } from '../processor/processor-options.js';
-import { Sleep } from '../processor/sleep.js';
+import { InterruptibleSleep } from '../processor/sleep.js';
 
 /** Minimum intervals, in milliseconds, between polls of the checkpoints that other nodes write. */
-const EVERY = {
+const POLL_INTERVAL_MS = {
   /** Poll interval when a reader has just started to wait, or is waiting and a hint has arrived. */
   awaitedAndHinted: 5,
   /** Poll interval when a reader is waiting and no hint has arrived, because hints may be lost. */
@@ -14,7 +14,7 @@ const EVERY = {
   behind: 250,
 } as const;
 
-export interface FollowedPorts extends Pick<ProcessorPorts, 'clock' | 'hints'> {
+export interface CheckpointPollerPorts extends Pick<ProcessorPorts, 'clock' | 'hints'> {
   /**
    * Returns the partitions that other nodes write and that a reader on this node is waiting for.
    */
@@ -32,15 +32,15 @@ export interface FollowedPorts extends Pick<ProcessorPorts, 'clock' | 'hints'> {
  * periodically, and sooner after a hint that rows were written. Polls never overlap and keep a
  * minimum interval, however many hints arrive.
  */
-export class FollowedTables {
-  private readonly pause: Sleep;
+export class CheckpointPoller {
+  private readonly pause: InterruptibleSleep;
   private lookedAt = -Infinity;
   private isHinted = false;
   private isStopped = false;
   private running: Promise<void> = Promise.resolve();
 
-  constructor(private readonly ports: FollowedPorts) {
-    this.pause = new Sleep(ports.clock);
+  constructor(private readonly ports: CheckpointPollerPorts) {
+    this.pause = new InterruptibleSleep(ports.clock);
   }
 
   start(): void {
@@ -82,12 +82,13 @@ export class FollowedTables {
   private async look(awaited: readonly PartitionId[]): Promise<void> {
     this.isHinted = false;
     this.lookedAt = this.ports.clock.monotonic();
-    if (awaited.length > 0) this.ports.hints?.tell({ what: 'awaited', partitions: awaited });
+    if (awaited.length > 0) this.ports.hints?.publish({ what: 'awaited', partitions: awaited });
     await this.ports.look([...new Set([...awaited, ...this.ports.behind()])]);
   }
 
   private everyMs(isAwaited: boolean): number {
-    if (isAwaited) return this.isHinted ? EVERY.awaitedAndHinted : EVERY.awaited;
-    return this.isHinted ? EVERY.hinted : EVERY.behind;
+    if (isAwaited)
+      return this.isHinted ? POLL_INTERVAL_MS.awaitedAndHinted : POLL_INTERVAL_MS.awaited;
+    return this.isHinted ? POLL_INTERVAL_MS.hinted : POLL_INTERVAL_MS.behind;
   }
 }

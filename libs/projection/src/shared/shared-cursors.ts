@@ -1,12 +1,12 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { DatabaseWentBack, FencedError } from '../checkpoint/checkpoint.js';
-import { readCursors } from '../checkpoint/checkpoint-store.js';
-import { loadParked } from '../dead-letter/parked.js';
-import { lowestIndex } from '../processor/feed.js';
+import { reloadCursors } from '../checkpoint/checkpoint-store.js';
+import { loadParkedRecords } from '../dead-letter/parked.js';
+import { lowestCursorIndex } from '../processor/feed.js';
 import type { ProcessorPorts } from '../processor/processor-options.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
-import type { WrittenTables } from '../processor/written-tables.js';
-import { FollowedTables } from './followed-tables.js';
+import type { CheckpointCache } from '../processor/written-tables.js';
+import { CheckpointPoller } from './followed-tables.js';
 import type { TableHint } from './table-hints.js';
 
 /** How long an `awaited` hint suspends batching. The sender repeats it while its reader waits. */
@@ -32,7 +32,7 @@ export class SharedCursors {
   private readonly mine = new Set<PartitionId>();
   /** The partitions that other nodes write and whose last known checkpoints lag behind the log. */
   private readonly behind = new Set<PartitionId>();
-  private readonly followed: FollowedTables;
+  private readonly followed: CheckpointPoller;
   /** True while the processor loads all cursors. Polling is suspended meanwhile. */
   private isLoading = true;
   private leave: () => void = () => undefined;
@@ -44,10 +44,10 @@ export class SharedCursors {
 
   constructor(
     private readonly ports: SharedPorts,
-    private readonly written: WrittenTables,
+    private readonly written: CheckpointCache,
   ) {
     const { clock, hints } = ports;
-    this.followed = new FollowedTables({
+    this.followed = new CheckpointPoller({
       clock,
       ...(hints && { hints }),
       awaited: () => [...written.awaited()].filter((partition) => !this.mine.has(partition)),
@@ -57,7 +57,7 @@ export class SharedCursors {
   }
 
   start(): void {
-    this.leave = this.ports.hints?.hear((hint) => this.heard(hint)) ?? this.leave;
+    this.leave = this.ports.hints?.subscribe((hint) => this.onHint(hint)) ?? this.leave;
     this.followed.start();
   }
 
@@ -76,7 +76,7 @@ export class SharedCursors {
     return this.ports.clock.monotonic() < this.hurriedUntil;
   }
 
-  private heard({ what, partitions }: TableHint): void {
+  private onHint({ what, partitions }: TableHint): void {
     if (what === 'written') {
       if (partitions.some((partition) => !this.mine.has(partition))) this.followed.hurry();
     } else if (what === 'awaited' && partitions.some((partition) => this.mine.has(partition))) {
@@ -126,7 +126,7 @@ export class SharedCursors {
   /** Notifies the other nodes that this node has written rows of the given partitions. */
   wrote(partitions: ReadonlySet<PartitionId>): void {
     if (partitions.size > 0) {
-      this.ports.hints?.tell({ what: 'written', partitions: [...partitions] });
+      this.ports.hints?.publish({ what: 'written', partitions: [...partitions] });
     }
   }
 
@@ -143,7 +143,8 @@ export class SharedCursors {
     const gained = [...dirty].filter((partition) => !this.mine.has(partition));
     await this.read(gained);
     for (const version of this.ports.live()) {
-      if (version.definition.onFailure === 'park') await loadParked(this.ports.database, version);
+      if (version.definition.onFailure === 'park')
+        await loadParkedRecords(this.ports.database, version);
     }
     for (const partition of gained) {
       this.mine.add(partition);
@@ -194,21 +195,23 @@ export class SharedCursors {
     const held = live.map(({ name }): LogIndex[] =>
       partitions.map((one) => this.written.indexOf(name, one)),
     );
-    const from = partitions.map((partition) => lowestIndex(partition, live));
+    const from = partitions.map((partition) => lowestCursorIndex(partition, live));
     // Skip partitions that this node takes over during the read: only it may move their cursors.
     const isOthers = (partition: PartitionId): boolean => !this.mine.has(partition);
-    await readCursors(this.ports.database, live, partitions, isOthers);
+    await reloadCursors(this.ports.database, live, partitions, isOthers);
     for (const [place, partition] of partitions.entries()) {
       if (!isOthers(partition)) continue;
       // Keep the entries after the new checkpoint in memory, in case this node takes over.
-      const to = lowestIndex(partition, live);
+      const to = lowestCursorIndex(partition, live);
       if (to !== null) this.ports.source.moved?.(partition, from[place] ?? to, to);
       for (const [at, { name, cursors }] of live.entries()) {
         const [cursor, before] = [cursors.get(partition), held[at]?.[place] ?? 0];
         if (!cursor) continue;
         if (cursor.index < before) {
           const held = `index ${cursor.index} of partition ${partition}`;
-          throw new DatabaseWentBack(`projection ${name} is at ${held}, but index ${before} was written`);
+          throw new DatabaseWentBack(
+            `projection ${name} is at ${held}, but index ${before} was written`,
+          );
         }
         this.written.moved(name, partition, cursor.checkpoint());
       }

@@ -19,9 +19,9 @@ export interface TableHint {
  * database sooner: a lost hint costs one poll interval, and a forged hint costs one poll.
  */
 export interface TableHints {
-  tell(hint: TableHint): void;
+  publish(hint: TableHint): void;
   /**
    * Subscribes to all hints, possibly including this node's own. Returns an unsubscribe function.
    */
-  hear(listener: (hint: TableHint) => void): () => void;
+  subscribe(listener: (hint: TableHint) => void): () => void;
 }

@@ -1,17 +1,17 @@
-import { quoted } from './statements.js';
+import { quoteIdentifier } from './statements.js';
 import type { TableShape } from './table-shape.js';
 
 /**
  * Returns the name of the SQL function, such as `resource_as_of`, that shows a view's past rows.
  */
-export const asOfName = ({ name }: TableShape): string => quoted(`${name}_as_of`);
+export const asOfFunctionName = ({ name }: TableShape): string => quoteIdentifier(`${name}_as_of`);
 
 /**
  * Returns the statement that creates a view's `_as_of` function. The function has no SET clause, so
  * that PostgreSQL inlines it and a condition on the namespace can use the index. Table names must
  * therefore include their schema. `columns` lists the view's columns in order.
  */
-export function asOfStatement(
+export function createAsOfFunctionSql(
   shape: TableShape,
   { kind, join = '' }: NonNullable<TableShape['recordsOf']>,
   columns: readonly string[],
@@ -20,15 +20,15 @@ export function asOfStatement(
   const cells = new Map(shape.columns.map((column) => [column.name, column]));
   const cell = (name: string): string => {
     const { past, type } = cells.get(name) ?? {};
-    if (past === undefined) return `c.${quoted(name)}`;
+    if (past === undefined) return `c.${quoteIdentifier(name)}`;
     return type === 'text' ? `(${past}) COLLATE "C"` : `(${past})`;
   };
   const key = shape.columns.slice(0, shape.keyColumns);
   // A record that lacks a key column belongs to an earlier kind with the same name.
   const whole = key.map(({ name }) => `${cell(name)} IS NOT NULL`);
-  return `CREATE OR REPLACE FUNCTION ${asOfName(shape)}(at timestamptz)
-    RETURNS SETOF ${quoted(shape.name)} LANGUAGE sql STABLE PARALLEL SAFE AS $as_of$
-      SELECT ${columns.map((column) => `${cell(column)} AS ${quoted(column)}`).join(', ')}
-      FROM ${quoted(schema)}.record_as_of('${kind}', $1) c ${join}
+  return `CREATE OR REPLACE FUNCTION ${asOfFunctionName(shape)}(at timestamptz)
+    RETURNS SETOF ${quoteIdentifier(shape.name)} LANGUAGE sql STABLE PARALLEL SAFE AS $as_of$
+      SELECT ${columns.map((column) => `${cell(column)} AS ${quoteIdentifier(column)}`).join(', ')}
+      FROM ${quoteIdentifier(schema)}.record_as_of('${kind}', $1) c ${join}
       WHERE c.record IS NOT NULL AND ${whole.join(' AND ')} $as_of$`;
 }

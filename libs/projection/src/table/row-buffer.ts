@@ -1,8 +1,8 @@
 import type { PartitionId } from '@metad/foundation';
 import type { Cursor } from '../checkpoint/checkpoint.js';
 import type { VersionedTable } from '../processor/projection-version.js';
-import { Sums } from './sums.js';
-import { keyOf, type Row } from './table-shape.js';
+import { RowSums } from './sums.js';
+import { rowKeyOf, type Row } from './table-shape.js';
 
 /** The last write to one key in a batch. A null `row` means that the key is deleted. */
 interface Write {
@@ -20,7 +20,7 @@ export interface PartitionedRow {
 export class RowBuffer {
   private readonly writes = new Map<string, Write>();
   private readonly lines = new Map<Cursor, string>();
-  private readonly sums = new Map<Cursor, Sums>();
+  private readonly sums = new Map<Cursor, RowSums>();
 
   constructor(readonly table: VersionedTable) {}
 
@@ -29,11 +29,11 @@ export class RowBuffer {
   }
 
   put(cursor: Cursor, row: Row): void {
-    this.writes.set(keyOf(this.table.shape, row), { cursor, key: row, row });
+    this.writes.set(rowKeyOf(this.table.shape, row), { cursor, key: row, row });
   }
 
   remove(cursor: Cursor, row: Row): void {
-    this.writes.set(keyOf(this.table.shape, row), { cursor, key: row, row: null });
+    this.writes.set(rowKeyOf(this.table.shape, row), { cursor, key: row, row: null });
   }
 
   /** Buffers a row for an append-only table. `text` is the row as `rowText` encodes it. */
@@ -45,7 +45,7 @@ export class RowBuffer {
   /** Adds a row to the totals for its key in a table of sums, or subtracts it if `times` is -1. */
   add(cursor: Cursor, row: Row, times: bigint): void {
     let sums = this.sums.get(cursor);
-    if (!sums) this.sums.set(cursor, (sums = new Sums(this.table.shape)));
+    if (!sums) this.sums.set(cursor, (sums = new RowSums(this.table.shape)));
     sums.add(row, times);
   }
 

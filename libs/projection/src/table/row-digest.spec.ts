@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import { RowDigest, rowHash, seedOf } from './row-digest.js';
-import { Sums } from './sums.js';
+import { RowDigest, rowHash, tableHashSeed } from './row-digest.js';
+import { RowSums } from './sums.js';
 import { canonicalJson } from '@metad/foundation';
 import { rowText, type Row, type TableShape } from './table-shape.js';
 
-const seed = seedOf('resource');
+const seed = tableHashSeed('resource');
 const rows: readonly Row[] = [
   ['prod', 'db-1', 7, null, true],
   ['prod', 'db-1', 7, '\\N', true],
@@ -28,7 +28,7 @@ describe('a digest of rows', () => {
   it('distinguishes different rows and different tables', () => {
     const hashes = rows.map((row) => rowHash(seed, row));
     expect(new Set(hashes).size).toBe(rows.length);
-    expect(rowHash(seedOf('tenant'), rows[0]!)).not.toBe(hashes[0]);
+    expect(rowHash(tableHashSeed('tenant'), rows[0]!)).not.toBe(hashes[0]);
   });
 
   it('changes if any one character of a long cell changes', () => {
@@ -74,7 +74,7 @@ describe('a digest of sums', () => {
     for (const row of rows) digest.include({ seed, shape }, row);
     return digest;
   };
-  const sums = new Sums(shape);
+  const sums = new RowSums(shape);
   for (const row of given) sums.add(row, 1n);
 
   it('is the same for the individual rows and for their totals', () => {

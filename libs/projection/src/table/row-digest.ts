@@ -1,4 +1,4 @@
-import { keyOf, rowText, type Row, type TableShape } from './table-shape.js';
+import { rowKeyOf, rowText, type Row, type TableShape } from './table-shape.js';
 
 /**
  * An order-independent digest of a set of rows: the sum of their hashes modulo 2⁶⁴, stored in two
@@ -25,7 +25,7 @@ export class RowDigest {
    * the writer never has to read the total.
    */
   addSums(seed: number, shape: TableShape, row: Row, times: bigint): void {
-    const key = keyOf(shape, row);
+    const key = rowKeyOf(shape, row);
     let total = 0n;
     for (let at = shape.keyColumns; at < row.length; at += 1) {
       mix(seed + at, key);
@@ -97,7 +97,7 @@ export function rowHash(seed: number, row: Row): string {
 }
 
 /** Returns a table's hash seed, so that the digest changes if a row moves to another table. */
-export function seedOf(table: string): number {
+export function tableHashSeed(table: string): number {
   mix(0, table);
   return lane.low;
 }

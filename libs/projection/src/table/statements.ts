@@ -1,4 +1,4 @@
-import { binaryArray, type ElementType } from '../postgres/binary-array.js';
+import { encodeBinaryArray, type PgArrayElementType } from '../postgres/binary-array.js';
 import type { VersionedTable } from '../processor/projection-version.js';
 import type { PartitionedRow } from './row-buffer.js';
 import type { Statement } from '../postgres/sql-database.js';
@@ -11,7 +11,7 @@ import { parseRowText, type Cell, type Column, type ColumnType } from './table-s
  */
 
 /** The PostgreSQL array element type in which the cells of each column type are sent. */
-const ELEMENT: Readonly<Record<ColumnType, ElementType>> = {
+const ELEMENT: Readonly<Record<ColumnType, PgArrayElementType>> = {
   text: 'text',
   integer: 'integer',
   bigint: 'bigint',
@@ -24,7 +24,7 @@ const ELEMENT: Readonly<Record<ColumnType, ElementType>> = {
 };
 
 function stored(column: Column): string {
-  const cell = `n.${quoted(column.name)}`;
+  const cell = `n.${quoteIdentifier(column.name)}`;
   switch (column.type) {
     case 'timestamp':
       // Convert seconds and milliseconds separately: a double loses milliseconds of distant times.
@@ -45,8 +45,8 @@ function stored(column: Column): string {
 }
 
 /** Returns the SELECT expression with which verification reads a column's original cell value. */
-export function readBack(column: Column): string {
-  const name = quoted(column.name);
+export function selectCellSql(column: Column): string {
+  const name = quoteIdentifier(column.name);
   switch (column.type) {
     case 'timestamp':
       return `round(extract(epoch FROM ${name}) * 1000)::text AS ${name}`;
@@ -64,10 +64,10 @@ export function readBack(column: Column): string {
   }
 }
 
-export const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+export const quoteIdentifier = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
 const listed = (columns: readonly Column[]): string =>
-  columns.map((c) => quoted(c.name)).join(', ');
+  columns.map((c) => quoteIdentifier(c.name)).join(', ');
 
 const unnested = (columns: readonly Column[]): string => {
   const arrays = columns.map((column, at) => `$${at + 1}::${ELEMENT[column.type]}[]`);
@@ -76,13 +76,13 @@ const unnested = (columns: readonly Column[]): string => {
 };
 
 function insertText({ name, shape: { columns } }: VersionedTable): string {
-  return `INSERT INTO ${quoted(name)} AS t (${listed(columns)}, partition)
+  return `INSERT INTO ${quoteIdentifier(name)} AS t (${listed(columns)}, partition)
     SELECT ${columns.map(stored).join(', ')}, n.partition FROM ${unnested(columns)}`;
 }
 
 function upsertText(table: VersionedTable): string {
   const { columns, keyColumns, writes } = table.shape;
-  const rest = columns.slice(keyColumns).map((c) => quoted(c.name));
+  const rest = columns.slice(keyColumns).map((c) => quoteIdentifier(c.name));
   const isAdded = writes === 'sum';
   const sets = isAdded
     ? rest.map((name) => `${name} = t.${name} + EXCLUDED.${name}`)
@@ -95,18 +95,21 @@ function upsertText(table: VersionedTable): string {
 /** Builds the COPY statement. Rejects column types whose `rowText` the server cannot parse. */
 function copyText({ name, shape: { columns } }: VersionedTable): string {
   const strange = columns.find(({ type }) => type === 'timestamp' || type === 'textArray');
-  if (strange) throw new TypeError(`column ${strange.name} has type ${strange.type}, which an append-only table does not support`);
-  return `COPY ${quoted(name)} (${listed(columns)}, partition) FROM STDIN`;
+  if (strange)
+    throw new TypeError(
+      `column ${strange.name} has type ${strange.type}, which an append-only table does not support`,
+    );
+  return `COPY ${quoteIdentifier(name)} (${listed(columns)}, partition) FROM STDIN`;
 }
 
 function deleteText(table: VersionedTable): string {
   const { columns, keyColumns, writes } = table.shape;
   const keys = columns.slice(0, keyColumns);
-  const equal = keys.map((c) => `t.${quoted(c.name)} = n.${quoted(c.name)}`);
+  const equal = keys.map((c) => `t.${quoteIdentifier(c.name)} = n.${quoteIdentifier(c.name)}`);
   const records = columns[keyColumns];
-  if (writes === 'sum' && records) equal.push(`t.${quoted(records.name)} = 0`);
+  if (writes === 'sum' && records) equal.push(`t.${quoteIdentifier(records.name)} = 0`);
   // Match the partition too: if the key has moved, its row now belongs to another partition.
-  return `DELETE FROM ${quoted(table.name)} t USING ${unnested(keys)}
+  return `DELETE FROM ${quoteIdentifier(table.name)} t USING ${unnested(keys)}
     WHERE ${equal.join(' AND ')} AND t.partition = n.partition`;
 }
 
@@ -114,10 +117,10 @@ function columnArrays(columns: readonly Column[], rows: readonly PartitionedRow[
   const cells = new Array<Cell>(rows.length);
   const arrays = columns.map(({ type }, column) => {
     for (let at = 0; at < rows.length; at += 1) cells[at] = rows[at]?.row[column] ?? null;
-    return binaryArray(ELEMENT[type], cells);
+    return encodeBinaryArray(ELEMENT[type], cells);
   });
   for (let at = 0; at < rows.length; at += 1) cells[at] = rows[at]?.partition ?? null;
-  return [...arrays, binaryArray('integer', cells)];
+  return [...arrays, encodeBinaryArray('integer', cells)];
 }
 
 interface Texts {

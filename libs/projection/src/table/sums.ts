@@ -1,4 +1,4 @@
-import { keyOf, type Cell, type Row, type TableShape } from './table-shape.js';
+import { rowKeyOf, type Cell, type Row, type TableShape } from './table-shape.js';
 
 interface Sum {
   readonly row: Row;
@@ -15,14 +15,14 @@ interface Sum {
  * A row is deleted when its `records` count reaches 0, but not when only its sums do. Each
  * partition has its own rows, so that they have one writer at a time and can be verified.
  */
-export class Sums {
+export class RowSums {
   private readonly sums = new Map<string, Sum>();
 
   constructor(private readonly shape: TableShape) {}
 
   add(row: Row, times: bigint): void {
     const { keyColumns } = this.shape;
-    const key = keyOf(this.shape, row);
+    const key = rowKeyOf(this.shape, row);
     let sum = this.sums.get(key);
     if (!sum) {
       sum = { row, totals: new Array<bigint>(row.length - keyColumns).fill(0n) };

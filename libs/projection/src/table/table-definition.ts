@@ -1,5 +1,5 @@
 import type { TableColumnOptions, TableIndexOptions, TableOptions } from 'typeorm';
-import { quoted } from './statements.js';
+import { quoteIdentifier } from './statements.js';
 import { tableName, type Column, type ColumnType, type TableShape } from './table-shape.js';
 
 /** The PostgreSQL type in which each column type is stored. */
@@ -20,7 +20,7 @@ export const sqlTypeOf = ({ type }: Column): string =>
   type === 'textArray' ? 'text[]' : SQL_TYPE[type];
 
 /** The column that names a row's partition. Digests and checkpoints are kept per partition. */
-export const PARTITION: Column = {
+export const PARTITION_COLUMN: Column = {
   name: 'partition',
   type: 'integer',
   about: 'Partition whose log the row comes from',
@@ -44,15 +44,20 @@ export async function createTableStatements(
   const runner = new DataSource({ type: 'postgres' }).createQueryRunner();
   runner.enableSqlMemory();
   const isAppended = shape.writes === 'append';
-  await runner.createTable(new Table((isAppended ? appended : upserted)(shape, name)));
+  await runner.createTable(
+    new Table((isAppended ? appendTableOptions : upsertTableOptions)(shape, name)),
+  );
   const statements = runner.getMemorySql().upQueries.map(({ query }) => query);
   if (!isAppended) {
-    return [...statements, `ALTER TABLE ${quoted(name)} SET (fillfactor = ${FILL_FACTOR})`];
+    return [
+      ...statements,
+      `ALTER TABLE ${quoteIdentifier(name)} SET (fillfactor = ${FILL_FACTOR})`,
+    ];
   }
   const indexes = shape.indexes ?? [];
   return [
     ...statements,
-    ...indexes.map((parts) => `CREATE INDEX ON ${quoted(name)} (${parts.join(', ')})`),
+    ...indexes.map((parts) => `CREATE INDEX ON ${quoteIdentifier(name)} (${parts.join(', ')})`),
   ];
 }
 
@@ -61,7 +66,7 @@ export async function createTableStatements(
  * does not depend on the locale. The primary key has the order of list results, and every B-tree
  * index ends with it, so that pages are read without sorting.
  */
-function upserted(shape: TableShape, name: string): TableOptions {
+function upsertTableOptions(shape: TableShape, name: string): TableOptions {
   const key = shape.columns.slice(0, shape.keyColumns).map((column) => column.name);
   const indexOf = (column: Column): TableIndexOptions => {
     if (column.type === 'json' || column.type === 'textArray') {
@@ -70,15 +75,16 @@ function upserted(shape: TableShape, name: string): TableOptions {
     return {
       columnNames: [column.name, ...key.filter((other) => other !== column.name)],
       // Use a partial index for an optional column, so that null values take no space.
-      ...(column.optional === true && { where: `${quoted(column.name)} IS NOT NULL` }),
+      ...(column.optional === true && { where: `${quoteIdentifier(column.name)} IS NOT NULL` }),
     };
   };
   return {
     name,
     comment: shape.about,
-    columns: [...shape.columns, PARTITION].map((column) => ({
+    columns: [...shape.columns, PARTITION_COLUMN].map((column) => ({
       ...columnOptions(column),
-      isPrimary: key.includes(column.name) || (column === PARTITION && shape.writes === 'sum'),
+      isPrimary:
+        key.includes(column.name) || (column === PARTITION_COLUMN && shape.writes === 'sum'),
     })),
     indices: [
       ...shape.columns.filter((column) => shape.filters.includes(column.name)).map(indexOf),
@@ -91,15 +97,15 @@ function upserted(shape: TableShape, name: string): TableOptions {
  * Defines an append-only table. Rows arrive in log order, so the primary key starts with the log
  * position. JSON documents are never searched, so they are stored as `json` rather than `jsonb`.
  */
-function appended(shape: TableShape, name: string): TableOptions {
+function appendTableOptions(shape: TableShape, name: string): TableOptions {
   const key = shape.columns.slice(0, shape.keyColumns);
   return {
     name,
     comment: shape.about,
-    columns: [PARTITION, ...shape.columns].map((column) => ({
+    columns: [PARTITION_COLUMN, ...shape.columns].map((column) => ({
       ...columnOptions(column),
       ...(column.type === 'json' && { type: 'json' }),
-      isPrimary: column === PARTITION || key.includes(column),
+      isPrimary: column === PARTITION_COLUMN || key.includes(column),
     })),
   };
 }

@@ -85,7 +85,7 @@ export const tableName = (shape: TableShape, version: number): string =>
   `${shape.name}_v${version}`;
 
 /** Returns a row's key as one string, for use in maps and messages. */
-export function keyOf(shape: TableShape, row: Row): string {
+export function rowKeyOf(shape: TableShape, row: Row): string {
   if (shape.keyColumns === 1) return String(row[0]);
   if (shape.keyColumns === 2) return `${row[0]}\u0000${row[1]}`;
   return row.slice(0, shape.keyColumns).join('\u0000');

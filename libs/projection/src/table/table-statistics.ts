@@ -1,6 +1,6 @@
 import type { SqlSession } from '../postgres/sql-database.js';
 import type { VersionedTable } from '../processor/projection-version.js';
-import { quoted } from './statements.js';
+import { quoteIdentifier } from './statements.js';
 import { tableName, type TableShape } from './table-shape.js';
 
 /**
@@ -11,21 +11,21 @@ import { tableName, type TableShape } from './table-shape.js';
  * all rows of a frequent one. With the default target of 100, a rare label in the sample is
  * estimated at 1% of the rows, and the planner chooses the wrong plan.
  */
-const SAMPLE = 500;
+const STATISTICS_TARGET = 500;
 
 /** Returns the statements that raise the statistics target of a new table's label columns. */
-export const sampleStatements = (shape: TableShape, version: number): readonly string[] =>
+export const statisticsTargetStatements = (shape: TableShape, version: number): readonly string[] =>
   shape.columns
     .filter(({ name, type }) => type === 'json' && shape.filters.includes(name))
     .map(({ name }) => {
-      const table = quoted(tableName(shape, version));
-      return `ALTER TABLE ${table} ALTER ${quoted(name)} SET STATISTICS ${SAMPLE}`;
+      const table = quoteIdentifier(tableName(shape, version));
+      return `ALTER TABLE ${table} ALTER ${quoteIdentifier(name)} SET STATISTICS ${STATISTICS_TARGET}`;
     });
 
 /** Runs ANALYZE on tables that were just filled, because autovacuum would do so minutes later. */
-export async function sampleTables(
+export async function analyzeTables(
   session: SqlSession,
   tables: readonly VersionedTable[],
 ): Promise<void> {
-  for (const { name } of tables) await session.run({ text: `ANALYZE ${quoted(name)}` });
+  for (const { name } of tables) await session.run({ text: `ANALYZE ${quoteIdentifier(name)}` });
 }

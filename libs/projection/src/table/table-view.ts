@@ -1,8 +1,8 @@
 import type { SqlSession } from '../postgres/sql-database.js';
 import { sqlStateOf } from '../postgres/sql-database.js';
-import { asOfName, asOfStatement } from './past-rows.js';
-import { PARTITION, sqlTypeOf } from './table-definition.js';
-import { quoted } from './statements.js';
+import { asOfFunctionName, createAsOfFunctionSql } from './past-rows.js';
+import { PARTITION_COLUMN, sqlTypeOf } from './table-definition.js';
+import { quoteIdentifier } from './statements.js';
 import { tableName, type Column, type TableShape } from './table-shape.js';
 
 /** The SQLSTATE code for a CREATE OR REPLACE VIEW that would drop or reorder columns. */
@@ -13,14 +13,14 @@ const COLUMNS_DIFFER = '42P16';
  * their positions and new ones are appended, so the view can usually be replaced in place and keeps
  * its grants. `held` lists the table's actual columns if it is older than `shape`.
  */
-export async function showTable(
+export async function createOrReplaceView(
   session: SqlSession,
   shape: TableShape,
   version: number,
   held: readonly Column[] = shape.columns,
 ): Promise<void> {
-  const view = quoted(shape.name);
-  const shown = await shownColumns(session, shape);
+  const view = quoteIdentifier(shape.name);
+  const shown = await readViewColumns(session, shape);
   const text = `VIEW ${view} AS ${selectOf(shape, version, shown, held)}`;
   await session.run({ text: 'SAVEPOINT shown' });
   try {
@@ -30,17 +30,17 @@ export async function showTable(
     await session.run({ text: 'ROLLBACK TO SAVEPOINT shown' });
     if (sqlStateOf(error) !== COLUMNS_DIFFER) throw error;
     // The `_as_of` function returns the view's row type, and would prevent dropping the view.
-    await session.run({ text: `DROP FUNCTION IF EXISTS ${asOfName(shape)}(timestamptz)` });
+    await session.run({ text: `DROP FUNCTION IF EXISTS ${asOfFunctionName(shape)}(timestamptz)` });
     await session.run({ text: `DROP VIEW ${view}` });
     await session.run({ text: `CREATE ${text}` });
   }
   for (const comment of commentsOf(shape)) await session.run({ text: comment });
-  await showFurther(session, shape, version, columnsOf(shape, shown));
+  await createDependentObjects(session, shape, version, columnsOf(shape, shown));
   await session.run({ text: 'SELECT share_views()' });
 }
 
 /** Creates a table's additional views and functions. Functions may refer to views created later. */
-async function showFurther(
+async function createDependentObjects(
   session: SqlSession,
   shape: TableShape,
   version: number,
@@ -52,34 +52,34 @@ async function showFurther(
     text: `SELECT current_schema() AS schema, set_config('check_function_bodies', 'off', true)`,
   });
   const schema = rows[0]?.schema ?? '';
-  const made = further?.(quoted(tableName(shape, version)), quoted(schema)) ?? [];
+  const made = further?.(quoteIdentifier(tableName(shape, version)), quoteIdentifier(schema)) ?? [];
   for (const text of made) await session.run({ text });
   if (!recordsOf) return;
-  await session.run({ text: asOfStatement(shape, recordsOf, columns, schema) });
+  await session.run({ text: createAsOfFunctionSql(shape, recordsOf, columns, schema) });
   const about = `The view ${shape.name} as it was at a time`;
   await session.run({
-    text: `COMMENT ON FUNCTION ${asOfName(shape)}(timestamptz) IS ${literal(about)}`,
+    text: `COMMENT ON FUNCTION ${asOfFunctionName(shape)}(timestamptz) IS ${literal(about)}`,
   });
 }
 
 /** Returns true if the table's view has every declared column. */
-export async function isShown(session: SqlSession, shape: TableShape): Promise<boolean> {
-  const shown = await shownColumns(session, shape);
+export async function viewHasAllColumns(session: SqlSession, shape: TableShape): Promise<boolean> {
+  const shown = await readViewColumns(session, shape);
   return shape.columns.every(({ name }) => shown.includes(name));
 }
 
-async function shownColumns(session: SqlSession, { name }: TableShape): Promise<string[]> {
+async function readViewColumns(session: SqlSession, { name }: TableShape): Promise<string[]> {
   const { rows } = await session.run<{ readonly name: string }>({
     text: `SELECT attname AS name FROM pg_attribute
       WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped ORDER BY attnum`,
-    values: [quoted(name)],
+    values: [quoteIdentifier(name)],
   });
   return rows.map((row) => row.name);
 }
 
 /** Returns the view's columns. A view of sums adds up all partitions, so it has no `partition`. */
 const viewedColumns = ({ columns, writes }: TableShape): readonly Column[] =>
-  writes === 'sum' ? columns : [...columns, PARTITION];
+  writes === 'sum' ? columns : [...columns, PARTITION_COLUMN];
 
 /** Returns the view's column names in order. Existing columns keep their positions. */
 function columnsOf(shape: TableShape, shown: readonly string[]): readonly string[] {
@@ -93,28 +93,31 @@ function selectOf(
   shown: readonly string[],
   held: readonly Column[],
 ): string {
-  const table = quoted(tableName(shape, version));
+  const table = quoteIdentifier(tableName(shape, version));
   if (shape.view) return shape.view.select(table);
   const columns = new Map(viewedColumns(shape).map((column) => [column.name, column]));
   const isHeld = ({ name, type }: Column): boolean =>
-    name === PARTITION.name || held.some((column) => column.name === name && column.type === type);
+    name === PARTITION_COLUMN.name ||
+    held.some((column) => column.name === name && column.type === type);
   const selected = columnsOf(shape, shown).map((name) => {
     const column = columns.get(name) as Column;
-    if (column.type === 'sum') return `sum(${quoted(name)}) AS ${quoted(name)}`;
-    return isHeld(column) ? quoted(name) : `${missingOf(column)} AS ${quoted(name)}`;
+    if (column.type === 'sum') return `sum(${quoteIdentifier(name)}) AS ${quoteIdentifier(name)}`;
+    return isHeld(column)
+      ? quoteIdentifier(name)
+      : `${missingOf(column)} AS ${quoteIdentifier(name)}`;
   });
   if (shape.writes === 'sum') {
-    const key = shape.columns.slice(0, shape.keyColumns).map(({ name }) => quoted(name));
+    const key = shape.columns.slice(0, shape.keyColumns).map(({ name }) => quoteIdentifier(name));
     return `SELECT ${selected.join(', ')} FROM ${table} GROUP BY ${key.join(', ')}`;
   }
-  return `SELECT ${selected.join(', ')} FROM ${table}, ${READ_ONLY}`;
+  return `SELECT ${selected.join(', ')} FROM ${table}, ${READ_ONLY_VIEW_JOIN}`;
 }
 
 /**
  * A subquery with one row and no columns. Joining it makes a view read-only at no cost, because
  * PostgreSQL does not allow writes through a view of more than one table.
  */
-export const READ_ONLY = '(SELECT) AS read_only';
+export const READ_ONLY_VIEW_JOIN = '(SELECT) AS read_only';
 
 /** Returns the SQL expression for a column's value in a table that predates the column. */
 function missingOf(column: Column): string {
@@ -127,7 +130,7 @@ function missingOf(column: Column): string {
 }
 
 function commentsOf(shape: TableShape): readonly string[] {
-  const view = quoted(shape.name);
+  const view = quoteIdentifier(shape.name);
   const comments = viewedColumns(shape).map(({ name, about }) => [name, about] as const);
   const columns = { ...Object.fromEntries(comments), ...shape.view?.about };
   return [
@@ -135,7 +138,7 @@ function commentsOf(shape: TableShape): readonly string[] {
     ...Object.entries(columns).flatMap(([column, about]) =>
       about === undefined
         ? []
-        : [`COMMENT ON COLUMN ${view}.${quoted(column)} IS ${literal(about)}`],
+        : [`COMMENT ON COLUMN ${view}.${quoteIdentifier(column)} IS ${literal(about)}`],
     ),
   ];
 }

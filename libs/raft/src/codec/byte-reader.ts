@@ -149,7 +149,11 @@ export class ByteReader {
 
   private need(count: number): void {
     if (count > this.end - this.offset) {
-      throw new DecodeError('TRUNCATED', this.offset, `input is truncated: expected ${count} more bytes`);
+      throw new DecodeError(
+        'TRUNCATED',
+        this.offset,
+        `input is truncated: expected ${count} more bytes`,
+      );
     }
   }
 }

@@ -2,7 +2,7 @@ import { logIndex, term } from '@metad/foundation';
 import type { ConfChange, Entry } from '../core/index.js';
 
 /** The JSON form of a log entry for transfer between processes, with `data` in base64. */
-export interface ToldEntry {
+export interface JsonEntry {
   readonly index: number;
   readonly term: number;
   readonly kind: Entry['kind'];
@@ -10,7 +10,7 @@ export interface ToldEntry {
   readonly change: ConfChange | null;
 }
 
-export const tellEntry = ({ index, term, kind, data, change }: Entry): ToldEntry => ({
+export const entryToJson = ({ index, term, kind, data, change }: Entry): JsonEntry => ({
   index,
   term,
   kind,
@@ -18,10 +18,10 @@ export const tellEntry = ({ index, term, kind, data, change }: Entry): ToldEntry
   data: Buffer.from(data.buffer, data.byteOffset, data.length).toString('base64'),
 });
 
-export const heardEntry = (told: ToldEntry): Entry => ({
-  index: logIndex(told.index),
-  term: term(told.term),
-  kind: told.kind,
-  data: Buffer.from(told.data, 'base64'),
-  change: told.change,
+export const entryFromJson = (json: JsonEntry): Entry => ({
+  index: logIndex(json.index),
+  term: term(json.term),
+  kind: json.kind,
+  data: Buffer.from(json.data, 'base64'),
+  change: json.change,
 });

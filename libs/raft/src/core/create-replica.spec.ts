@@ -1,6 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, seededRandom, term } from '@metad/foundation';
-import { ReplicaGroup, confOf, perform, replicaOptions } from '../testing/replica-group.js';
+import {
+  ReplicaGroup,
+  createConfState,
+  processReady,
+  testReplicaOptions,
+} from '../testing/replica-group.js';
 import { MemoryLog } from '../testing/memory-log.js';
 import { createReplica } from './index.js';
 
@@ -60,7 +65,8 @@ describe('a group of three replicas', () => {
     expect(ready.messages.map(({ kind }) => kind)).toEqual(['heartbeat', 'heartbeat']);
     const follower = group.members.get(ready.messages[0]?.to ?? nodeName('?'));
     follower?.replica.step(ready.messages[0] as never);
-    const answers = follower === undefined ? [] : perform(follower, follower.replica.takeReady());
+    const answers =
+      follower === undefined ? [] : processReady(follower, follower.replica.takeReady());
     for (const answer of answers) leader.step(answer);
     expect(leader.takeReady().readStates).toEqual([{ context: 42, index: 1 }]);
   });
@@ -68,8 +74,8 @@ describe('a group of three replicas', () => {
 
 describe('a group of one', () => {
   it('leads only after its own vote is durable', () => {
-    const log = new MemoryLog(confOf(names.slice(0, 1)));
-    const replica = createReplica(replicaOptions(nodeName('n1'), log));
+    const log = new MemoryLog(createConfState(names.slice(0, 1)));
+    const replica = createReplica(testReplicaOptions(nodeName('n1'), log));
     replica.campaign();
     expect(replica.status()).toMatchObject({ role: 'candidate', term: 1 });
     const ready = replica.takeReady();

@@ -1,9 +1,9 @@
-import { invariant, logIndex, NONE } from '@metad/foundation';
+import { invariant, logIndex, EMPTY_LIST } from '@metad/foundation';
 import type { LogIndex, NodeName, Term } from '@metad/foundation';
 import type { ConfChange } from './entry.js';
 import type { Message, MessageKind, MessageOf } from './message.js';
 import type { Ready } from './ready.js';
-import type { Refusal } from './state/refusal.js';
+import type { MessageRejectionReason } from './state/refusal.js';
 import type {
   LogPosition,
   ProposeResult,
@@ -15,14 +15,14 @@ import { onDurableVote, startPreVote } from './roles/election.js';
 import { maybeCommit } from './leading/commit.js';
 import { proposeCommands, proposeConf } from './leading/propose.js';
 import { requestRead } from './leading/reads.js';
-import { startTransfer } from './leading/transfer.js';
+import { startLeadershipTransfer } from './leading/transfer.js';
 import { RaftLog } from './log/raft-log.js';
 import { ConfHistory } from './membership/conf-history.js';
 import { resetElectionTimer } from './state/raft-state.js';
 import type { RaftState } from './state/raft-state.js';
 import { forwardRead } from './roles/follower.js';
 import { becomeFollower } from './roles/transitions.js';
-import { canQuiesce, statusOf } from './state/status.js';
+import { canQuiesce, getReplicaStatus } from './state/status.js';
 import { step } from './step.js';
 import { hasReady, takeReady } from './take-ready.js';
 import { tick } from './tick.js';
@@ -73,9 +73,9 @@ function recover(options: ReplicaOptions): RaftState {
     electionDeadline: 0,
     leaderSilence: 0,
     draws: 0,
-    messages: NONE,
-    messagesAfterPersist: NONE,
-    readStates: NONE,
+    messages: EMPTY_LIST,
+    messagesAfterPersist: EMPTY_LIST,
+    readStates: EMPTY_LIST,
     reportedTerm: hardState.term,
     reportedVote: hardState.vote,
     reportedCommit: log.commitIndex,
@@ -100,7 +100,7 @@ class RaftReplica implements Replica {
     return true;
   }
 
-  step(message: Message): Refusal | null {
+  step(message: Message): MessageRejectionReason | null {
     const refusal = step(this.raft, message as MessageOf<MessageKind>);
     this.check();
     return refusal;
@@ -121,7 +121,7 @@ class RaftReplica implements Replica {
   }
 
   transferLeadership(to: NodeName): void {
-    if (this.raft.leadership !== null) startTransfer(this.raft, to);
+    if (this.raft.leadership !== null) startLeadershipTransfer(this.raft, to);
   }
 
   campaign(): void {
@@ -193,7 +193,7 @@ class RaftReplica implements Replica {
   }
 
   status(): ReplicaStatus {
-    return statusOf(this.raft);
+    return getReplicaStatus(this.raft);
   }
 
   commitIndex(): LogIndex {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, term } from '@metad/foundation';
-import { confOf, replicaOptions, ReplicaGroup } from '../testing/replica-group.js';
+import { createConfState, testReplicaOptions, ReplicaGroup } from '../testing/replica-group.js';
 import { MemoryLog } from '../testing/memory-log.js';
-import { raftOf } from '../testing/simulation/nodes/raft-of.js';
+import { internalRaftState } from '../testing/simulation/nodes/raft-of.js';
 import { createReplica } from './index.js';
-import type { Entry, Message, Refusal, Replica } from './index.js';
-import { readsMax } from './leading/reads.js';
+import type { Entry, Message, MessageRejectionReason, Replica } from './index.js';
+import { pendingReadsMax } from './leading/reads.js';
 
 // Tests of inputs that only a faulty or malicious peer, or a faulty driver, would produce.
 
@@ -42,8 +42,8 @@ describe('a leader', () => {
 
   it('limits pending reads and rejects the rest', () => {
     const { leader } = group();
-    for (let context = 1; context <= readsMax + 1; context += 1) leader.readIndex(context);
-    expect(leader.takeReady().readStates).toEqual([{ context: readsMax + 1, index: 0 }]);
+    for (let context = 1; context <= pendingReadsMax + 1; context += 1) leader.readIndex(context);
+    expect(leader.takeReady().readStates).toEqual([{ context: pendingReadsMax + 1, index: 0 }]);
     leader.readIndex(0);
     expect(leader.takeReady().readStates).toEqual([{ context: 0, index: 0 }]);
   });
@@ -61,8 +61,8 @@ describe('a leader', () => {
   it('counts uncommitted bytes, unlike a follower', () => {
     const { leader, follower } = group();
     leader.propose([new Uint8Array(10)]);
-    expect(raftOf(leader).leadership?.uncommittedBytes).toBe(58);
-    expect(raftOf(follower).leadership).toBe(null);
+    expect(internalRaftState(leader).leadership?.uncommittedBytes).toBe(58);
+    expect(internalRaftState(follower).leadership).toBe(null);
   });
 
   it('neither campaigns nor forgets that it is the leader', () => {
@@ -90,10 +90,10 @@ describe('a follower', () => {
   });
 
   it('reports the start of its log when no entry can match', () => {
-    const conf = confOf([n1, n2]);
+    const conf = createConfState([n1, n2]);
     const log = new MemoryLog(conf, logIndex(5), term(3));
     const hardState = { term: term(3), vote: null, commit: logIndex(5) };
-    const replica = createReplica(replicaOptions(n2, log, { hardState, applied: logIndex(5) }));
+    const replica = createReplica(testReplicaOptions(n2, log, { hardState, applied: logIndex(5) }));
     const append: Message = {
       kind: 'append',
       from: n1,
@@ -110,13 +110,15 @@ describe('a follower', () => {
   });
 
   it('throws if its stored log contradicts its hard state', () => {
-    const conf = confOf([n1, n2]);
+    const conf = createConfState([n1, n2]);
     const log = new MemoryLog(conf);
     const hardState = { term: term(1), vote: null, commit: logIndex(3) };
-    expect(() => createReplica(replicaOptions(n2, log, { hardState }))).toThrow('commit index');
+    expect(() => createReplica(testReplicaOptions(n2, log, { hardState }))).toThrow('commit index');
     const later = new MemoryLog(conf, logIndex(5), term(3));
     const early = { term: term(2), vote: null, commit: logIndex(5) };
-    expect(() => createReplica(replicaOptions(n2, later, { hardState: early }))).toThrow('term');
+    expect(() => createReplica(testReplicaOptions(n2, later, { hardState: early }))).toThrow(
+      'term',
+    );
   });
 
   it('throws if the driver calls it out of order', () => {
@@ -139,11 +141,11 @@ describe('a replica rejects the message and is unchanged when a peer', () => {
     kind: change === null ? 'command' : 'conf',
     data: new Uint8Array(0),
   });
-  const snapshot = { index: logIndex(9), term: term(1), conf: confOf([n1, n2, n3]) };
+  const snapshot = { index: logIndex(9), term: term(1), conf: createConfState([n1, n2, n3]) };
   const candidacy = { lastIndex: logIndex(9), lastTerm: term(1), transfer: true };
   const noMember = { steps: [n1, n2, n3].map((node) => ({ action: 'remove' as const, node })) };
 
-  it.each<[string, Refusal, Message]>([
+  it.each<[string, MessageRejectionReason, Message]>([
     ['speaks to somebody else', 'receiver', { kind: 'timeoutNow', ...head, to: n3 }],
     [
       'campaigns in the last term that there is',
@@ -183,7 +185,7 @@ describe('a replica rejects the message and is unchanged when a peer', () => {
     [
       'announces a snapshot that belongs to nobody',
       'log',
-      { kind: 'installSnapshot', ...head, snapshot: { ...snapshot, conf: confOf([]) } },
+      { kind: 'installSnapshot', ...head, snapshot: { ...snapshot, conf: createConfState([]) } },
     ],
     [
       'counts on entries that are not there',

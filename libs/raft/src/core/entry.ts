@@ -19,7 +19,7 @@ export interface Entry {
 /** Returns an entry's size for all byte limits: the length of its data plus a fixed overhead. */
 export const entryBytes = (entry: Entry): number => entry.data.length + 48;
 
-export function bytesOf(entries: readonly Entry[]): number {
+export function totalEntryBytes(entries: readonly Entry[]): number {
   let bytes = 0;
   for (const entry of entries) bytes += entryBytes(entry);
   return bytes;

@@ -20,8 +20,8 @@ export type {
   ProposeResult,
   LogPosition,
 } from './replica.js';
-export type { Refusal } from './state/refusal.js';
-export { reaches } from './log/raft-log.js';
+export type { MessageRejectionReason } from './state/refusal.js';
+export { isAtLeastAsUpToDate } from './log/raft-log.js';
 export { createReplica } from './create-replica.js';
-export { nextStep } from './membership/next-step.js';
-export type { NextStep, WantedReplicas } from './membership/next-step.js';
+export { nextMembershipStep } from './membership/next-step.js';
+export type { MembershipStep, WantedReplicas } from './membership/next-step.js';

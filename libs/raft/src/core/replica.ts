@@ -2,7 +2,7 @@ import type { LogIndex, NodeName, Term } from '@metad/foundation';
 import type { ConfChange, ConfState } from './entry.js';
 import type { Message } from './message.js';
 import type { HardState, Ready, Role, StoredLog } from './ready.js';
-import type { Refusal } from './state/refusal.js';
+import type { MessageRejectionReason } from './state/refusal.js';
 
 /** Settings of one replica. Times are in ticks; the driver owns the length of a tick. */
 export interface ReplicaOptions {
@@ -84,7 +84,7 @@ export interface Replica {
   /** Advances time by one tick. Returns false if the tick produced no work for a Ready. */
   tick(): boolean;
   /** Processes a message from a peer. Returns null, or the reason why it was rejected. */
-  step(message: Message): Refusal | null;
+  step(message: Message): MessageRejectionReason | null;
   /** Proposes opaque commands as consecutive entries: all are accepted, or none. */
   propose(datas: readonly Uint8Array[]): ProposeResult;
   proposeConfChange(change: ConfChange): ProposeResult;

@@ -1,17 +1,17 @@
 import { logIndex, term as asTerm } from '@metad/foundation';
 import type { Message, MessageKind, MessageOf } from './message.js';
 import type { Role } from './ready.js';
-import { refusalOf } from './state/refusal.js';
-import type { Refusal } from './state/refusal.js';
-import { isSticky, sendAfterTerm } from './state/raft-state.js';
+import { validateMessage } from './state/refusal.js';
+import type { MessageRejectionReason } from './state/refusal.js';
+import { hasRecentLeader, sendAfterTermPersisted } from './state/raft-state.js';
 import type { RaftState } from './state/raft-state.js';
 import { candidateHandlers, preCandidateHandlers } from './roles/candidate.js';
 import { followerHandlers } from './roles/follower.js';
-import type { Handler, HandlerRow } from './roles/handler-row.js';
+import type { MessageHandler, RoleHandlers } from './roles/handler-row.js';
 import { leaderHandlers } from './roles/leader.js';
 import { becomeFollower } from './roles/transitions.js';
 
-const HANDLERS: { readonly [R in Role]: HandlerRow } = {
+const HANDLERS: { readonly [R in Role]: RoleHandlers } = {
   follower: followerHandlers,
   preCandidate: preCandidateHandlers,
   candidate: candidateHandlers,
@@ -24,11 +24,11 @@ const HANDLERS: { readonly [R in Role]: HandlerRow } = {
 export function step<K extends MessageKind>(
   raft: RaftState,
   message: MessageOf<K>,
-): Refusal | null {
-  const refusal = refusalOf(raft, message);
+): MessageRejectionReason | null {
+  const refusal = validateMessage(raft, message);
   if (refusal !== null) return refusal;
   if (reconcileTerm(raft, message) === 'stale') return null;
-  const handle: Handler<K> = HANDLERS[raft.role][message.kind];
+  const handle: MessageHandler<K> = HANDLERS[raft.role][message.kind];
   handle(raft, message);
   return null;
 }
@@ -44,7 +44,7 @@ function fromLaterTerm(raft: RaftState, message: Message): Relevance {
   switch (message.kind) {
     case 'vote':
     case 'preVote':
-      if (!message.transfer && isSticky(raft)) return 'stale';
+      if (!message.transfer && hasRecentLeader(raft)) return 'stale';
       if (message.kind === 'vote') becomeFollower(raft, message.term, null);
       return 'current';
     case 'preVoteResponse':
@@ -71,15 +71,23 @@ function fromEarlierTerm(raft: RaftState, message: Message): Relevance {
   const { self: from, term } = raft;
   const to = message.from;
   if (message.kind === 'vote') {
-    sendAfterTerm(raft, { kind: 'voteResponse', from, to, term, granted: false });
+    sendAfterTermPersisted(raft, { kind: 'voteResponse', from, to, term, granted: false });
   } else if (message.kind === 'preVote') {
-    sendAfterTerm(raft, { kind: 'preVoteResponse', from, to, term, granted: false });
+    sendAfterTermPersisted(raft, { kind: 'preVoteResponse', from, to, term, granted: false });
   } else if (message.kind === 'append' || message.kind === 'heartbeat') {
     // The sender is a deposed leader, or this replica returned from a network partition with a
     // higher term. The sender must learn that term, or it could never lead this replica.
     const index = logIndex(0);
     const hint = { hintIndex: index, hintTerm: asTerm(0) };
-    sendAfterTerm(raft, { kind: 'appendResponse', from, to, term, index, rejected: true, ...hint });
+    sendAfterTermPersisted(raft, {
+      kind: 'appendResponse',
+      from,
+      to,
+      term,
+      index,
+      rejected: true,
+      ...hint,
+    });
   }
   return 'stale';
 }

@@ -1,4 +1,4 @@
-import { logIndex, NONE, term as asTerm } from '@metad/foundation';
+import { logIndex, EMPTY_LIST, term as asTerm } from '@metad/foundation';
 import type { HardState, Ready, SoftState } from './ready.js';
 import { startReadRound } from './leading/reads.js';
 import { replicateTo } from './leading/replicate.js';
@@ -66,9 +66,9 @@ export function takeReady(raft: RaftState): Ready {
   const entries = log.takeEntries();
   // The Ready takes ownership of these arrays, so later output goes into new ones.
   const { messages, messagesAfterPersist, readStates } = raft;
-  if (messages.length > 0) raft.messages = NONE;
-  if (messagesAfterPersist.length > 0) raft.messagesAfterPersist = NONE;
-  if (readStates.length > 0) raft.readStates = NONE;
+  if (messages.length > 0) raft.messages = EMPTY_LIST;
+  if (messagesAfterPersist.length > 0) raft.messagesAfterPersist = EMPTY_LIST;
+  if (readStates.length > 0) raft.readStates = EMPTY_LIST;
   const mustSync = voted || snapshot !== null || entries.length > 0;
   const awaitsPersist = mustSync || messagesAfterPersist.length > 0;
   if (awaitsPersist) {

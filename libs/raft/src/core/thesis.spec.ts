@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, term } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import { MemoryLog } from '../testing/memory-log.js';
-import { confOf, perform, replicaOptions } from '../testing/replica-group.js';
+import { createConfState, processReady, testReplicaOptions } from '../testing/replica-group.js';
 import { createReplica } from './index.js';
 import type { Entry, HardState, Message, MessageOf, Replica } from './index.js';
 
@@ -21,7 +21,7 @@ const entry = (index: number, of: number): Entry => ({
 
 /** One replica of a group of three, whose stored log has entries with the given terms. */
 class Member {
-  readonly log = new MemoryLog(confOf([n1, n2, n3]));
+  readonly log = new MemoryLog(createConfState([n1, n2, n3]));
   hardState: HardState;
   replica: Replica;
   readonly applied: Entry[] = [];
@@ -54,7 +54,7 @@ class Member {
     while (this.replica.hasReady()) {
       const ready = this.replica.takeReady();
       this.hardState = ready.hardState ?? this.hardState;
-      sent.push(...perform(this, ready));
+      sent.push(...processReady(this, ready));
     }
     return sent;
   }
@@ -73,7 +73,7 @@ class Member {
 
   private start(): Replica {
     const { log, hardState } = this;
-    return createReplica(replicaOptions(this.name, log, { hardState }));
+    return createReplica(testReplicaOptions(this.name, log, { hardState }));
   }
 }
 
@@ -192,7 +192,7 @@ describe('commitment', () => {
     const ready = leader.replica.takeReady(); // The Ready is taken but not persisted yet.
     leader.replica.step(matched(n2, now, 2));
     expect(leader.replica.status().commit).toBe(1);
-    perform(leader, ready);
+    processReady(leader, ready);
     expect(leader.replica.status().commit).toBe(2);
   });
 

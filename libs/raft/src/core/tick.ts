@@ -1,10 +1,10 @@
 import { isVoter } from './membership/configuration.js';
-import { quorumReached } from './membership/quorum.js';
+import { highestQuorumValue } from './membership/quorum.js';
 import { startPreVote } from './roles/election.js';
 import { maybeLeaveJoint } from './leading/commit.js';
-import type { Leadership } from './leading/leadership.js';
+import type { LeaderState } from './leading/leadership.js';
 import { broadcastHeartbeat } from './leading/replicate.js';
-import { abortTransfer } from './leading/transfer.js';
+import { abortLeadershipTransfer } from './leading/transfer.js';
 import type { PeerProgress } from './leading/peer-progress.js';
 import type { RaftState } from './state/raft-state.js';
 import { becomeFollower } from './roles/transitions.js';
@@ -22,7 +22,7 @@ export function tick(raft: RaftState): boolean {
   return true;
 }
 
-function tickLeader(raft: RaftState, leadership: Leadership): boolean {
+function tickLeader(raft: RaftState, leadership: LeaderState): boolean {
   const { electionTimeoutTicks, heartbeatTicks } = raft.options;
   if (raft.electionElapsed >= electionTimeoutTicks) {
     raft.electionElapsed = 0;
@@ -41,9 +41,9 @@ function tickLeader(raft: RaftState, leadership: Leadership): boolean {
 const activeOf = (peer: PeerProgress): number => (peer.recentActive ? 1 : 0);
 
 /** A leader that has not heard from a quorum for an election timeout steps down (thesis §6.2). */
-function checkQuorum(raft: RaftState, leadership: Leadership): boolean {
+function checkQuorum(raft: RaftState, leadership: LeaderState): boolean {
   if (leadership.self !== null) leadership.self.recentActive = true;
-  const active = quorumReached(leadership.electorate, activeOf) >= 1;
+  const active = highestQuorumValue(leadership.electorate, activeOf) >= 1;
   for (const peer of leadership.peers) {
     peer.wasActive = peer.recentActive;
     peer.recentActive = false;
@@ -52,15 +52,15 @@ function checkQuorum(raft: RaftState, leadership: Leadership): boolean {
   return active;
 }
 
-function tickTransfer(raft: RaftState, leadership: Leadership): void {
+function tickTransfer(raft: RaftState, leadership: LeaderState): void {
   const target = leadership.transferTarget;
   if (target === null) return;
   leadership.transferElapsed += 1;
   const late = leadership.transferElapsed >= raft.options.electionTimeoutTicks;
-  if (late || !isVoter(raft.confs.latest, target)) abortTransfer(leadership);
+  if (late || !isVoter(raft.confs.latest, target)) abortLeadershipTransfer(leadership);
 }
 
-function tickSnapshot(raft: RaftState, leadership: Leadership, peer: PeerProgress): void {
+function tickSnapshot(raft: RaftState, leadership: LeaderState, peer: PeerProgress): void {
   if (peer.state !== 'snapshot') return;
   peer.snapshotTicks += 1;
   if (peer.snapshotTicks < snapshotTimeouts * raft.options.electionTimeoutTicks) return;

@@ -1,6 +1,6 @@
 import type { NodeName } from '@metad/foundation';
 import type { Message } from '../core/index.js';
-import type { QuietNotice } from './frame/round-frame.js';
+import type { QuiesceNotice } from './frame/round-frame.js';
 import type { Partition } from './partition/partition.js';
 import type { Peers } from './peer/peers.js';
 
@@ -11,7 +11,7 @@ import type { Peers } from './peer/peers.js';
  * and relies on the liveness of its leader's node. A message, a proposal, a read, or a peer that
  * goes down or comes back wakes it.
  */
-export class Activity {
+export class QuiescenceTracker {
   private readonly active = new Set<Partition>();
 
   constructor(
@@ -45,18 +45,19 @@ export class Activity {
   onMessage(partition: Partition, message: Message): void {
     if (partition.state !== 'quiet') return;
     const { kind } = message;
-    const byTheWay = kind === 'heartbeat' || kind === 'heartbeatResponse' || kind === 'commit';
-    if (!byTheWay) this.wake(partition);
+    const isBackgroundMessage =
+      kind === 'heartbeat' || kind === 'heartbeatResponse' || kind === 'commit';
+    if (!isBackgroundMessage) this.wake(partition);
   }
 
   /** Quiesces a partition that this node leads once it has been idle. Called on every tick. */
-  maybeRest(partition: Partition): void {
+  maybeQuiesce(partition: Partition): void {
     if (partition.role !== 'leader' || partition.state !== 'running') return;
     partition.idleTicks += 1;
-    if (partition.idleTicks < this.quietAfterTicks || !this.mayRest(partition)) return;
+    if (partition.idleTicks < this.quietAfterTicks || !this.canQuiesce(partition)) return;
     partition.idleTicks = 0;
     const { term, commit, confInForce: conf } = partition.replica.status();
-    this.rest(partition);
+    this.quiesce(partition);
     for (const peer of [...conf.voters, ...conf.learners]) {
       // A peer that is down is notified later, because its return wakes the partition.
       if (peer === this.peers.self || this.peers.isDown(peer)) continue;
@@ -65,16 +66,16 @@ export class Activity {
   }
 
   /** Handles a leader's quiesce notice. A follower that is not up to date wakes the leader. */
-  onQuiet(partition: Partition, from: NodeName, notice: QuietNotice): void {
+  onQuiet(partition: Partition, from: NodeName, notice: QuiesceNotice): void {
     if (partition.state === 'quiet') return;
     const { role, leader, term, commit, applied, lastIndex } = partition.replica.status();
     const agrees = role === 'follower' && leader === from && term === notice.term;
     const complete = commit === notice.commit && lastIndex === commit && applied === commit;
-    if (partition.state === 'running' && agrees && complete) this.rest(partition);
+    if (partition.state === 'running' && agrees && complete) this.quiesce(partition);
     else this.peers.of(from).postAwake(partition.id);
   }
 
-  private mayRest(partition: Partition): boolean {
+  private canQuiesce(partition: Partition): boolean {
     const { proposals, reads, applying, waiters, openBatch } = partition;
     if (proposals.inFlight > 0 || reads.waiting > 0 || waiters.waiting > 0) return false;
     if (!applying.isEmpty || openBatch !== null || partition.snapshotting) return false;
@@ -91,7 +92,7 @@ export class Activity {
     return alive.length > voters.length / 2;
   }
 
-  private rest(partition: Partition): void {
+  private quiesce(partition: Partition): void {
     partition.state = 'quiet';
     partition.campaignIn = -1;
     this.active.delete(partition);

@@ -1,23 +1,23 @@
 import type { LogIndex, NodeName, PartitionId } from '@metad/foundation';
-import type { Message, Ready, Refusal } from '../core/index.js';
-import { Activity } from './activity.js';
-import { Failover, isCandidacy } from './leadership/failover.js';
-import { LeadershipSpreader } from './leadership/leadership-spreader.js';
-import { OwnBeat } from './leadership/own-beat.js';
+import type { Message, Ready, MessageRejectionReason } from '../core/index.js';
+import { QuiescenceTracker } from './activity.js';
+import { Failover, isVoteRequest } from './leadership/failover.js';
+import { LeaderBalancer } from './leadership/leadership-spreader.js';
+import { LocalHeartbeat } from './leadership/own-beat.js';
 import { FRAME_KIND } from './frame/round-frame.js';
 import { tickTimes, type NodeLimits, type RaftNodeOptions } from './node-options.js';
 import { countFrames, countPartitions, NodeStats, type NodeStatsSnapshot } from './node-stats.js';
 import type { Partition } from './partition/partition.js';
-import { Refills } from './partition/refills.js';
-import { Watched } from './partition/watched.js';
+import { RecoveryManager } from './partition/refills.js';
+import { DeadlineSweeper } from './partition/watched.js';
 import type { LivenessChange } from './peer/liveness.js';
-import { Marks } from './peer/marks.js';
+import { PeerLogMarks } from './peer/marks.js';
 import { Peers } from './peer/peers.js';
 import type { LeaderChange } from './raft-node-port.js';
 import { Ticker } from './round/ticker.js';
 import { Applier } from './round/applier.js';
-import { Rounds } from './round/rounds.js';
-import { SnapshotKeeper } from './snapshot/snapshot-keeper.js';
+import { RaftLoop } from './round/rounds.js';
+import { SnapshotManager } from './snapshot/snapshot-keeper.js';
 
 const intervalTicks = 20; // Ticks between updates of the load and worst-delay statistics.
 // A tick that is more than this many ticks late means that the event loop stalled.
@@ -27,29 +27,29 @@ const stallTicks = 4;
  * Connects the components of a Raft node and drives them from one timer. The engine makes no
  * decisions itself: each handler passes one event to the components that need it.
  */
-export class Engine {
+export class RaftEngine {
   readonly partitions = new Map<PartitionId, Partition>();
   readonly stats = new NodeStats();
   readonly peers: Peers;
-  readonly marks: Marks;
-  readonly rounds: Rounds;
-  readonly activity: Activity;
-  readonly watched = new Watched();
-  readonly snapshots: SnapshotKeeper;
-  readonly refills: Refills;
+  readonly marks: PeerLogMarks;
+  readonly rounds: RaftLoop;
+  readonly activity: QuiescenceTracker;
+  readonly watched = new DeadlineSweeper();
+  readonly snapshots: SnapshotManager;
+  readonly refills: RecoveryManager;
   readonly leaderListeners: ((change: LeaderChange) => void)[] = [];
   readonly tickListeners: (() => void)[] = []; // Called after every tick.
   draining = false;
   stopped = false;
   private readonly applier: Applier;
   private readonly failover: Failover;
-  private readonly spreader: LeadershipSpreader;
+  private readonly spreader: LeaderBalancer;
   private readonly spreadTicks: number;
   /** Tick of the last leader change. Leadership is not rebalanced while elections are running. */
   private leadersChangedAt = 0;
   private readonly tickMs: number;
   private readonly retryMs: number;
-  private readonly beat: OwnBeat;
+  private readonly beat: LocalHeartbeat;
   private readContext: number;
   private ticks = 0;
   private readonly ticker: Ticker;
@@ -63,12 +63,12 @@ export class Engine {
     this.tickMs = tickMs;
     this.ticker = new Ticker(options.clock, options.turns, tickMs, (late) => this.tick(late));
     this.retryMs = Math.max(tickMs, limits.electionMs / 4);
-    this.beat = new OwnBeat(random.below(0x1_0000_0000), log.mark(), coreUse);
+    this.beat = new LocalHeartbeat(random.below(0x1_0000_0000), log.mark(), coreUse);
     // Start read contexts at random, so that a stale response from before a restart cannot match.
     this.readContext = random.below(0x1_0000_0000) * 0x10_0000;
     this.peers = new Peers(options, limits, this.peerEvents());
     const keepTicks = Math.ceil(limits.keepMarksMs / tickMs);
-    this.marks = new Marks(options.log, this.peers, this.beat, keepTicks);
+    this.marks = new PeerLogMarks(options.log, this.peers, this.beat, keepTicks);
     this.applier = new Applier({
       entriesPerTurn: limits.applyEntriesPerTurn,
       entriesPerPartitionTurn: limits.applyEntriesPerPartitionTurn,
@@ -76,13 +76,11 @@ export class Engine {
       onApplyFailed: (partition, error) => this.fail(partition, error),
     });
     this.rounds = this.makeRounds();
-    this.activity = new Activity(this.peers, limits.quietAfterTicks);
+    this.activity = new QuiescenceTracker(this.peers, limits.quietAfterTicks);
     this.failover = new Failover(this.peers, this.activity);
-    this.spreader = new LeadershipSpreader(this.peers, (partition, to) =>
-      this.giveTo(partition, to),
-    );
+    this.spreader = new LeaderBalancer(this.peers, (partition, to) => this.giveTo(partition, to));
     this.spreadTicks = Math.max(1, Math.round(limits.spreadMs / tickMs));
-    this.refills = new Refills(options, limits, {
+    this.refills = new RecoveryManager(options, limits, {
       partition: (id) => this.partitions.get(id) ?? null,
       onSuspended: (partition) => this.onSuspended(partition),
       onTakingPart: (partition) => this.onTakingPart(partition),
@@ -90,7 +88,7 @@ export class Engine {
       onLogFailed: (error) => this.onLogFailed(error),
       onFailed: (partition, error) => this.fail(partition, error),
     });
-    this.snapshots = new SnapshotKeeper(options, limits, {
+    this.snapshots = new SnapshotManager(options, limits, {
       onInstalled: (partition, index) => this.onInstalled(partition, index),
       onFailed: (partition, error) => this.fail(partition, error),
       onTransferred: (partition, peer, delivered) => this.onTransferred(partition, peer, delivered),
@@ -174,10 +172,10 @@ export class Engine {
     this.options.onPartitionStopped?.(partition.id, error);
   }
 
-  private makeRounds(): Rounds {
+  private makeRounds(): RaftLoop {
     const { log, turns, clock } = this.options;
     const parts = { log, turns, clock, applier: this.applier, stats: this.stats };
-    return new Rounds(parts, {
+    return new RaftLoop(parts, {
       proposalsPerRoundMax: this.limits.proposalsPerRoundMax,
       proposalBytesPerRoundMax: this.limits.uncommittedBytesMax >> 2,
       nextReadContext: () => this.nextReadContext(),
@@ -245,11 +243,11 @@ export class Engine {
   private tickPartition(partition: Partition, stalled: boolean): void {
     try {
       const { replica } = partition;
-      let stirred = this.failover.tick(partition) || replica.tick();
+      let hasWork = this.failover.tick(partition) || replica.tick();
       // A second tick makes the leader's heartbeat due.
-      if (stalled && partition.role === 'leader') stirred = replica.tick() || stirred;
-      if (stirred && replica.hasReady()) this.rounds.touch(partition);
-      else if (!partition.dirty) this.activity.maybeRest(partition);
+      if (stalled && partition.role === 'leader') hasWork = replica.tick() || hasWork;
+      if (hasWork && replica.hasReady()) this.rounds.touch(partition);
+      else if (!partition.dirty) this.activity.maybeQuiesce(partition);
     } catch (error) {
       this.fail(partition, error);
     }
@@ -291,7 +289,7 @@ export class Engine {
         this.onRefused(partition, message, refusal);
         return;
       }
-      if (isCandidacy(message)) this.failover.onCandidate(partition, message);
+      if (isVoteRequest(message)) this.failover.onCandidate(partition, message);
       this.rounds.touch(partition);
     } catch (error) {
       this.fail(partition, error);
@@ -299,7 +297,7 @@ export class Engine {
   }
 
   /** Counts a rejected message, and starts recovery if it shows that this replica lost entries. */
-  private onRefused(partition: Partition, message: Message, refusal: Refusal): void {
+  private onRefused(partition: Partition, message: Message, refusal: MessageRejectionReason): void {
     this.stats.refused(refusal);
     if (refusal === 'forgotten') this.refills.onForgotten(partition, message);
   }

@@ -1,4 +1,4 @@
-import type { Refusal } from '../core/index.js';
+import type { MessageRejectionReason } from '../core/index.js';
 import type { Partition } from './partition/partition.js';
 import type { PeerLink } from './peer/peer-link.js';
 
@@ -29,7 +29,7 @@ export interface NodeStatsSnapshot {
   readonly snapshotFailures: number;
   readonly malformedFrames: number;
   /** Number of invalid Raft messages from peers, by rejection reason. */
-  readonly refusedMessages: Readonly<Partial<Record<Refusal, number>>>;
+  readonly refusedMessages: Readonly<Partial<Record<MessageRejectionReason, number>>>;
 }
 
 const smoothing = 0.1;
@@ -59,7 +59,7 @@ export class NodeStats implements LoopCounters {
   proposals = 0;
   applied = 0;
   malformedFrames = 0;
-  readonly refusedMessages: Partial<Record<Refusal, number>> = {};
+  readonly refusedMessages: Partial<Record<MessageRejectionReason, number>> = {};
   readiesPerRound = 0;
   entriesPerRound = 0;
   writeMs = 0;
@@ -69,7 +69,7 @@ export class NodeStats implements LoopCounters {
   private writeMsWorst = 0;
   private loopDelayMsWorst = 0;
 
-  refused(refusal: Refusal): void {
+  refused(refusal: MessageRejectionReason): void {
     this.refusedMessages[refusal] = (this.refusedMessages[refusal] ?? 0) + 1;
   }
 

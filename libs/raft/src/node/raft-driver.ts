@@ -1,22 +1,28 @@
 import { logIndex, term } from '@metad/foundation';
 import type { LogIndex, NodeName, PartitionId } from '@metad/foundation';
-import type { ConfChange, ConfState, Entry, NextStep, WantedReplicas } from '../core/index.js';
-import { NEWCOMER } from '../storage/log-port.js';
+import type {
+  ConfChange,
+  ConfState,
+  Entry,
+  MembershipStep,
+  WantedReplicas,
+} from '../core/index.js';
+import { JOINING_REPLICA_REASON } from '../storage/log-port.js';
 import type { RecoveredPartition } from '../storage/log-port.js';
-import { Engine } from './engine.js';
+import { RaftEngine } from './engine.js';
 import { DEFAULT_NODE_LIMITS } from './node-options.js';
 import type { NodeLimits, RaftNodeOptions } from './node-options.js';
 import type { NodeStatsSnapshot } from './node-stats.js';
 import { openPartition } from './partition/open-partition.js';
 import type { Partition } from './partition/partition.js';
-import { stepTowards } from './partition/step-towards.js';
+import { planMembershipStep } from './partition/step-towards.js';
 import { Proposal } from './partition/proposal-row.js';
-import type { Admission } from './partition/proposals.js';
+import type { ProposalBudget } from './partition/proposals.js';
 import { NoLeaderError } from './raft-node-port.js';
 import type { LeaderChange, PartitionStatus, RaftNode } from './raft-node-port.js';
 import type { DropReason, ProposalObserver } from './state-machine-port.js';
-import { Backlogs } from './snapshot/backlogs.js';
-import { Transfers } from './leadership/transfers.js';
+import { StartupReplay } from './snapshot/backlogs.js';
+import { LeadershipTransfers } from './leadership/transfers.js';
 
 /** Creates a Raft node, which stays inactive until `start` is called. */
 export function createRaftNode(options: RaftNodeOptions): RaftNode {
@@ -30,21 +36,21 @@ export function createRaftNode(options: RaftNodeOptions): RaftNode {
 class RaftDriver implements RaftNode {
   readonly self: NodeName;
   private readonly limits: NodeLimits;
-  private readonly engine: Engine;
-  private readonly admission: Admission;
+  private readonly engine: RaftEngine;
+  private readonly admission: ProposalBudget;
   private readonly recovered: ReadonlyMap<PartitionId, RecoveredPartition>;
   private readonly opening = new Map<PartitionId, Promise<void>>();
-  private readonly transfers: Transfers;
-  private readonly backlogs: Backlogs;
+  private readonly transfers: LeadershipTransfers;
+  private readonly backlogs: StartupReplay;
 
   constructor(private readonly options: RaftNodeOptions) {
     this.self = options.self;
     this.limits = { ...DEFAULT_NODE_LIMITS, ...options.limits };
-    this.engine = new Engine(options, this.limits);
+    this.engine = new RaftEngine(options, this.limits);
     this.admission = { inFlight: 0, inFlightMax: this.limits.inFlightPerNodeMax };
     this.recovered = new Map(options.log.recovered().map((found) => [found.partition, found]));
-    this.transfers = new Transfers(this.engine, options.clock, this.limits);
-    this.backlogs = new Backlogs(options, this.limits, {
+    this.transfers = new LeadershipTransfers(this.engine, options.clock, this.limits);
+    this.backlogs = new StartupReplay(options, this.limits, {
       onInstalled: (partition, index) => this.engine.onInstalled(partition, index),
       onFailed: (partition, error) => this.engine.fail(partition, error),
     });
@@ -117,11 +123,17 @@ class RaftDriver implements RaftNode {
     this.engine.rounds.touch(partition);
   }
 
-  async moveTowards(id: PartitionId, wanted: WantedReplicas): Promise<NextStep | null> {
+  async moveTowards(id: PartitionId, wanted: WantedReplicas): Promise<MembershipStep | null> {
     const partition = this.engine.partitions.get(id);
     if (partition === undefined || this.refusalOf(partition) !== null) return null;
     const { transport } = this.options;
-    const step = await stepTowards(wanted, partition, this.engine.peers, transport, this.limits);
+    const step = await planMembershipStep(
+      wanted,
+      partition,
+      this.engine.peers,
+      transport,
+      this.limits,
+    );
     if (step.kind === 'settled') return step;
     // A quiescent leader would not learn which peers are ready.
     this.engine.activity.wake(partition);
@@ -164,7 +176,7 @@ class RaftDriver implements RaftNode {
     const partition = this.engine.partitions.get(id);
     if (partition === undefined) return null;
     const { reason, stored } = partition;
-    const isJoining = partition.state === 'corrupt' && reason === NEWCOMER;
+    const isJoining = partition.state === 'corrupt' && reason === JOINING_REPLICA_REASON;
     const state = isJoining ? 'joining' : partition.state;
     const firstIndex = stored.firstIndex();
     // The core's applied index may be ahead of the state machine's. See `StartupReplay`.
@@ -240,7 +252,7 @@ class RaftDriver implements RaftNode {
     const found = this.recovered.get(id) ?? null;
     if (found === null) {
       const beginning = { index: logIndex(0), term: term(0), conf: bootstrap };
-      options.log.create(id, beginning, isNewcomer ? NEWCOMER : null);
+      options.log.create(id, beginning, isNewcomer ? JOINING_REPLICA_REASON : null);
     }
     const sharedTo = this.backlogs.sharedTo(id);
     const partition = await openPartition(id, found, options, limits, admission, sharedTo);

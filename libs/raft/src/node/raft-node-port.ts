@@ -3,7 +3,7 @@ import type {
   ConfChange,
   ConfState,
   Entry,
-  NextStep,
+  MembershipStep,
   ReplicaStatus,
   WantedReplicas,
 } from '../core/index.js';
@@ -56,7 +56,7 @@ export interface RaftNode {
    * Takes the next membership step towards the wanted replicas if possible, and returns that step.
    * Returns null if this node does not lead the partition.
    */
-  moveTowards(partition: PartitionId, wanted: WantedReplicas): Promise<NextStep | null>;
+  moveTowards(partition: PartitionId, wanted: WantedReplicas): Promise<MembershipStep | null>;
   status(partition: PartitionId): PartitionStatus | null;
   leaderOf(partition: PartitionId): NodeName | null;
   /** Returns the applied index, or 0 without a replica. It is cheap enough for every query. */

@@ -19,12 +19,12 @@ export interface StateMachine {
   /**
    * Captures a consistent snapshot at `appliedIndex()`, which is streamed while `apply` goes on.
    */
-  capture(): StateImage;
+  capture(): StateSnapshot;
   /** Replaces the whole state with a snapshot. */
   restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
-export interface StateImage {
+export interface StateSnapshot {
   readonly index: LogIndex;
   /**
    * The cost of writing this snapshot, as an equivalent number of entries. The next snapshot waits

@@ -1,12 +1,12 @@
 import type { SnapshotMeta } from '../core/index.js';
-import type { EntryPlaces } from '../storage/log-port.js';
+import type { EntryLocations } from '../storage/log-port.js';
 import type { ReplayTask } from './replayer-port.js';
 
 /** A request to the replay thread to replay one partition. Requests are sent one at a time. */
 export interface ReplayRequest extends ReplayTask {
   /** The snapshot to start from, or null to replay from the first log entry. */
   readonly snapshot: { readonly path: string; readonly meta: SnapshotMeta } | null;
-  readonly places: EntryPlaces;
+  readonly places: EntryLocations;
 }
 
 /** A reply from the replay thread: pieces of snapshot data followed by `done`, or `failed`. */

@@ -6,7 +6,7 @@ import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
 import type { Entry, SnapshotMeta } from '../core/index.js';
 import { realFileSystem } from '../storage/disk/real-file-system.js';
 import { openNodeLog } from '../storage/wal/open-node-log.js';
-import { entriesIn } from '../storage/wal/partition/entry-places.js';
+import { readEntriesAtLocations } from '../storage/wal/partition/entry-places.js';
 import type { NodeLog, RecoveredPartition } from '../storage/log-port.js';
 import { MemorySnapshotStore } from '../testing/memory/memory-snapshot-store.js';
 import { ReplayThread, type ReplayThreadOptions } from './replay-thread.js';
@@ -83,8 +83,10 @@ describe('the replay thread', () => {
 
   it('reads entries from their file locations while the log is open', () => {
     begin();
-    const places = structuredClone(log.places(p1, logIndex(12), logIndex(22)));
-    const found = [...entriesIn(places as NonNullable<typeof places>, realFileSystem)].flat();
+    const places = structuredClone(log.entryLocations(p1, logIndex(12), logIndex(22)));
+    const found = [
+      ...readEntriesAtLocations(places as NonNullable<typeof places>, realFileSystem),
+    ].flat();
     const indexes = found.map(({ index }) => Number(index));
     expect(indexes.filter((index) => index >= 12 && index <= 22)).toEqual(
       Array.from({ length: 11 }, (_, at) => at + 12),

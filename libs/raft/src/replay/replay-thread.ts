@@ -2,8 +2,8 @@ import { Worker } from 'node:worker_threads';
 import { logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { NodeLog, RecoveredPartition } from '../storage/log-port.js';
 import type { SnapshotStore } from '../storage/snapshot-port.js';
-import { bytesOf } from '../storage/wal/partition/record-slots.js';
-import { snapshotName } from '../storage/snapshots/snapshot-file.js';
+import { totalRecordBytes } from '../storage/wal/partition/record-slots.js';
+import { snapshotFileName } from '../storage/snapshots/snapshot-file.js';
 import type { ReplayAnswer, ReplayRequest } from './replay-messages.js';
 import type { Replayer, ReplayTask } from './replayer-port.js';
 
@@ -99,14 +99,14 @@ export class ReplayThread implements Replayer {
 
   private requestOf({ partition, from, to }: ReplayTask): ReplayRequest {
     const { directory, log, snapshots, room } = this.options;
-    const places = log.places(partition, logIndex(from + 1), to);
+    const places = log.entryLocations(partition, logIndex(from + 1), to);
     const stored = from === 0 ? null : snapshots.newestUpTo(partition, from);
     if (places === null || (from > 0 && stored?.meta.index !== from)) {
       throw new Error(`cannot replay partition ${partition}: its snapshot or log is not on disk`);
     }
-    const needed = THREAD_BYTES + 4 * (bytesOf(places.records) + (stored?.bytes ?? 0));
+    const needed = THREAD_BYTES + 4 * (totalRecordBytes(places.records) + (stored?.bytes ?? 0));
     if (needed > room()) throw new Error(`not enough memory: the replay may need ${needed} bytes`);
-    const path = `${directory}/snapshots/${snapshotName(partition, from)}`;
+    const path = `${directory}/snapshots/${snapshotFileName(partition, from)}`;
     return { partition, from, to, places, snapshot: stored && { path, meta: stored.meta } };
   }
 
@@ -118,7 +118,7 @@ export class ReplayThread implements Replayer {
       },
     });
     worker.unref();
-    worker.on('message', (said: ReplayAnswer) => this.hear(said));
+    worker.on('message', (message: ReplayAnswer) => this.onWorkerMessage(message));
     // The thread has ended, for example out of memory. The next replay starts a new one.
     const end = (fault: Error): void => {
       if (this.worker !== worker) return;
@@ -130,16 +130,16 @@ export class ReplayThread implements Replayer {
     return worker;
   }
 
-  private hear(said: ReplayAnswer): void {
+  private onWorkerMessage(message: ReplayAnswer): void {
     const { awaited } = this;
     if (awaited === null) return;
-    if (said.kind === 'piece') {
-      awaited.pieces.push(said.bytes);
+    if (message.kind === 'piece') {
+      awaited.pieces.push(message.bytes);
       return;
     }
     this.awaited = null;
-    if (said.kind === 'done') awaited.resolve(awaited.pieces);
-    else awaited.reject(new Error(said.reason));
+    if (message.kind === 'done') awaited.resolve(awaited.pieces);
+    else awaited.reject(new Error(message.reason));
   }
 
   private fail(fault: Error): void {

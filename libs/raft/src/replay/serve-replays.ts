@@ -2,7 +2,7 @@ import { isMainThread, parentPort } from 'node:worker_threads';
 import { invariant } from '@metad/foundation';
 import type { StateMachine, StateMachineFactory } from '../node/state-machine-port.js';
 import { realFileSystem } from '../storage/disk/real-file-system.js';
-import { entriesIn } from '../storage/wal/partition/entry-places.js';
+import { readEntriesAtLocations } from '../storage/wal/partition/entry-places.js';
 import { readSnapshot } from '../storage/snapshots/snapshot-file.js';
 import type { ReplayAnswer, ReplayRequest } from './replay-messages.js';
 
@@ -32,12 +32,15 @@ async function bringTo(
     await machine.restore(meta, asynchronous(readSnapshot(realFileSystem, name)));
   }
   const from = machine.appliedIndex();
-  for (const entries of entriesIn(places, realFileSystem)) {
+  for (const entries of readEntriesAtLocations(places, realFileSystem)) {
     for (const entry of entries) {
       if (entry.index > from && entry.index <= to) machine.apply(entry, undefined);
     }
   }
-  invariant(machine.appliedIndex() === to, `the log of partition ${partition} must reach index ${to}`);
+  invariant(
+    machine.appliedIndex() === to,
+    `the log of partition ${partition} must reach index ${to}`,
+  );
 }
 
 async function sendImage(

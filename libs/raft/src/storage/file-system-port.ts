@@ -56,13 +56,13 @@ export class LockedError extends Error {
 }
 
 /** Reads a whole file; null when there is none. */
-export function readWhole(fileSystem: FileSystem, path: string): Uint8Array | null {
+export function readWholeFile(fileSystem: FileSystem, path: string): Uint8Array | null {
   let file: DiskFile;
   try {
     file = fileSystem.open(path, 'read');
-  } catch (fault) {
-    if ((fault as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    throw fault;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    throw error;
   }
   try {
     const bytes = new Uint8Array(file.size());
@@ -73,7 +73,7 @@ export function readWhole(fileSystem: FileSystem, path: string): Uint8Array | nu
 }
 
 /** Writes a small file atomically and durably: temporary file, sync, rename, directory sync. */
-export async function writeWhole(
+export async function writeFileAtomically(
   fileSystem: FileSystem,
   directory: string,
   name: string,

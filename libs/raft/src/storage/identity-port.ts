@@ -1,9 +1,9 @@
 /** Maps each node name to the disk id (the identity of the data directory) of that node. */
-export type Disks = Readonly<Record<string, string>>;
+export type DiskIdsByNode = Readonly<Record<string, string>>;
 
 /** The members of a cluster and their disk ids, according to the cluster's member records. */
 export interface MemberList {
-  readonly disks: Disks;
+  readonly disks: DiskIdsByNode;
   /** The log index in partition 0 as of which this member list is current, or 0 if unknown. */
   readonly asOf: number;
   /** The cluster incarnation to which the index `asOf` belongs, or null if unknown. */

@@ -14,14 +14,14 @@ import type { Entry, HardState, SnapshotMeta, StoredLog } from '../core/index.js
  * The damage reason for a partition that is absent from a log that has lost records. The lost
  * records may have belonged to that partition.
  */
-export const LOST = 'records of unknown partitions were lost in this log';
+export const RECORDS_LOST_REASON = 'records of unknown partitions were lost in this log';
 
 /**
  * The damage reason for a replica that joins an existing partition. Such a replica has lost
  * nothing, but its log and membership may be far out of date. This text is stored in the log and
  * compared, so it must not change.
  */
-export const NEWCOMER = 'new here: it takes in what the others have';
+export const JOINING_REPLICA_REASON = 'new here: it takes in what the others have';
 
 /**
  * One partition's part of a log write, which may be empty. The parts are applied in this order:
@@ -57,7 +57,7 @@ export interface RecoveredPartition {
 }
 
 /** The disk locations of a range of one partition's entries, as plain data for another thread. */
-export interface EntryPlaces {
+export interface EntryLocations {
   /** The directory that contains the log's segment files. */
   readonly directory: string;
   /** The log's salt, which seeds the record checksums. */
@@ -97,7 +97,7 @@ export interface NodeLog {
    * Marks a partition as corrupt although its log is readable, so that it must be refilled from its
    * peers. If `base` is given, all its entries are discarded and the log restarts at that snapshot.
    */
-  condemn(partition: PartitionId, base: SnapshotMeta | null, reason: string): Promise<void>;
+  markCorrupt(partition: PartitionId, base: SnapshotMeta | null, reason: string): Promise<void>;
   /**
    * Returns a durability mark: a signed token that says how far this log is durable. Peers store
    * the mark and send it back, which reveals a disk that was rolled back.
@@ -112,14 +112,14 @@ export interface NodeLog {
    * durability mark for a write that this log has lost. The disk was rolled back or lost synced
    * data.
    */
-  condemnAll(mark: Uint8Array, reason: string): Promise<void>;
+  markAllCorrupt(mark: Uint8Array, reason: string): Promise<void>;
   /** Returns the durability marks of other nodes, as last stored by `keepMarks`. */
   keptMarks(): ReadonlyMap<string, Uint8Array>;
   keepMarks(marks: ReadonlyMap<string, Uint8Array>): Promise<void>;
   /** Returns the stored log of one partition. Every call returns the same object. */
   partition(partition: PartitionId): StoredLog;
   /** Returns the disk locations of the entries [from, to], or null for an in-memory log. */
-  places(partition: PartitionId, from: LogIndex, to: LogIndex): EntryPlaces | null;
+  entryLocations(partition: PartitionId, from: LogIndex, to: LogIndex): EntryLocations | null;
   /** Writes all partitions' additions with one write and, if `sync`, one fdatasync. */
   append(writes: readonly PartitionWrite[], sync: boolean): Promise<void>;
   /**

@@ -37,12 +37,12 @@ export interface SnapshotStore {
   /**
    * Begins or resumes receiving a snapshot. The result's `held` counts the chunks already stored.
    */
-  receive(partition: PartitionId, snapshot: StoredSnapshot): Promise<SnapshotReceipt>;
+  receive(partition: PartitionId, snapshot: StoredSnapshot): Promise<IncomingSnapshot>;
   /** Deletes all snapshots of the partition except the newest `keep`. */
   prune(partition: PartitionId, keep: number): Promise<void>;
 }
 
-export interface SnapshotReceipt {
+export interface IncomingSnapshot {
   readonly held: number;
   put(chunk: number, bytes: Uint8Array): Promise<void>;
   /** Verifies the received snapshot and publishes it. Throws if the checksum does not match. */

@@ -5,7 +5,7 @@ import type { ConfState, Entry, Message, Ready, Replica, ReplicaOptions } from '
 import { MemoryLog } from './memory-log.js';
 
 /** Builds a simple (not joint) Raft configuration from voters and optional learners. */
-export const confOf = (
+export const createConfState = (
   voters: readonly NodeName[],
   learners: readonly NodeName[] = [],
 ): ConfState => ({
@@ -17,7 +17,7 @@ export const confOf = (
 });
 
 /** Returns the default options of a new replica in tests, merged with `overrides`. */
-export const replicaOptions = (
+export const testReplicaOptions = (
   self: NodeName,
   log: MemoryLog,
   overrides: Partial<ReplicaOptions> = {},
@@ -65,10 +65,10 @@ export class ReplicaGroup {
     private readonly lose: (message: Message) => boolean = () => false,
     private readonly overrides: GroupOptions = {},
   ) {
-    const conf = confOf(names);
+    const conf = createConfState(names);
     names.forEach((name, at) => {
       const log = new MemoryLog(conf);
-      const replica = createReplica(replicaOptions(name, log, { seed: at, ...overrides }));
+      const replica = createReplica(testReplicaOptions(name, log, { seed: at, ...overrides }));
       this.members.set(name, { name, log, replica, applied: [] });
     });
   }
@@ -80,7 +80,7 @@ export class ReplicaGroup {
       for (const member of this.members.values()) {
         while (member.replica.hasReady()) {
           busy = true;
-          for (const message of perform(member, member.replica.takeReady())) {
+          for (const message of processReady(member, member.replica.takeReady())) {
             this.network.push(message);
           }
           this.maybeCompact(member);
@@ -126,7 +126,7 @@ export class ReplicaGroup {
 }
 
 /** Persists and applies the contents of a `Ready`, and returns the messages to send. */
-export function perform(member: GroupMember, ready: Ready): readonly Message[] {
+export function processReady(member: GroupMember, ready: Ready): readonly Message[] {
   const { log, replica, applied } = member;
   log.write(ready.entries, ready.snapshot);
   const last = ready.entries[ready.entries.length - 1];

@@ -3,7 +3,7 @@ import type { Clock, Random } from '@metad/foundation';
 import { LockedError } from '../storage/file-system-port.js';
 import type { DiskFile, FileSystem } from '../storage/file-system-port.js';
 import { SimulatedFile } from './simulated-file.js';
-import type { Fate } from './simulated-file.js';
+import type { UnsyncedWriteOutcome } from './simulated-file.js';
 
 /** Thrown by the simulated disk when power is lost. No later operation takes effect. */
 export class PowerLoss extends Error {
@@ -18,9 +18,9 @@ interface SimulatedDiskOptions {
 }
 
 /** Determines whether unsynced file contents and directory entries survive a power loss. */
-export interface CrashFate {
-  readonly data: Fate;
-  readonly names: Fate;
+export interface CrashOutcome {
+  readonly data: UnsyncedWriteOutcome;
+  readonly names: UnsyncedWriteOutcome;
 }
 
 /** An unsynced change to a directory's entries: a creation, rename or removal. */
@@ -35,13 +35,13 @@ interface NameChange {
 export type DiskOperation =
   'mkdir' | 'create' | 'rename' | 'remove' | 'sync directory' | 'write' | 'truncate' | 'sync';
 
-const AS_CHANCE_HAS_IT: CrashFate = { data: 'chance', names: 'chance' };
+const RANDOM_CRASH_OUTCOME: CrashOutcome = { data: 'chance', names: 'chance' };
 
-const fault = (code: string, what: string): Error =>
+const systemError = (code: string, what: string): Error =>
   Object.assign(new Error(`${code}: ${what}`), { code });
 
 /** Returns the parent directory of a path. */
-const above = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/';
+const parentDirectory = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/';
 
 /**
  * An in-memory disk that fails in the ways a real disk can.
@@ -89,7 +89,7 @@ export class SimulatedDisk implements FileSystem {
    * Simulates a power cycle: `fate` decides which unsynced changes survive, and all file handles
    * and locks become invalid.
    */
-  crash(fate: CrashFate = AS_CHANCE_HAS_IT): void {
+  crash(fate: CrashOutcome = RANDOM_CRASH_OUTCOME): void {
     this.kill();
     this.failures = { writes: 0, syncs: 0 };
     const changes = this.nameChanges.length;
@@ -124,7 +124,8 @@ export class SimulatedDisk implements FileSystem {
     const { boot } = this;
     return new Proxy<FileSystem>(this, {
       get: (disk, name: keyof FileSystem) => {
-        if (boot !== this.boot) throw new PowerLoss('the simulated process that used this disk has exited');
+        if (boot !== this.boot)
+          throw new PowerLoss('the simulated process that used this disk has exited');
         return disk[name].bind(disk);
       },
     });
@@ -174,7 +175,7 @@ export class SimulatedDisk implements FileSystem {
 
   ensureDirectory(path: string): void {
     if (path === '/' || this.directories.has(path)) return;
-    const directory = above(path);
+    const directory = parentDirectory(path);
     this.ensureDirectory(directory);
     this.step('mkdir', path);
     this.directories.add(path);
@@ -201,7 +202,10 @@ export class SimulatedDisk implements FileSystem {
 
   rename(from: string, to: string): void {
     const file = this.file(from);
-    invariant(above(from) === above(to), 'files are renamed within their directory');
+    invariant(
+      parentDirectory(from) === parentDirectory(to),
+      'files are renamed within their directory',
+    );
     this.changeNames('rename', to, (names) => {
       names.delete(from);
       names.set(to, file);
@@ -247,14 +251,14 @@ export class SimulatedDisk implements FileSystem {
 
   private file(path: string): SimulatedFile {
     const file = this.names.get(path);
-    if (file === undefined) throw fault('ENOENT', path);
+    if (file === undefined) throw systemError('ENOENT', path);
     return file;
   }
 
   private changeNames(operation: DiskOperation, path: string, apply: NameChange['apply']): void {
     this.step(operation, path);
     apply(this.names);
-    this.nameChanges.push({ directory: above(path), made: null, apply });
+    this.nameChanges.push({ directory: parentDirectory(path), made: null, apply });
   }
 
   /** Counts a disk operation. If power is cut during it, runs `partly` and throws `PowerLoss`. */
@@ -279,7 +283,7 @@ export class SimulatedDisk implements FileSystem {
     const { boot } = this;
     let closed = false;
     const alive = (): void => {
-      if (closed) throw fault('EBADF', `${path} was closed`);
+      if (closed) throw systemError('EBADF', `${path} was closed`);
       if (boot !== this.boot || this.cutDuring !== null) {
         throw new PowerLoss('the file handle is invalid after a simulated crash');
       }
@@ -323,10 +327,10 @@ export class SimulatedDisk implements FileSystem {
   private write(path: string, file: SimulatedFile, bytes: Uint8Array, position: number): void {
     if (this.failures.writes > 0) {
       this.failures.writes -= 1;
-      throw fault('EIO', 'write');
+      throw systemError('EIO', 'write');
     }
     const growth = Math.max(0, position + bytes.length - file.size);
-    if (growth > this.freeBytes('')) throw fault('ENOSPC', 'write');
+    if (growth > this.freeBytes('')) throw systemError('ENOSPC', 'write');
     this.step('write', path, () => {
       const part = bytes.subarray(0, this.random.below(bytes.length + 1));
       file.write(part, position);
@@ -338,7 +342,7 @@ export class SimulatedDisk implements FileSystem {
     if (this.failures.syncs > 0) {
       this.failures.syncs -= 1;
       file.failSync();
-      throw fault('EIO', 'fdatasync');
+      throw systemError('EIO', 'fdatasync');
     }
     this.step('sync', path);
     return file.beginSync();

@@ -3,7 +3,7 @@ import type { Random } from '@metad/foundation';
 const SECTOR_BYTES = 512;
 
 /** Whether a crash keeps all unsynced writes, loses them all, or decides randomly for each. */
-export type Fate = 'kept' | 'lost' | 'chance';
+export type UnsyncedWriteOutcome = 'kept' | 'lost' | 'chance';
 
 interface PendingWrite {
   readonly position: number;
@@ -49,7 +49,7 @@ export class SimulatedFile {
   }
 
   /** Simulates a power loss, in which each unsynced write is kept, torn or lost. */
-  crash(random: Random, fate: Fate): void {
+  crash(random: Random, fate: UnsyncedWriteOutcome): void {
     for (const write of this.pending) {
       if (fate === 'kept') this.settle(write);
       if (fate === 'chance') this.draw(write, random);
@@ -65,7 +65,7 @@ export class SimulatedFile {
       this.settle(write);
       return;
     }
-    const tear = random.below(2) > 0 ? front : someSectors;
+    const tear = random.below(2) > 0 ? tearAtPrefix : tearBySector;
     for (const part of tear(write, write.bytes, random)) this.settle(part);
   }
 
@@ -92,7 +92,7 @@ export class SimulatedFile {
 }
 
 /** Tears a write by keeping a random prefix, which usually ends at a sector boundary. */
-function front(write: PendingWrite, bytes: Uint8Array, random: Random): PendingWrite[] {
+function tearAtPrefix(write: PendingWrite, bytes: Uint8Array, random: Random): PendingWrite[] {
   let kept = random.below(bytes.length + 1);
   if (random.below(3) > 0) {
     const end = write.position + kept;
@@ -102,7 +102,7 @@ function front(write: PendingWrite, bytes: Uint8Array, random: Random): PendingW
 }
 
 /** Tears a write by keeping a random subset of its sectors, as a device that reorders them does. */
-function someSectors(write: PendingWrite, bytes: Uint8Array, random: Random): PendingWrite[] {
+function tearBySector(write: PendingWrite, bytes: Uint8Array, random: Random): PendingWrite[] {
   const kept: PendingWrite[] = [];
   let at = 0;
   while (at < bytes.length) {

@@ -1,8 +1,8 @@
 import { nodeName } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import { ByteReader, DecodeError } from '../codec/index.js';
-import { FrameSeal, SEAL_BYTES } from './frame-seal.js';
-import type { Refusal } from './refusals.js';
+import { FrameSigner, SIGNATURE_BYTES } from './frame-seal.js';
+import type { FrameRejectionReason } from './refusals.js';
 
 /**
  * The wire format of the envelope around a frame's content:
@@ -27,7 +27,7 @@ const FIXED_BYTES = 20;
 const NAME_BYTES_MAX = 64;
 
 /** Maximum number of bytes that an envelope adds to a frame's content. */
-export const ENVELOPE_BYTES_MAX = FIXED_BYTES + 5 * (NAME_BYTES_MAX + 1) + SEAL_BYTES;
+export const ENVELOPE_BYTES_MAX = FIXED_BYTES + 5 * (NAME_BYTES_MAX + 1) + SIGNATURE_BYTES;
 
 interface EnvelopeOptions {
   readonly cluster: string;
@@ -47,7 +47,7 @@ interface EnvelopeOptions {
 
 type EnvelopeKind = 'request' | 'answer' | 'counterRefused';
 
-export interface Opened {
+export interface DecodedEnvelope {
   readonly kind: EnvelopeKind;
   readonly from: NodeName;
   readonly counter: number;
@@ -57,13 +57,13 @@ export interface Opened {
 }
 
 /** Wraps outgoing content in envelopes, and validates and unwraps incoming envelopes. */
-export class Envelopes {
-  readonly seal: FrameSeal;
+export class EnvelopeCodec {
+  readonly seal: FrameSigner;
   private readonly headers = new Map<NodeName, { readonly incarnation: string; names: Buffer }>();
   private readonly reader = new ByteReader(new Uint8Array(0));
 
   constructor(private readonly options: EnvelopeOptions) {
-    this.seal = new FrameSeal(options.secrets);
+    this.seal = new FrameSigner(options.secrets);
     for (const name of [options.cluster, options.self, options.disk]) checkName(name);
   }
 
@@ -78,7 +78,7 @@ export class Envelopes {
     const names = this.namesFor(to);
     const contentAt = FIXED_BYTES + names.length;
     const sealAt = contentAt + content.length;
-    const frame = Buffer.allocUnsafe(sealAt + (this.seal.isOn ? SEAL_BYTES : 0));
+    const frame = Buffer.allocUnsafe(sealAt + (this.seal.isOn ? SIGNATURE_BYTES : 0));
     frame.writeUInt16LE(MAGIC, 0);
     frame[2] = VERSION;
     frame[3] = flagsOf(kind) | (this.seal.isOn ? FLAG_SEALED : 0);
@@ -94,12 +94,12 @@ export class Envelopes {
   renew(frame: Uint8Array, counter: number): Uint8Array {
     const renewed = Buffer.from(frame);
     renewed.writeDoubleLE(counter, COUNTER_AT);
-    const sealAt = renewed.length - SEAL_BYTES;
+    const sealAt = renewed.length - SIGNATURE_BYTES;
     renewed.set(this.seal.of(renewed.subarray(0, sealAt)), sealAt);
     return renewed;
   }
 
-  open(frame: Uint8Array): Opened | Refusal {
+  open(frame: Uint8Array): DecodedEnvelope | FrameRejectionReason {
     if (frame.length < FIXED_BYTES) return 'malformed';
     const view = Buffer.from(frame.buffer, frame.byteOffset, frame.byteLength);
     if (view.readUInt16LE(0) !== MAGIC) return 'malformed';
@@ -107,7 +107,7 @@ export class Envelopes {
     const flags = view[3] ?? 0;
     const sealed = (flags & FLAG_SEALED) !== 0;
     if (this.seal.isOn && !sealed) return 'signature';
-    const end = sealed ? frame.length - SEAL_BYTES : frame.length;
+    const end = sealed ? frame.length - SIGNATURE_BYTES : frame.length;
     if (end < FIXED_BYTES) return 'malformed';
     const from = this.openNames(frame, end);
     if (from.refusal !== null) return from.refusal;
@@ -126,9 +126,9 @@ export class Envelopes {
   private openNames(
     frame: Uint8Array,
     end: number,
-  ): { refusal: Refusal | null; sender: NodeName; contentAt: number } {
+  ): { refusal: FrameRejectionReason | null; sender: NodeName; contentAt: number } {
     const { reader, options } = this;
-    let refusal: Refusal | null = null;
+    let refusal: FrameRejectionReason | null = null;
     let sender = options.self;
     try {
       reader.reset(frame, FIXED_BYTES, end);

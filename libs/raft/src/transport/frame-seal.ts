@@ -2,14 +2,14 @@ import { createHmac, createSecretKey, timingSafeEqual } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 
 /** Size in bytes of a frame's HMAC-SHA-256 signature. */
-export const SEAL_BYTES = 32;
+export const SIGNATURE_BYTES = 32;
 
 /**
  * Signs frames with a secret that all nodes share. During a rotation there are two secrets: the
  * first signs, and both are accepted. To rotate, add the new secret in second place on every node,
  * then move it to first place on every node, then remove the old one.
  */
-export class FrameSeal {
+export class FrameSigner {
   private keys: readonly KeyObject[] = [];
 
   /** Takes one or two secrets. With no secrets, frames are not signed. */
@@ -19,7 +19,8 @@ export class FrameSeal {
 
   /** Replaces the secrets. Signing cannot be turned on or off this way. */
   replace(secrets: readonly string[]): void {
-    if (secrets.length > 0 !== this.isOn) throw new Error('adding the first node secret or removing the last one requires a restart');
+    if (secrets.length > 0 !== this.isOn)
+      throw new Error('adding the first node secret or removing the last one requires a restart');
     this.take(secrets);
   }
 

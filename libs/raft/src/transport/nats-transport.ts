@@ -1,9 +1,9 @@
 import type { Clock, NodeName, Random } from '@metad/foundation';
-import { Envelopes, ENVELOPE_BYTES_MAX } from './envelope.js';
-import type { Opened } from './envelope.js';
+import { EnvelopeCodec, ENVELOPE_BYTES_MAX } from './envelope.js';
+import type { DecodedEnvelope } from './envelope.js';
 import type { NatsConnectionPort, NatsMessage } from './nats-connection-port.js';
 import { PendingReplies } from './pending-replies.js';
-import type { Pending } from './pending-replies.js';
+import type { PendingRequest } from './pending-replies.js';
 import { TransportCounters } from './refusals.js';
 import { ReplayWindow } from './replay-window.js';
 import type {
@@ -70,7 +70,7 @@ const INBOXES = '_INBOX.';
  */
 export class NatsTransport implements Transport {
   readonly frameBytesMax: number;
-  private readonly envelopes: Envelopes;
+  private readonly envelopes: EnvelopeCodec;
   private readonly counters: TransportCounters;
   private readonly pending: PendingReplies;
   private readonly subscriptions: { unsubscribe(): void }[] = [];
@@ -85,7 +85,7 @@ export class NatsTransport implements Transport {
   constructor(private readonly options: NatsTransportOptions) {
     const { clock, random, self, cluster } = options;
     this.counters = new TransportCounters(clock, options.onFault);
-    this.envelopes = new Envelopes({
+    this.envelopes = new EnvelopeCodec({
       cluster,
       self,
       disk: options.disk ?? '',
@@ -99,7 +99,10 @@ export class NatsTransport implements Transport {
     this.firstCounter = Math.floor(clock.now()) * countersPerMs;
     const token = [0, 1, 2, 3].map(() => random.below(0x1_0000_0000).toString(36)).join('');
     this.inboxBase = `${options.inbox ?? INBOXES + token}.`;
-    if (!this.isInbox(this.inboxBase)) throw new Error("a node's inbox must start with _INBOX. and be outside the service's subject prefix");
+    if (!this.isInbox(this.inboxBase))
+      throw new Error(
+        "a node's inbox must start with _INBOX. and be outside the service's subject prefix",
+      );
   }
 
   async listen(handler: FrameHandler): Promise<void> {
@@ -200,7 +203,7 @@ export class NatsTransport implements Transport {
   }
 
   /** Resends a request once, with a counter above the minimum that the receiver reported. */
-  private sendAgain(id: number, waiting: Pending, above: number): void {
+  private sendAgain(id: number, waiting: PendingRequest, above: number): void {
     const { to, frame } = waiting;
     this.sent.set(to, Math.max(this.sent.get(to) ?? 0, above));
     if (frame === null) {
@@ -223,7 +226,7 @@ export class NatsTransport implements Transport {
     return this.options.subjects.raft(this.options.cluster, to);
   }
 
-  private open(frame: Uint8Array, expected: 'request' | 'answer'): Opened | null {
+  private open(frame: Uint8Array, expected: 'request' | 'answer'): DecodedEnvelope | null {
     const opened = this.envelopes.open(frame);
     if (typeof opened === 'string') {
       this.counters.refuse(opened);

@@ -7,7 +7,7 @@ const sweepMs = 25;
 const slotsCount = 256;
 
 /** A request that awaits a reply, with its receiver and the counter that the reply must repeat. */
-export interface Pending {
+export interface PendingRequest {
   readonly to: NodeName;
   counter: number;
   /** The sent frame, kept for one retry if its counter is rejected. Null if no retry is left. */
@@ -22,7 +22,7 @@ export interface Pending {
  * pending.
  */
 export class PendingReplies {
-  private readonly byId = new Map<number, Pending>();
+  private readonly byId = new Map<number, PendingRequest>();
   /** Request ids grouped by the sweep that checks them. Answered requests are skipped. */
   private readonly slots: number[][] = Array.from({ length: slotsCount }, () => []);
   private sweeps = 0;
@@ -45,7 +45,7 @@ export class PendingReplies {
     return id;
   }
 
-  get(id: number): Pending | undefined {
+  get(id: number): PendingRequest | undefined {
     return this.byId.get(id);
   }
 

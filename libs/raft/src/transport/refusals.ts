@@ -1,7 +1,7 @@
 import type { Clock } from '@metad/foundation';
 
 /** The reason why the transport rejected a frame without processing its content. */
-export type Refusal =
+export type FrameRejectionReason =
   | 'malformed'
   | 'version'
   | 'cluster'
@@ -14,9 +14,11 @@ export type Refusal =
   | 'size';
 
 /** Warnings for the frame rejections that point to a misconfigured or incompatible node. */
-const FAULTS: Partial<Record<Refusal, string>> = {
-  signature: "frames from other nodes are rejected: they are not signed with this node's METAD_NODE_SECRET; set the same secret on all nodes",
-  version: 'frames from other nodes are rejected: those nodes run a release with an unsupported protocol version',
+const FAULTS: Partial<Record<FrameRejectionReason, string>> = {
+  signature:
+    "frames from other nodes are rejected: they are not signed with this node's METAD_NODE_SECRET; set the same secret on all nodes",
+  version:
+    'frames from other nodes are rejected: those nodes run a release with an unsupported protocol version',
 };
 const sayAgainMs = 60_000;
 
@@ -45,7 +47,7 @@ export class TransportCounters {
     this.bytesReceived += bytes;
   }
 
-  refuse(reason: Refusal): void {
+  refuse(reason: FrameRejectionReason): void {
     this.refused[reason] = (this.refused[reason] ?? 0) + 1;
     const fault = FAULTS[reason];
     const now = this.clock?.monotonic() ?? 0;

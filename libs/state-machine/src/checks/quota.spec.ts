@@ -1,13 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
-import { checkCommand, KINDS } from '@metad/kinds/rules';
+import { checkCommand, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { DEFAULT_QUOTA, type NamespaceQuota } from './namespace-quota.js';
 import { checkQuota } from './quota.js';
-import { MachineLog } from '../testing/machine-log.js';
+import { StateMachineHarness } from '../testing/machine-log.js';
 
 const resource = (resourceId: string) => ({ tenantId: 'acme', resourceId });
 const filled = () => {
-  const log = new MachineLog(KINDS);
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   for (const id of ['r1', 'r2']) log.send('AssignResource', { ...resource(id), node: 'n1' });
   return log;
 };
@@ -19,7 +19,7 @@ const check = (
 ) => {
   const log = filled();
   const { machine } = log;
-  const checked = checkCommand(KINDS, namespace, command, { data }, () => 1);
+  const checked = checkCommand(BUILT_IN_KINDS, namespace, command, { data }, () => 1);
   const request = { commandId: '00000000-0000-4000-8000-00000000ffff', data };
   const digest = machine.digest();
   const grownBytes = () => machine.dryRun(namespace, command, request, log.stamp()).grownBytes;

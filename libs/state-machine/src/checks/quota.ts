@@ -1,5 +1,5 @@
 import { MetadError } from '@metad/contract';
-import { byteSizeText } from '@metad/foundation';
+import { formatByteSize } from '@metad/foundation';
 import type { CheckedCommand } from '@metad/kinds/rules';
 import type { RecordStore } from '../records/record-store.js';
 import type { NamespaceQuota } from './namespace-quota.js';
@@ -25,8 +25,8 @@ export function checkQuota(
   checkCount(records, namespace, command.steps, quota.records);
   const { recordBytes } = quota;
   if (records.shareOf(namespace).bytes < recordBytes || grownBytes() <= 0) return;
-  const bytes = `${byteSizeText(recordBytes)} of records`;
-  throw exceeded('recordBytes', recordBytes, usedUp(namespace, bytes));
+  const bytes = `${formatByteSize(recordBytes)} of records`;
+  throw quotaExceededError('recordBytes', recordBytes, quotaReachedMessage(namespace, bytes));
 }
 
 function checkCount(
@@ -41,11 +41,15 @@ function checkCount(
   const added = countAdded(records, namespace, steps);
   if (added === 0 || added <= left) return;
   if (inNamespace + added > recordsMax) {
-    throw exceeded('records', recordsMax, usedUp(namespace, `${recordsMax} records`));
+    throw quotaExceededError(
+      'records',
+      recordsMax,
+      quotaReachedMessage(namespace, `${recordsMax} records`),
+    );
   }
   const max = recordsPerPartitionMax;
   const message = `the partition has reached its limit of ${max} records; remove some records`;
-  throw exceeded('recordsPerPartitionMax', max, message);
+  throw quotaExceededError('recordsPerPartitionMax', max, message);
 }
 
 /** Counts the records that the command's steps would create and that do not exist yet. */
@@ -65,9 +69,9 @@ function countAdded(
   return added.size;
 }
 
-const usedUp = (namespace: string, quota: string): string =>
+const quotaReachedMessage = (namespace: string, quota: string): string =>
   `namespace ${namespace} has reached its quota of ${quota} per partition; remove some records, ` +
   'or ask an operator to raise the quota';
 
-const exceeded = (limit: string, max: number, message: string): MetadError =>
+const quotaExceededError = (limit: string, max: number, message: string): MetadError =>
   new MetadError('QUOTA_EXCEEDED', message, { limit, max, retryAfterMs });

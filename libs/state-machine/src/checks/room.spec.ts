@@ -1,15 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
-import { KINDS } from '@metad/kinds/rules';
-import { MachineLog } from '../testing/machine-log.js';
-import { Room } from './room.js';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness } from '../testing/machine-log.js';
+import { MemoryShareGuard } from './room.js';
 
-const log = new MachineLog(KINDS);
+const log = new StateMachineHarness(BUILT_IN_KINDS);
 const place = (namespace: string, count: number): void => {
   for (let at = 0; at < count; at += 1) {
     log.send('PlaceTenant', { tenantId: `t${at}`, cell: 'eu' }, { namespace });
   }
 };
-const room = new Room(() => [log.machine.records]);
+const room = new MemoryShareGuard(() => [log.machine.records]);
 const check =
   (namespace: string, left: number, grown = 1) =>
   () =>
@@ -31,7 +31,7 @@ describe('the memory share of a namespace', () => {
 
   it('is computed once per memory measurement', () => {
     let counted = 0;
-    const counting = new Room(() => {
+    const counting = new MemoryShareGuard(() => {
       counted += 1;
       return [log.machine.records];
     });

@@ -1,11 +1,11 @@
 import { MetadError } from '@metad/contract';
-import { byteSizeText } from '@metad/foundation';
+import { formatByteSize } from '@metad/foundation';
 import type { RecordStore } from '../records/record-store.js';
 
 const retryAfterMs = 5_000;
 
 /** A node's free memory in bytes, and the measurement from which it was computed. */
-interface Memory {
+interface NodeMemory {
   readonly left: number;
   readonly latest: { readonly usedBytes: number };
 }
@@ -16,7 +16,7 @@ type Store = Pick<RecordStore, 'shareOf' | 'bytes'>;
  * free, so that other namespaces always have room. A namespace that is the only one with records
  * may use all the memory.
  */
-export class Room {
+export class MemoryShareGuard {
   /**
    * Caches, until memory is measured again, the bytes used by each namespace that exceeds its
    * share. The value is null for a namespace within its share.
@@ -30,22 +30,22 @@ export class Room {
    * Throws QUOTA_EXCEEDED if the namespace exceeds its share of memory and the command would add
    * bytes, as computed by `grownBytes`.
    */
-  check(namespace: string, { left, latest }: Memory, grownBytes: () => number): void {
+  check(namespace: string, { left, latest }: NodeMemory, grownBytes: () => number): void {
     if (left >= latest.usedBytes) return; // No namespace can be using more memory than is free.
     if (this.asOf !== latest) this.found.clear();
     this.asOf = latest;
     const known = this.found.get(namespace);
-    const taken = known === undefined ? this.tooMuchOf(namespace, left) : known;
+    const taken = known === undefined ? this.excessiveUsageOf(namespace, left) : known;
     this.found.set(namespace, taken);
     if (taken === null || grownBytes() <= 0) return;
     const message =
       `the records of namespace ${namespace} use more of this node's memory ` +
-      `(${byteSizeText(taken)}) than remains free (${byteSizeText(left)}); remove some records, ` +
+      `(${formatByteSize(taken)}) than remains free (${formatByteSize(left)}); remove some records, ` +
       'or ask an operator to set a quota for the namespace';
     throw new MetadError('QUOTA_EXCEEDED', message, { limit: 'room', max: left, retryAfterMs });
   }
 
-  private tooMuchOf(namespace: string, left: number): number | null {
+  private excessiveUsageOf(namespace: string, left: number): number | null {
     let [own, all] = [0, 0];
     for (const store of this.stores()) {
       own += store.shareOf(namespace).bytes;

@@ -1,7 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { hashContent } from '@metad/eventsourcing';
 import type { CheckedCommand, CheckedStep } from '@metad/kinds/rules';
-import { JOINED_CHANGES_LEVEL } from '../feature-level.js';
+import { MERGED_BATCH_CHANGES_LEVEL } from '../feature-level.js';
 import type { RecordStore } from '../records/record-store.js';
 
 /**
@@ -9,23 +9,23 @@ import type { RecordStore } from '../records/record-store.js';
  * its steps. This much work, or an entry with as much in renewals, blocks a node for about 10 ms,
  * which is half of the 20 ms allowed.
  */
-export const workMax = 512 * 1024;
+export const maxCommandWorkBytes = 512 * 1024;
 
 /** Cost of a lease renewal relative to a change. A renewal only reads the record. */
-const RENEWAL = 1 / 8;
+const RENEWAL_COST = 1 / 8;
 /**
  * Relative cost of a change that a batch merges with an earlier change to the same record. A merged
  * change is cheaper because projections and watchers never see it separately.
  */
-const JOINED = 1 / 4;
-const JOINED_VERBS: readonly unknown[] = ['put', 'merge', 'patch'];
+const MERGED_CHANGE_COST = 1 / 4;
+const MERGEABLE_VERBS: readonly unknown[] = ['put', 'merge', 'patch'];
 
 /**
  * Estimates the work of a multi-record command and throws TOO_LARGE if it exceeds the limit.
  * Returns 0 for single-record commands, whose size is already limited. The leader calls this before
  * it proposes a command; `level` is the active feature level.
  */
-export function checkWork(
+export function checkCommandWorkLimit(
   records: RecordStore,
   namespace: string,
   { steps }: CheckedCommand,
@@ -38,11 +38,11 @@ export function checkWork(
   const work = isAboutMany
     ? workOfRenewals(records, namespace, first)
     : workOfBatch(records, namespace, steps, level);
-  if (work <= workMax) return work;
+  if (work <= maxCommandWorkBytes) return work;
   const message =
     `the command would process ${Math.ceil(work)} bytes of records, but ` +
-    `the limit is ${workMax} bytes; split it into smaller commands`;
-  throw new MetadError('TOO_LARGE', message, { limit: 'work', max: workMax });
+    `the limit is ${maxCommandWorkBytes} bytes; split it into smaller commands`;
+  throw new MetadError('TOO_LARGE', message, { limit: 'work', max: maxCommandWorkBytes });
 }
 
 function workOfRenewals(
@@ -54,7 +54,7 @@ function workOfRenewals(
   for (const key of new Set(definition.recordKeys(data))) {
     bytes += records.sizeOf(kind.kind, namespace, key);
   }
-  return bytes * RENEWAL;
+  return bytes * RENEWAL_COST;
 }
 
 function workOfBatch(
@@ -77,9 +77,9 @@ function workOfBatch(
     sizes.set(name, size);
     const isJoined =
       before !== undefined &&
-      level >= JOINED_CHANGES_LEVEL &&
-      JOINED_VERBS.includes(kind.declaration.commands[definition.name]);
-    work += isJoined ? size * JOINED : size;
+      level >= MERGED_BATCH_CHANGES_LEVEL &&
+      MERGEABLE_VERBS.includes(kind.declaration.commands[definition.name]);
+    work += isJoined ? size * MERGED_CHANGE_COST : size;
   }
   return work;
 }

@@ -1,7 +1,7 @@
 import { invariant } from '@metad/foundation';
 
 /** The last parsed command id as four 32-bit words, most significant first. */
-export const words = new Uint32Array(4);
+export const commandIdWords = new Uint32Array(4);
 
 // The command id that was parsed last. Each id is needed twice: for the lookup and the insert.
 let read = '';
@@ -10,14 +10,14 @@ let read = '';
  * Parses a 36-character UUID in either case into `commandIdWords`. Allocates nothing, because every
  * replica calls this for every command. Request validation guarantees that the id is a UUID.
  */
-export function readCommandId(id: string): void {
+export function parseCommandId(id: string): void {
   if (id === read) return;
   invariant(id.length === 36, 'a command id must be a UUID');
   read = '';
-  words[0] = hex(id, 0, 8);
-  words[1] = hex(id, 9, 13) * 0x1_0000 + hex(id, 14, 18);
-  words[2] = hex(id, 19, 23) * 0x1_0000 + hex(id, 24, 28);
-  words[3] = hex(id, 28, 36);
+  commandIdWords[0] = hex(id, 0, 8);
+  commandIdWords[1] = hex(id, 9, 13) * 0x1_0000 + hex(id, 14, 18);
+  commandIdWords[2] = hex(id, 19, 23) * 0x1_0000 + hex(id, 24, 28);
+  commandIdWords[3] = hex(id, 28, 36);
   read = id;
 }
 
@@ -36,11 +36,11 @@ function hex(text: string, from: number, to: number): number {
 /**
  * Returns the timestamp of a UUIDv7 in milliseconds since the epoch, or null for other versions.
  */
-export function timeOfCommandId(id: string): number | null {
-  readCommandId(id);
-  return timeOfWords(words[0] as number, words[1] as number);
+export function commandIdTimestamp(id: string): number | null {
+  parseCommandId(id);
+  return uuidV7Timestamp(commandIdWords[0] as number, commandIdWords[1] as number);
 }
 
 /** Returns the timestamp in the first two 32-bit words of a UUIDv7, or null for other versions. */
-export const timeOfWords = (first: number, second: number): number | null =>
+export const uuidV7Timestamp = (first: number, second: number): number | null =>
   ((second >>> 12) & 0xf) === 7 ? first * 0x1_0000 + (second >>> 16) : null;

@@ -1,24 +1,24 @@
 import { invariant, type LogAge } from '@metad/foundation';
-import { NONE, RowIndex } from '../off-heap/row-index.js';
+import { NO_ROW, RowHashIndex } from '../off-heap/row-index.js';
 import { ROW_MASK } from '../off-heap/page-queue.js';
 import { TextQueue } from '../off-heap/text-queue.js';
-import { readCommandId, words } from './command-id.js';
+import { parseCommandId, commandIdWords } from './command-id.js';
 import {
-  CommandRows,
-  copiesOf,
-  ROW_BYTES,
-  type Reason,
-  type RememberedCommand,
+  DeduplicationRows,
+  copyRows,
+  DEDUPLICATION_ROW_BYTES,
+  type RejectionReason,
+  type DeduplicationEntry,
 } from './command-rows.js';
-import { outcomeText, readOutcome } from './outcome-text.js';
-import { SHARED, type ForgottenCommands } from './forgotten-commands.js';
+import { encodeOutcome, decodeOutcome } from './outcome-text.js';
+import { SHARED_NAMESPACE_NUMBER, type EvictedCommandIds } from './forgotten-commands.js';
 
 /** Point-in-time view of a deduplication queue. The view stays valid until it is released. */
-export interface QueueImage {
+export interface DeduplicationQueueSnapshot {
   readonly count: number;
   /** Number of newest commands whose full outcome is kept. */
   readonly full: number;
-  readonly reasons: readonly Reason[];
+  readonly reasons: readonly RejectionReason[];
   /** Yields the fixed-size row of each command, oldest first. */
   rows(): Generator<Buffer>;
   /** Yields one line per full outcome, oldest first: `O`, the estimated size, a space and JSON. */
@@ -36,9 +36,9 @@ export interface QueueImage {
  * outcome adds a line of text in a chunk. Pages and chunks are reused, and none of this data is
  * visible to the garbage collector.
  */
-export class CommandQueue {
-  private readonly rows: CommandRows;
-  private readonly index = new RowIndex();
+export class DeduplicationQueue {
+  private readonly rows: DeduplicationRows;
+  private readonly index = new RowHashIndex();
   private readonly texts = new TextQueue();
   // Commands are numbered in order of insertion. A command's row is its number & ROW_MASK.
   private first = 0;
@@ -48,7 +48,7 @@ export class CommandQueue {
   bytes = 0;
 
   constructor(hashSeed: number) {
-    this.rows = new CommandRows(hashSeed);
+    this.rows = new DeduplicationRows(hashSeed);
   }
 
   get size(): number {
@@ -64,47 +64,51 @@ export class CommandQueue {
    * Looks up a command by id and namespace number; null matches any namespace. Namespaces that
    * share one number get only the brief outcome, which cannot leak another client's data.
    */
-  find(commandId: string, namespace: number | null): RememberedCommand | null {
+  find(commandId: string, namespace: number | null): DeduplicationEntry | null {
     const { rows, index } = this;
-    readCommandId(commandId);
-    let link = index.first(rows.hashOfId(words));
-    while (link !== NONE && !rows.holds(link - 1, words, namespace)) link = index.after(link);
-    if (link === NONE) return null;
+    parseCommandId(commandId);
+    let link = index.first(rows.hashOfId(commandIdWords));
+    while (link !== NO_ROW && !rows.holds(link - 1, commandIdWords, namespace))
+      link = index.after(link);
+    if (link === NO_ROW) return null;
     const row = link - 1;
     const number = this.first + ((row - this.first) & ROW_MASK);
     const known = { commandId, ...rows.contentOf(row) };
     const brief = rows.outcomeOf(row);
-    if (number < this.brief || namespace === SHARED) {
+    if (number < this.brief || namespace === SHARED_NAMESPACE_NUMBER) {
       return { ...known, bytes: 0, outcome: { ...brief, brief: true } };
     }
     const line = this.texts.lineAt(rows.textOf(row));
     const space = line.indexOf(' ');
-    const outcome = readOutcome(line.slice(space + 1), brief);
+    const outcome = decodeOutcome(line.slice(space + 1), brief);
     return { ...known, bytes: Number(line.slice(1, space)), outcome };
   }
 
   /** Appends an applied command. `age` is the partition's current age. */
-  add(command: RememberedCommand, namespace: number, age: LogAge): void {
+  add(command: DeduplicationEntry, namespace: number, age: LogAge): void {
     const row = this.next & ROW_MASK;
-    readCommandId(command.commandId);
-    this.rows.put(row, words, command, age, namespace);
-    this.index.add(row, this.rows.hashOfId(words));
+    parseCommandId(command.commandId);
+    this.rows.put(row, commandIdWords, command, age, namespace);
+    this.index.add(row, this.rows.hashOfId(commandIdWords));
     this.next += 1;
     this.bytes += command.bytes;
-    this.rows.setText(row, this.texts.push(`O${command.bytes} ${outcomeText(command.outcome)}\n`));
+    this.rows.setText(
+      row,
+      this.texts.push(`O${command.bytes} ${encodeOutcome(command.outcome)}\n`),
+    );
   }
 
   /** Returns true if the oldest command was added at or before the given partition age. */
-  isSince(age: number): boolean {
+  hasCommandOlderThan(age: number): boolean {
     return this.first < this.next && this.rows.ageOf(this.first & ROW_MASK) <= age;
   }
 
   /** Evicts the oldest command and records its id's timestamp among the evicted ids. */
-  drop(forgotten: ForgottenCommands): void {
+  drop(forgotten: EvictedCommandIds): void {
     if (this.brief === this.first) this.shorten();
     const row = this.first & ROW_MASK;
     this.index.remove(row);
-    const madeAt = this.rows.madeAtOf(row);
+    const madeAt = this.rows.idTimestampOf(row);
     if (madeAt !== null) forgotten.add(this.rows.namespaceOf(row), madeAt);
     this.first += 1;
     this.rows.dropBefore(this.first & ROW_MASK);
@@ -114,11 +118,11 @@ export class CommandQueue {
   shorten(): void {
     this.bytes -= this.texts.numberAt(this.textOf(this.brief));
     this.brief += 1;
-    this.texts.letGoBefore(this.brief < this.next ? this.textOf(this.brief) : null);
+    this.texts.releaseBefore(this.brief < this.next ? this.textOf(this.brief) : null);
   }
 
   /** Takes a snapshot of the queue. Pins its pages and chunks, and copies them only when read. */
-  image(): QueueImage {
+  image(): DeduplicationQueueSnapshot {
     const [row, count] = [this.first & ROW_MASK, this.size];
     const pages = this.rows.hold(row, count);
     const { full } = this;
@@ -127,7 +131,7 @@ export class CommandQueue {
       count,
       full,
       reasons: [...this.rows.reasons],
-      rows: () => copiesOf(pages, row, count),
+      rows: () => copyRows(pages, row, count),
       *outcomes() {
         for (const written of lines?.written ?? []) yield Buffer.from(written);
       },
@@ -139,14 +143,14 @@ export class CommandQueue {
   }
 
   /** Restores the rejection reasons from a snapshot. Must be called first, on an empty queue. */
-  restoreReasons(reasons: readonly Reason[]): void {
+  restoreReasons(reasons: readonly RejectionReason[]): void {
     invariant(this.next === 0, 'a snapshot must be restored into an empty deduplication queue');
     this.rows.reasons = [...reasons];
   }
 
   /** Appends command rows from a snapshot. Each command starts with only its brief outcome. */
   restoreRows(rows: Buffer): void {
-    for (let at = 0; at < rows.length; at += ROW_BYTES) {
+    for (let at = 0; at < rows.length; at += DEDUPLICATION_ROW_BYTES) {
       const row = this.next & ROW_MASK;
       this.rows.putBytes(row, rows, at);
       this.index.add(row, this.rows.hashOf(row));
@@ -160,7 +164,10 @@ export class CommandQueue {
    * these commands must already be restored.
    */
   restoreOutcomes(lines: readonly string[]): void {
-    invariant(lines.length <= this.size, 'a snapshot must not have more full outcomes than commands');
+    invariant(
+      lines.length <= this.size,
+      'a snapshot must not have more full outcomes than commands',
+    );
     this.brief = this.next - lines.length;
     for (const [at, line] of lines.entries()) {
       invariant(/^O\d+ /.test(line), 'a snapshot must contain every full command outcome');

@@ -1,15 +1,15 @@
 import { invariant, type LogAge, type LogIndex, type LogTime } from '@metad/foundation';
 import type { ErrorCode } from '@metad/contract';
-import type { Outcome } from '../outcome.js';
-import { timeOfWords } from './command-id.js';
+import type { CommandOutcome } from '../outcome.js';
+import { uuidV7Timestamp } from './command-id.js';
 import { PageQueue, PAGE_ROWS } from '../off-heap/page-queue.js';
-import type { Chunk, HeldChunks } from '../off-heap/chunks.js';
+import type { OffHeapChunk, PinnedChunks } from '../off-heap/chunks.js';
 
 /**
  * Size of one deduplication row in memory and in snapshots. A row holds the command id, the content
  * hash, five numbers, flags and the namespace number, all little endian.
  */
-export const ROW_BYTES = 16 + 8 + 40 + 4;
+export const DEDUPLICATION_ROW_BYTES = 16 + 8 + 40 + 4;
 const HASH = 16;
 const INDEX = 24;
 const TIME = 32;
@@ -30,30 +30,30 @@ const REASONS_MAX = 1 << 14;
 const NO_FENCE = -1;
 
 /** Deduplication entry of an applied command: its id, a hash of its content, and its outcome. */
-export interface RememberedCommand {
+export interface DeduplicationEntry {
   readonly commandId: string;
   /** High word of the hash of the namespace, command, data and `expect`. A retry must match it. */
   readonly high: number;
   readonly low: number;
   /** Estimated memory use of the full outcome, in bytes. 0 for a brief outcome. */
   readonly bytes: number;
-  readonly outcome: Outcome;
+  readonly outcome: CommandOutcome;
 }
 
 /** Error code and rule id of a rejection. A brief outcome keeps nothing else of the rejection. */
-export type Reason = readonly [code: ErrorCode, rule: string];
+export type RejectionReason = readonly [code: ErrorCode, rule: string];
 
 /**
  * Stores one fixed-size row per deduplicated command, in the same format as snapshots, plus the
  * location of the outcome's text. Rows are packed into pages, so the garbage collector sees only a
  * few objects for hundreds of commands.
  */
-export class CommandRows {
+export class DeduplicationRows {
   /**
    * Distinct pairs of error code and rule id seen in rejections. Bounded by the number of rules.
    */
-  reasons: Reason[] = [];
-  private readonly pages = new PageQueue(HEAD_BYTES + ROW_BYTES);
+  reasons: RejectionReason[] = [];
+  private readonly pages = new PageQueue(HEAD_BYTES + DEDUPLICATION_ROW_BYTES);
 
   /**
    * Each node picks its own random hash `seed`, so that clients cannot choose command ids that
@@ -73,7 +73,7 @@ export class CommandRows {
   put(
     row: number,
     id: Uint32Array,
-    { high, low, outcome }: RememberedCommand,
+    { high, low, outcome }: DeduplicationEntry,
     age: LogAge,
     namespace: number,
   ): void {
@@ -142,29 +142,30 @@ export class CommandRows {
   }
 
   /** Returns the timestamp in a row's command id, or null if the id is not a UUIDv7. */
-  madeAtOf(row: number): number | null {
+  idTimestampOf(row: number): number | null {
     const { view } = this.pages.pageOf(row);
     const at = offsetOf(row);
-    return timeOfWords(view.getUint32(at, true), view.getUint32(at + 4, true));
+    return uuidV7Timestamp(view.getUint32(at, true), view.getUint32(at + 4, true));
   }
 
   /** Returns the hash of the content of a row's command. */
-  contentOf(row: number): Pick<RememberedCommand, 'high' | 'low'> {
+  contentOf(row: number): Pick<DeduplicationEntry, 'high' | 'low'> {
     const { view } = this.pages.pageOf(row);
     const at = offsetOf(row) + HASH;
     return { high: view.getInt32(at, true), low: view.getInt32(at + 4, true) };
   }
 
   /** Returns the brief outcome stored in a row, which has no events or record. */
-  outcomeOf(row: number): Outcome {
+  outcomeOf(row: number): CommandOutcome {
     const { view } = this.pages.pageOf(row);
     const at = offsetOf(row);
     const index = view.getFloat64(at + INDEX, true) as LogIndex;
     const time = view.getFloat64(at + TIME, true) as LogTime;
     const flags = view.getUint16(at + FLAGS, true);
     if ((flags & ACCEPTED) === 0) {
-      const [code, rule] = this.reasons[flags >> REASON_SHIFT] as Reason;
-      const message = 'the command was rejected on its first attempt; the details are no longer kept';
+      const [code, rule] = this.reasons[flags >> REASON_SHIFT] as RejectionReason;
+      const message =
+        'the command was rejected on its first attempt; the details are no longer kept';
       return { accepted: false, index, time, rejection: { code, rule, message }, record: null };
     }
     const fence = view.getFloat64(at + FENCE, true);
@@ -183,17 +184,17 @@ export class CommandRows {
   /**
    * Pins the pages that contain `count` rows starting at `row`, so that `copyRows` can read them.
    */
-  hold(row: number, count: number): HeldChunks {
+  hold(row: number, count: number): PinnedChunks {
     return this.pages.hold(row, count);
   }
 
   /** Copies one row from snapshot bytes into its page. */
   putBytes(row: number, bytes: Buffer, at: number): void {
     this.pages.extendTo(row);
-    bytes.copy(this.pages.pageOf(row).bytes, offsetOf(row), at, at + ROW_BYTES);
+    bytes.copy(this.pages.pageOf(row).bytes, offsetOf(row), at, at + DEDUPLICATION_ROW_BYTES);
   }
 
-  private flagsOf(outcome: Outcome): number {
+  private flagsOf(outcome: CommandOutcome): number {
     if (outcome.accepted) return ACCEPTED | (outcome.changed ? CHANGED : 0);
     const { code, rule } = outcome.rejection;
     const { reasons } = this;
@@ -208,20 +209,29 @@ export class CommandRows {
 const idWords = new Uint32Array(4);
 
 const offsetOf = (row: number): number =>
-  PAGE_ROWS * HEAD_BYTES + (row & (PAGE_ROWS - 1)) * ROW_BYTES;
+  PAGE_ROWS * HEAD_BYTES + (row & (PAGE_ROWS - 1)) * DEDUPLICATION_ROW_BYTES;
 
 /** Yields copies of `count` consecutive rows, starting at row `first` in the first pinned page. */
-export function* copiesOf({ chunks }: HeldChunks, first: number, count: number): Generator<Buffer> {
+export function* copyRows(
+  { chunks }: PinnedChunks,
+  first: number,
+  count: number,
+): Generator<Buffer> {
   const begin = first & (PAGE_ROWS - 1);
   const end = begin + count;
   for (let from = begin; from < end; from += CHUNK_ROWS) {
     const to = Math.min(from + CHUNK_ROWS, end);
-    const chunk = Buffer.allocUnsafeSlow((to - from) * ROW_BYTES);
+    const chunk = Buffer.allocUnsafeSlow((to - from) * DEDUPLICATION_ROW_BYTES);
     for (let row = from; row < to;) {
       const rows = Math.min(PAGE_ROWS - (row & (PAGE_ROWS - 1)), to - row);
-      const { bytes } = chunks[Math.floor(row / PAGE_ROWS)] as Chunk;
+      const { bytes } = chunks[Math.floor(row / PAGE_ROWS)] as OffHeapChunk;
       const at = offsetOf(row);
-      bytes.copy(chunk, (row - from) * ROW_BYTES, at, at + rows * ROW_BYTES);
+      bytes.copy(
+        chunk,
+        (row - from) * DEDUPLICATION_ROW_BYTES,
+        at,
+        at + rows * DEDUPLICATION_ROW_BYTES,
+      );
       row += rows;
     }
     yield chunk;

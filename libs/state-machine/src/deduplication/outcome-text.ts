@@ -1,7 +1,7 @@
-import { jsonText, type Rejection, type StoredRecord } from '@metad/eventsourcing';
+import { stringifyCached, type Rejection, type StoredRecord } from '@metad/eventsourcing';
 import { invariant } from '@metad/foundation';
-import type { Accepted, Outcome } from '../outcome.js';
-import { eventsText } from '../record-text.js';
+import type { AcceptedOutcome, CommandOutcome } from '../outcome.js';
+import { eventsToJson } from '../record-text.js';
 
 /* Encodes as JSON the part of a full outcome that is not in its deduplication row: the events or
    the rejection, and the record. Record fields that can be derived from the row or the events
@@ -9,24 +9,24 @@ import { eventsText } from '../record-text.js';
    entry's. */
 
 /** A record as stored in an outcome's JSON, where fields that can be derived are omitted. */
-type KeptRecord = Pick<StoredRecord, 'kind' | 'namespace' | 'key' | 'createdAt'> &
+type EncodedRecord = Pick<StoredRecord, 'kind' | 'namespace' | 'key' | 'createdAt'> &
   Partial<StoredRecord>;
 
-interface Kept {
-  readonly events?: Accepted['events'];
+interface EncodedOutcome {
+  readonly events?: AcceptedOutcome['events'];
   readonly rejection?: Rejection;
-  readonly record: KeptRecord | null;
+  readonly record: EncodedRecord | null;
 }
 
-export function outcomeText(outcome: Outcome): string {
+export function encodeOutcome(outcome: CommandOutcome): string {
   const record = outcome.record ?? null;
-  const after = record === null ? 'null' : keptText(record, outcome);
+  const after = record === null ? 'null' : encodeRecord(record, outcome);
   return outcome.accepted
-    ? `{"events":${eventsText(outcome.events)},"record":${after}}`
+    ? `{"events":${eventsToJson(outcome.events)},"record":${after}}`
     : `{"rejection":${JSON.stringify(outcome.rejection)},"record":${after}}`;
 }
 
-function keptText(record: StoredRecord, outcome: Outcome): string {
+function encodeRecord(record: StoredRecord, outcome: CommandOutcome): string {
   const { kind, namespace, key, value, version, createdAt, updatedAt, ownership, lease } = record;
   let text = `{"kind":"${kind}","namespace":"${namespace}","key":${JSON.stringify(key)}`;
   text += `,"createdAt":${createdAt}`;
@@ -35,22 +35,25 @@ function keptText(record: StoredRecord, outcome: Outcome): string {
   if (updatedAt !== outcome.time) text += `,"updatedAt":${updatedAt}`;
   if (ownership !== null) text += `,"ownership":${JSON.stringify(ownership)}`;
   if (lease !== null) text += `,"lease":${JSON.stringify(lease)}`;
-  if (value !== dataOf(outcome)) text += `,"value":${jsonText(value)}`;
+  if (value !== dataOf(outcome)) text += `,"value":${stringifyCached(value)}`;
   return `${text}}`;
 }
 
 /** Rebuilds a full outcome from the brief outcome and the JSON that `encodeOutcome` wrote. */
-export function readOutcome(text: string, brief: Outcome): Outcome {
-  const { events = [], rejection, record } = JSON.parse(text) as Kept;
-  const outcome: Outcome = brief.accepted
+export function decodeOutcome(text: string, brief: CommandOutcome): CommandOutcome {
+  const { events = [], rejection, record } = JSON.parse(text) as EncodedOutcome;
+  const outcome: CommandOutcome = brief.accepted
     ? { ...brief, events }
     : { ...brief, rejection: rejection ?? brief.rejection };
   return { ...outcome, record: record === null ? null : recordOf(record, outcome) };
 }
 
-function recordOf(kept: KeptRecord, outcome: Outcome): StoredRecord {
+function recordOf(kept: EncodedRecord, outcome: CommandOutcome): StoredRecord {
   const value = kept.value ?? dataOf(outcome);
-  invariant(value !== undefined, 'a stored outcome must contain its record value, directly or in an event');
+  invariant(
+    value !== undefined,
+    'a stored outcome must contain its record value, directly or in an event',
+  );
   return {
     version: versionOf(outcome),
     index: outcome.index,
@@ -62,6 +65,6 @@ function recordOf(kept: KeptRecord, outcome: Outcome): StoredRecord {
   };
 }
 
-const versionOf = (outcome: Outcome) => (outcome.accepted ? outcome.version : 0);
-const dataOf = (outcome: Outcome) =>
+const versionOf = (outcome: CommandOutcome) => (outcome.accepted ? outcome.version : 0);
+const dataOf = (outcome: CommandOutcome) =>
   outcome.accepted ? outcome.events[outcome.events.length - 1]?.data : undefined;

@@ -2,10 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import { logAge, logIndex, logTime } from '@metad/foundation';
 import fc from 'fast-check';
 import { DEFAULT_SETTINGS, type MachineSettings } from '../machine-settings.js';
-import type { Outcome } from '../outcome.js';
-import { timeOfCommandId } from './command-id.js';
-import type { RememberedCommand } from './command-rows.js';
-import { RememberedCommands, type RememberedImage } from './remembered-commands.js';
+import type { CommandOutcome } from '../outcome.js';
+import { commandIdTimestamp } from './command-id.js';
+import type { DeduplicationEntry } from './command-rows.js';
+import { DeduplicationTable, type DeduplicationSnapshot } from './remembered-commands.js';
 
 const idOf = (n: number): string => {
   // To stress the hash table, many ids share three of four words or differ in a single bit.
@@ -13,7 +13,7 @@ const idOf = (n: number): string => {
   return `0199d3a0-0000-7000-8000-${text}`;
 };
 
-const outcomeAt = (n: number, time: number): Outcome =>
+const outcomeAt = (n: number, time: number): CommandOutcome =>
   n % 3 === 0
     ? {
         accepted: false,
@@ -33,7 +33,7 @@ const outcomeAt = (n: number, time: number): Outcome =>
         events: [{ type: 'Happened', data: { n } }],
       };
 
-const commandAt = (n: number, time: number): RememberedCommand => ({
+const commandAt = (n: number, time: number): DeduplicationEntry => ({
   commandId: idOf(n),
   high: n | 0,
   low: ~n,
@@ -47,7 +47,7 @@ const settingsOf = (some: Partial<MachineSettings>): MachineSettings => ({
 });
 
 interface Sent {
-  readonly command: RememberedCommand;
+  readonly command: DeduplicationEntry;
   readonly namespace: string;
   full: boolean;
 }
@@ -89,7 +89,7 @@ const bytesOf = ({ command }: Sent): number => command.bytes;
 const sumOf = (sent: readonly Sent[], measure: (sent: Sent) => number): number =>
   sent.reduce((sum, each) => sum + measure(each), 0);
 
-function sameAs(model: Model, table: RememberedCommands, ids: number): void {
+function sameAs(model: Model, table: DeduplicationTable, ids: number): void {
   expect(table.size).toBe(model.commands.length);
   for (let n = 0; n < ids; n += 1) {
     const wanted = model.commands.find(({ command }) => command.commandId === idOf(n));
@@ -102,7 +102,7 @@ function sameAs(model: Model, table: RememberedCommands, ids: number): void {
   }
 }
 
-function briefOf({ commandId, high, low, outcome }: RememberedCommand): object {
+function briefOf({ commandId, high, low, outcome }: DeduplicationEntry): object {
   const { index, time, record } = outcome;
   if (outcome.accepted) {
     return { commandId, high, low, outcome: { ...outcome, events: [], record } };
@@ -135,7 +135,7 @@ describe('the deduplication table', () => {
         const [steps, some, seed] = drawn;
         const settings = settingsOf(some);
         const model = new Model();
-        let table = new RememberedCommands(seed);
+        let table = new DeduplicationTable(seed);
         for (const namespace of NAMESPACES) table.forgotten.numberOf(namespace);
         let now = 1;
         let n = 0;
@@ -145,7 +145,7 @@ describe('the deduplication table', () => {
             table.add(commandAt(n, now), namespace, logAge(now), true);
             model.commands.push({ command: commandAt(n, now), namespace, full: true });
           }
-          table.forget(logAge(now), settings, true);
+          table.evict(logAge(now), settings, true);
           model.forget(now, settings);
           if (image) table = copyOf(table, seed + 1);
         }
@@ -156,12 +156,12 @@ describe('the deduplication table', () => {
   });
 
   it('finds every command while it grows and wraps around, even with a snapshot pinned', () => {
-    const table = new RememberedCommands(3);
+    const table = new DeduplicationTable(3);
     const settings = settingsOf({ commandsRememberedMax: 3_000, outcomesInFullMax: 300 });
-    const held: { image: RememberedImage; from: number; count: number }[] = [];
+    const held: { image: DeduplicationSnapshot; from: number; count: number }[] = [];
     for (let n = 0; n < 12_000; n += 1) {
       table.add(commandAt(n, n + 1), 'prod', logAge(n + 1), true);
-      table.forget(logAge(n + 1), settings, true);
+      table.evict(logAge(n + 1), settings, true);
       if (n % 1_700 === 1_699) held.push({ image: table.image(), from: n + 1, count: table.size });
     }
     expect(table.size).toBe(3_000);
@@ -171,7 +171,7 @@ describe('the deduplication table', () => {
       else expect(found?.outcome.index).toBe(n);
     }
     for (const { image, from, count } of held) {
-      const copy = new RememberedCommands(5);
+      const copy = new DeduplicationTable(5);
       copy.forgotten.numberOf('prod');
       restore(copy, image);
       for (const queue of image) queue.release();
@@ -184,7 +184,7 @@ describe('the deduplication table', () => {
   });
 
   it('scopes command ids to their namespace', () => {
-    const table = new RememberedCommands(7);
+    const table = new DeduplicationTable(7);
     table.add(commandAt(1, 5), 'prod', logAge(5), true);
     table.add(commandAt(1, 6), 'test', logAge(6), true);
     expect(table.find(idOf(1), 'prod')?.outcome.time).toBe(5);
@@ -193,18 +193,18 @@ describe('the deduplication table', () => {
   });
 
   it('evicts expired commands in batches after a day has passed', () => {
-    const table = new RememberedCommands(7);
+    const table = new DeduplicationTable(7);
     const settings = settingsOf({ deduplicationWindowMs: 100 });
     for (let n = 0; n < 25_000; n += 1) table.add(commandAt(n, 5), 'prod', logAge(5), true);
     const sizes = [1, 2, 3].map(() => {
-      table.forget(logAge(500), settings, true);
+      table.evict(logAge(500), settings, true);
       return table.size;
     });
     expect(sizes).toEqual([15_000, 5_000, 0]);
   });
 
   it('finds commands that were added while all namespaces shared one queue', () => {
-    const table = new RememberedCommands(7);
+    const table = new DeduplicationTable(7);
     table.add(commandAt(1, 5), 'test', logAge(5), false);
     expect(table.find(idOf(1), 'test')).toEqual(commandAt(1, 5));
     expect(table.find(idOf(1), 'prod')).toBeNull();
@@ -212,7 +212,7 @@ describe('the deduplication table', () => {
   });
 
   it('returns brief outcomes to namespaces that share a number', () => {
-    const table = new RememberedCommands(7);
+    const table = new DeduplicationTable(7);
     for (let at = 0; at < 4_096; at += 1) table.forgotten.numberOf(`n${at}`);
     table.add(commandAt(1, 5), 'late', logAge(5), true);
     expect(table.find(idOf(1), 'n1')).toBeNull();
@@ -220,14 +220,14 @@ describe('the deduplication table', () => {
   });
 
   it('ignores the case of a command id', () => {
-    const table = new RememberedCommands(7);
+    const table = new DeduplicationTable(7);
     const commandId = 'ABCDEF01-2345-7678-9ABC-DEF012345678';
     table.add({ ...commandAt(1, 5), commandId }, 'prod', logAge(5), true);
     expect(table.find('abcdef01-2345-7678-9abc-def012345678', 'prod')?.outcome.index).toBe(1);
   });
 
   it('throws for an id that is not a UUID', () => {
-    const table = new RememberedCommands(7);
+    const table = new DeduplicationTable(7);
     expect(() => table.find('not-a-uuid', 'prod')).toThrow(/UUID/);
     expect(() => table.find('0199d3a0-0000-7000-8000-00000000000g', 'prod')).toThrow(/UUID/);
   });
@@ -235,16 +235,18 @@ describe('the deduplication table', () => {
   it('reads the timestamp of a UUIDv7, and none from other versions', () => {
     const at = Date.UTC(2026, 10, 25);
     const head = at.toString(16).padStart(12, '0');
-    expect(timeOfCommandId(`${head.slice(0, 8)}-${head.slice(8)}-7abc-8000-000000000000`)).toBe(at);
+    expect(commandIdTimestamp(`${head.slice(0, 8)}-${head.slice(8)}-7abc-8000-000000000000`)).toBe(
+      at,
+    );
     expect(
-      timeOfCommandId(`${head.slice(0, 8)}-${head.slice(8)}-4abc-8000-000000000000`),
+      commandIdTimestamp(`${head.slice(0, 8)}-${head.slice(8)}-4abc-8000-000000000000`),
     ).toBeNull();
   });
 });
 
 /** Copies the table through a snapshot. Other snapshots may be pinned at the same time. */
-function copyOf(table: RememberedCommands, seed: number): RememberedCommands {
-  const copy = new RememberedCommands(seed);
+function copyOf(table: DeduplicationTable, seed: number): DeduplicationTable {
+  const copy = new DeduplicationTable(seed);
   const image = table.image();
   copy.forgotten.restore(table.forgotten.image());
   restore(copy, image);
@@ -252,7 +254,7 @@ function copyOf(table: RememberedCommands, seed: number): RememberedCommands {
   return copy;
 }
 
-function restore(into: RememberedCommands, image: RememberedImage): void {
+function restore(into: DeduplicationTable, image: DeduplicationSnapshot): void {
   for (const [account, { reasons, rows, outcomes, full }] of image.entries()) {
     const queue = into.queueOf(account);
     queue.restoreReasons(reasons);

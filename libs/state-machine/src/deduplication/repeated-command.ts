@@ -7,14 +7,14 @@ import {
   type StoredRecord,
   type Value,
 } from '@metad/eventsourcing';
-import type { ApplyResult, Outcome } from '../outcome.js';
-import type { Execution } from '../state/execution.js';
-import { timeOfCommandId } from './command-id.js';
-import type { ForgottenCommands } from './forgotten-commands.js';
-import type { RememberedCommand } from './command-rows.js';
+import type { ApplyResult, CommandOutcome } from '../outcome.js';
+import type { EntryExecution } from '../state/execution.js';
+import { commandIdTimestamp } from './command-id.js';
+import type { EvictedCommandIds } from './forgotten-commands.js';
+import type { DeduplicationEntry } from './command-rows.js';
 
 /** A command request together with the namespace and command name from its log entry. */
-export interface AddressedRequest {
+export interface NamespacedCommandRequest {
   readonly namespace: string;
   readonly command: string;
   readonly request: CommandRequest;
@@ -24,7 +24,7 @@ export interface AddressedRequest {
  * Hashes the parts of a request that a retry must repeat: namespace, command, data and `expect`.
  * Property order is ignored. The deadline, `meta` and `dryRun` may differ between retries.
  */
-function contentOf({ namespace, command, request }: AddressedRequest): ContentHash {
+function contentOf({ namespace, command, request }: NamespacedCommandRequest): ContentHash {
   const { data, expect } = request;
   // The content hash treats null as absent, but in a command null means "remove" or "expect none",
   // so the paths of null values are hashed too.
@@ -52,15 +52,15 @@ function* nullsIn(value: unknown, path: string): Generator<string> {
  * Returns the record that a command targets, null if the record does not exist, or undefined if the
  * command targets several records.
  */
-type FindRecord = (addressed: AddressedRequest) => StoredRecord | null | undefined;
+type FindRecord = (addressed: NamespacedCommandRequest) => StoredRecord | null | undefined;
 
 /**
  * Answers a command whose id is already in the deduplication table. Returns the original outcome if
  * the content matches, and COMMAND_ID_REUSED otherwise.
  */
-export function repeat(
-  known: RememberedCommand,
-  addressed: AddressedRequest,
+export function answerRepeatedCommand(
+  known: DeduplicationEntry,
+  addressed: NamespacedCommandRequest,
   recordOf: FindRecord,
 ): ApplyResult {
   const { high, low } = contentOf(addressed);
@@ -83,13 +83,13 @@ export function repeat(
  * is neither executed nor stored. Other UUID versions have no timestamp, so they are deduplicated
  * only until they are evicted.
  */
-export function checkForgotten(
-  { namespace, request: { commandId } }: AddressedRequest,
-  forgotten: ForgottenCommands,
-  { context }: Execution,
+export function checkEvictedCommandId(
+  { namespace, request: { commandId } }: NamespacedCommandRequest,
+  forgotten: EvictedCommandIds,
+  { context }: EntryExecution,
 ): ApplyResult | null {
-  const madeAt = timeOfCommandId(commandId);
-  if (madeAt === null || !forgotten.mayHold(namespace, madeAt)) return null;
+  const madeAt = commandIdTimestamp(commandId);
+  if (madeAt === null || !forgotten.mayContain(namespace, madeAt)) return null;
   const made = formatIsoTime(madeAt);
   const message =
     `this commandId was made at ${made}, and commands of that time are no longer remembered: ` +
@@ -107,11 +107,11 @@ export function checkForgotten(
 /** Estimated fixed size of a deduplication entry, in bytes, excluding its data and records. */
 const FIXED_BYTES = 400;
 
-export function remember(
-  addressed: AddressedRequest,
-  outcome: Outcome,
-  { recordBytes }: Execution,
-): RememberedCommand {
+export function createDeduplicationEntry(
+  addressed: NamespacedCommandRequest,
+  outcome: CommandOutcome,
+  { recordBytes }: EntryExecution,
+): DeduplicationEntry {
   const { high, low, bytes } = contentOf(addressed);
   const { commandId } = addressed.request;
   return { commandId, high, low, bytes: FIXED_BYTES + bytes + recordBytes, outcome };

@@ -9,7 +9,7 @@ const SPARE_MAX = 2;
  * although no other thread shares it, because V8 does not count shared memory towards the external
  * memory that triggers collections. No collection could free this memory anyway.
  */
-export class Chunk {
+export class OffHeapChunk {
   readonly bytes: Buffer;
   readonly view: DataView;
   readonly words: Uint32Array;
@@ -29,39 +29,39 @@ export class Chunk {
 }
 
 /** Pinned chunks, which are not reused until `release` is called. */
-export interface HeldChunks {
-  readonly chunks: readonly (Chunk | null)[];
+export interface PinnedChunks {
+  readonly chunks: readonly (OffHeapChunk | null)[];
   release(): void;
 }
 
 /** Allocates off-heap chunks and reuses released chunks of the standard size. */
 export class ChunkPool {
-  private readonly spare: Chunk[] = [];
+  private readonly spare: OffHeapChunk[] = [];
 
   constructor(private readonly size = CHUNK_BYTES) {}
 
-  take(size = this.size): Chunk {
-    return (size === this.size && this.spare.pop()) || new Chunk(size);
+  take(size = this.size): OffHeapChunk {
+    return (size === this.size && this.spare.pop()) || new OffHeapChunk(size);
   }
 
   /** Returns a chunk of at least `needed` bytes. Sizes double from `before` up to the standard. */
-  next(before: Chunk | null, needed: number): Chunk {
+  next(before: OffHeapChunk | null, needed: number): OffHeapChunk {
     const usual = before ? Math.min(before.bytes.length * 2, this.size) : CHUNK_BYTES_MIN;
     return this.take(Math.max(usual, needed));
   }
 
-  hold(chunks: readonly (Chunk | null)[]): HeldChunks {
+  hold(chunks: readonly (OffHeapChunk | null)[]): PinnedChunks {
     const held = [...chunks];
     for (const chunk of held) if (chunk) chunk.holders += 1;
     return {
       chunks: held,
       release: () => {
-        for (const chunk of held.splice(0)) if (chunk) this.letGo(chunk);
+        for (const chunk of held.splice(0)) if (chunk) this.release(chunk);
       },
     };
   }
 
-  letGo(chunk: Chunk): void {
+  release(chunk: OffHeapChunk): void {
     chunk.holders -= 1;
     if (chunk.holders > 0 || chunk.bytes.length !== this.size) return;
     if (this.spare.length >= SPARE_MAX) return;

@@ -1,6 +1,6 @@
 import { invariant } from '@metad/foundation';
 import { ChunkPool } from './chunks.js';
-import type { Chunk, HeldChunks } from './chunks.js';
+import type { OffHeapChunk, PinnedChunks } from './chunks.js';
 
 const ROW_BITS = 9;
 /** Number of rows in a page. */
@@ -15,7 +15,7 @@ const PAGE_MASK = ROW_MASK >>> ROW_BITS;
  * nothing and creates no garbage.
  */
 export class PageQueue {
-  private readonly pages: Chunk[] = [];
+  private readonly pages: OffHeapChunk[] = [];
   private readonly pool: ChunkPool;
   /** Page number of the first page in the queue. */
   private first = 0;
@@ -25,8 +25,8 @@ export class PageQueue {
   }
 
   /** Returns the page that contains a row. */
-  pageOf(row: number): Chunk {
-    return this.pages[this.nthOf(row)] as Chunk;
+  pageOf(row: number): OffHeapChunk {
+    return this.pages[this.nthOf(row)] as OffHeapChunk;
   }
 
   /** Allocates a page for `row` if needed. The row must be the first one or follow the last one. */
@@ -42,12 +42,12 @@ export class PageQueue {
   dropBefore(row: number): void {
     const count = this.nthOf(row);
     if (count === 0) return;
-    for (const page of this.pages.splice(0, count)) this.pool.letGo(page);
+    for (const page of this.pages.splice(0, count)) this.pool.release(page);
     this.first = row >>> ROW_BITS;
   }
 
   /** Pins and returns the pages that contain `count` rows starting at `row`. */
-  hold(row: number, count: number): HeldChunks {
+  hold(row: number, count: number): PinnedChunks {
     const end = count === 0 ? this.nthOf(row) : this.nthOf(row + count - 1) + 1;
     return this.pool.hold(this.pages.slice(this.nthOf(row), end));
   }

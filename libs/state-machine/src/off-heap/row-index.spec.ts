@@ -1,19 +1,19 @@
 import { describe, expect, it } from '@jest/globals';
 import { ROW_MASK } from './page-queue.js';
-import { NONE, RowIndex } from './row-index.js';
+import { NO_ROW, RowHashIndex } from './row-index.js';
 
 const HASHES = 300;
 const hashOf = (row: number): number => Math.imul(row % HASHES, 0x85ebca6b);
 
-function found(index: RowIndex, hash: number): number[] {
+function found(index: RowHashIndex, hash: number): number[] {
   const rows: number[] = [];
-  for (let link = index.first(hash); link !== NONE; link = index.after(link)) rows.push(link - 1);
+  for (let link = index.first(hash); link !== NO_ROW; link = index.after(link)) rows.push(link - 1);
   return rows.sort((a, b) => a - b);
 }
 
 describe('the row hash index', () => {
   it.each([0, 100, ROW_MASK - 700])('finds every stored row, starting at row %i', (start) => {
-    const index = new RowIndex();
+    const index = new RowHashIndex();
     const held = new Set<number>();
     for (let at = 0; at < 3_000; at += 1) {
       const row = (start + at) & ROW_MASK;

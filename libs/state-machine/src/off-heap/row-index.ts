@@ -1,8 +1,8 @@
-import { Chunk } from './chunks.js';
+import { OffHeapChunk } from './chunks.js';
 
 const BUCKETS_MIN = 16;
 /** Marks an empty bucket or the end of a chain. Any other link is a row number plus 1. */
-export const NONE = 0;
+export const NO_ROW = 0;
 
 /** Number of 32-bit words stored per row: the link to the next row in its bucket, and its hash. */
 const ROW_WORDS = 2;
@@ -19,7 +19,7 @@ const NO_WORDS = new Uint32Array(0);
  * Rows stored at the same time must be distinct modulo every power of two that is at least the
  * number of rows. This holds if rows are removed in FIFO order or if freed row numbers are reused.
  */
-export class RowIndex {
+export class RowHashIndex {
   /** Link to the first row of each bucket. */
   private heads: Uint32Array = NO_WORDS;
   /** The next link and the hash of each row, indexed by row number modulo the capacity. */
@@ -35,7 +35,7 @@ export class RowIndex {
 
   /** Returns a link (row number + 1) to the first row with this hash, or `NO_ROW`. */
   first(hash: number): number {
-    return this.count === 0 ? NONE : this.withHash(hash, this.head(this.bucketOf(hash)));
+    return this.count === 0 ? NO_ROW : this.withHash(hash, this.head(this.bucketOf(hash)));
   }
 
   /** Returns a link to the next row with the same hash as `link`, or `NO_ROW`. */
@@ -74,8 +74,8 @@ export class RowIndex {
     const { mask } = this;
     const added = this.buckets;
     const split = added - (mask + 1);
-    let [stays, moves] = [NONE, NONE];
-    for (let link = this.head(split), next: number; link !== NONE; link = next) {
+    let [stays, moves] = [NO_ROW, NO_ROW];
+    for (let link = this.head(split), next: number; link !== NO_ROW; link = next) {
       next = this.next(link);
       if ((this.hashOf(link) & (mask * 2 + 1)) === added) {
         this.setNext(link, moves);
@@ -95,16 +95,16 @@ export class RowIndex {
   private grow(): void {
     const { heads, links } = this;
     const room = Math.max(heads.length * 2, BUCKETS_MIN);
-    this.heads = new Chunk(room * 4).words;
+    this.heads = new OffHeapChunk(room * 4).words;
     this.heads.set(heads);
-    this.links = new Chunk(room * ROW_WORDS * 4).words;
+    this.links = new OffHeapChunk(room * ROW_WORDS * 4).words;
     this.links.set(links);
     this.links.set(links, links.length);
   }
 
   private withHash(hash: number, first: number): number {
     let link = first;
-    while (link !== NONE && this.hashOf(link) !== hash) link = this.next(link);
+    while (link !== NO_ROW && this.hashOf(link) !== hash) link = this.next(link);
     return link;
   }
 

@@ -1,6 +1,6 @@
 import { invariant } from '@metad/foundation';
 import { ChunkPool } from './chunks.js';
-import type { Chunk } from './chunks.js';
+import type { OffHeapChunk } from './chunks.js';
 
 /** A line's location is a 16-bit chunk number (modulo 2¹⁶) followed by a 16-bit offset. */
 const OFFSET_BITS = 16;
@@ -8,7 +8,7 @@ const OFFSET_MASK = 0xffff;
 const [NEWLINE, SPACE, ZERO] = [0x0a, 0x20, 0x30];
 
 /** Snapshot of the lines in a text queue. The bytes stay valid until `release` is called. */
-interface LinesImage {
+interface LinesSnapshot {
   readonly written: readonly Buffer[];
   release(): void;
 }
@@ -22,7 +22,7 @@ interface LinesImage {
  */
 export class TextQueue {
   /** The chunks in use, starting with chunk number `first`. */
-  private readonly chunks: Chunk[] = [];
+  private readonly chunks: OffHeapChunk[] = [];
   private readonly pool = new ChunkPool();
   private first = 0;
 
@@ -63,15 +63,15 @@ export class TextQueue {
    * Releases the lines before `place`, or all lines if it is null. The newest chunk is kept,
    * because it may still have free space.
    */
-  letGoBefore(place: number | null): void {
+  releaseBefore(place: number | null): void {
     const count = place === null ? this.chunks.length - 1 : this.nthOf(place);
     if (count <= 0) return;
-    for (const gone of this.chunks.splice(0, count)) this.pool.letGo(gone);
+    for (const gone of this.chunks.splice(0, count)) this.pool.release(gone);
     this.first += count;
   }
 
   /** Takes a snapshot of the line at `place` and all later lines. */
-  imageFrom(place: number): LinesImage {
+  imageFrom(place: number): LinesSnapshot {
     const chunks = this.chunks.slice(this.nthOf(place));
     const written = chunks.map(({ bytes, end }, nth) =>
       bytes.subarray(nth === 0 ? place & OFFSET_MASK : 0, end),
@@ -80,7 +80,7 @@ export class TextQueue {
     return { written, release: () => held.release() };
   }
 
-  private chunkOf(place: number): Chunk {
+  private chunkOf(place: number): OffHeapChunk {
     const chunk = this.chunks[this.nthOf(place)];
     invariant(chunk !== undefined, 'a line must not be read after its chunk is released');
     return chunk;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { logAge, logTime } from '@metad/foundation';
-import { recordOf } from '@metad/eventsourcing/testing';
+import { createTestRecord } from '@metad/eventsourcing/testing';
 import type { Lease, StoredRecord } from '@metad/eventsourcing';
 import { LeaseSchedule } from './lease-schedule.js';
 import { RecordRows } from './record-rows.js';
@@ -13,7 +13,7 @@ const leaseTo = (end: number, ttlMs = 0): Lease => ({
   shownEnd: logTime(end),
 });
 const record = (key: string, end: number, ttlMs = 0): StoredRecord =>
-  recordOf({ kind: 'instance', key, lease: leaseTo(end, ttlMs) });
+  createTestRecord({ kind: 'instance', key, lease: leaseTo(end, ttlMs) });
 /** Test fixture of record rows that have leases. */
 class Leases {
   readonly rows = new RecordRows();

@@ -6,7 +6,7 @@ import type { RecordStore } from './record-store.js';
  * each record that blocks the change, and null for every other record. The caller may pause between
  * records, because records written meanwhile must already satisfy the pending declaration.
  */
-export function* misfitsOf(
+export function* findConstraintViolations(
   store: RecordStore,
   { kind, next }: KindDefinition,
 ): Generator<OffendingRecord | null, void, void> {
@@ -15,7 +15,7 @@ export function* misfitsOf(
     if (store.get(kind, namespace, id)?.version !== record.version) yield null;
     else if (next === null) yield { namespace, id, reason: 'is there' };
     else {
-      const refusal = store.refusalOf(record, false);
+      const refusal = store.checkConstraints(record, false);
       yield refusal && { namespace, id, reason: refusal.message };
     }
   }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { boundedUses, namespaceUses } from './namespace-use.js';
+import { topNamespaceUsage, sumNamespaceUsage } from './namespace-use.js';
 
 const share = (records: number, bytes: number) => ({ records, bytes });
 const partition = (shares: Record<string, ReturnType<typeof share>>) => ({
@@ -13,7 +13,7 @@ describe('namespace usage', () => {
   ];
 
   it('has the sum and the maximum over all partitions, largest namespace first', () => {
-    expect(namespaceUses(stores, ['idle', 'prod'])).toEqual([
+    expect(sumNamespaceUsage(stores, ['idle', 'prod'])).toEqual([
       { namespace: 'dev', records: 1, bytes: 900, most: share(1, 900) },
       { namespace: 'prod', records: 7, bytes: 300, most: share(5, 200) },
       { namespace: 'idle', records: 0, bytes: 0, most: share(0, 0) },
@@ -21,9 +21,9 @@ describe('namespace usage', () => {
   });
 
   it('is listed for the largest namespaces and summed for the rest', () => {
-    const uses = namespaceUses([...stores, partition({ test: share(3, 30) })]);
-    expect(boundedUses(uses, 3)).toEqual(uses);
-    const [first, others, ...none] = boundedUses(uses, 1);
+    const uses = sumNamespaceUsage([...stores, partition({ test: share(3, 30) })]);
+    expect(topNamespaceUsage(uses, 3)).toEqual(uses);
+    const [first, others, ...none] = topNamespaceUsage(uses, 1);
     expect(first?.namespace).toBe('dev');
     expect(others).toEqual({ namespace: '_other', records: 10, bytes: 330 });
     expect(none).toEqual([]);

@@ -1,21 +1,21 @@
-import type { NamespaceShare } from './record-names.js';
+import type { NamespaceRecordUsage } from './record-names.js';
 import type { RecordStore } from './record-store.js';
 
 /** Number and size of a namespace's records, summed over all partitions of a node. */
-export interface NamespaceUse extends NamespaceShare {
+export interface NodeNamespaceUsage extends NamespaceRecordUsage {
   readonly namespace: string;
   /** The namespace's highest usage in any one partition, which is the figure that quotas limit. */
-  readonly most: NamespaceShare;
+  readonly most: NamespaceRecordUsage;
 }
 
-const NOTHING: NamespaceShare = { records: 0, bytes: 0 };
+const NOTHING: NamespaceRecordUsage = { records: 0, bytes: 0 };
 
 /** Returns the usage of every namespace that has records or is in `named`, largest first. */
-export function namespaceUses(
+export function sumNamespaceUsage(
   stores: Iterable<Pick<RecordStore, 'shares'>>,
   named: Iterable<string> = [],
-): NamespaceUse[] {
-  const uses = new Map<string, NamespaceUse>();
+): NodeNamespaceUsage[] {
+  const uses = new Map<string, NodeNamespaceUsage>();
   for (const namespace of named) uses.set(namespace, { namespace, ...NOTHING, most: NOTHING });
   for (const { shares } of stores) {
     for (const [namespace, { records, bytes }] of shares) {
@@ -32,13 +32,14 @@ export function namespaceUses(
 }
 
 /** Keeps the first `shownMax` namespaces and sums the rest as `_other`, to bound metric labels. */
-export function boundedUses(
-  uses: readonly NamespaceUse[],
+export function topNamespaceUsage(
+  uses: readonly NodeNamespaceUsage[],
   shownMax = 50,
-): (NamespaceShare & { readonly namespace: string })[] {
+): (NamespaceRecordUsage & { readonly namespace: string })[] {
   const others = uses.slice(shownMax);
   if (others.length === 0) return [...uses];
-  const sum = (of: keyof NamespaceShare): number => others.reduce((all, use) => all + use[of], 0);
+  const sum = (of: keyof NamespaceRecordUsage): number =>
+    others.reduce((all, use) => all + use[of], 0);
   const rest = { namespace: '_other', records: sum('records'), bytes: sum('bytes') };
   return [...uses.slice(0, shownMax), rest];
 }

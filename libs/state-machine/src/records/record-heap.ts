@@ -1,9 +1,9 @@
 import { invariant } from '@metad/foundation';
-import { CHUNK_BYTES, ChunkPool, type Chunk } from '../off-heap/chunks.js';
-import { DIED, PREFIX_BYTES, RecordImage } from './record-image.js';
-import type { RecordName } from './record-names.js';
+import { CHUNK_BYTES, ChunkPool, type OffHeapChunk } from '../off-heap/chunks.js';
+import { DELETED_MARK_OFFSET, RECORD_PREFIX_BYTES, RecordSnapshot } from './record-image.js';
+import type { KindAndNamespace } from './record-names.js';
 import type { RecordRows } from './record-rows.js';
-import { endAt } from './stored-record.js';
+import { recordEndOffset } from './stored-record.js';
 
 /** Dead bytes that are tolerated without compaction, in addition to half of the live bytes. */
 const DEAD_BYTES_FREE = CHUNK_BYTES;
@@ -16,7 +16,7 @@ const DEAD_BYTES_FREE = CHUNK_BYTES;
  * As a result, at most a third of the memory is dead, and one change moves at most a few chunks.
  */
 export class RecordHeap {
-  private chunks: (Chunk | null)[] = [];
+  private chunks: (OffHeapChunk | null)[] = [];
   /** Numbers of removed chunks, available for reuse. */
   private readonly gaps: number[] = [];
   private readonly pool = new ChunkPool();
@@ -34,26 +34,26 @@ export class RecordHeap {
   }
 
   /** Returns a chunk with room for `bytesMax` bytes. Write the record at `startIn(chunk)`. */
-  roomFor(bytesMax: number): Chunk {
-    const needed = bytesMax + PREFIX_BYTES;
+  roomFor(bytesMax: number): OffHeapChunk {
+    const needed = bytesMax + RECORD_PREFIX_BYTES;
     const newest = this.chunks[this.newest];
     if (newest && newest.end + needed <= newest.bytes.length) return newest;
     return this.newChunk(needed);
   }
 
   /** Returns the offset at which to write a record in the chunk that `roomFor` returned. */
-  startIn(chunk: Chunk): number {
-    return chunk.end + PREFIX_BYTES;
+  startIn(chunk: OffHeapChunk): number {
+    return chunk.end + RECORD_PREFIX_BYTES;
   }
 
   /** Assigns the record that was just written to `row`. Returns the record's size in bytes. */
   commit(row: number): number {
-    const chunk = this.chunks[this.newest] as Chunk;
+    const chunk = this.chunks[this.newest] as OffHeapChunk;
     const { view, end } = chunk;
     const start = this.startIn(chunk);
     view.setUint32(end, row, true);
-    view.setUint32(end + DIED, 0, true);
-    chunk.end = endAt(view, start);
+    view.setUint32(end + DELETED_MARK_OFFSET, 0, true);
+    chunk.end = recordEndOffset(view, start);
     const bytes = chunk.end - end;
     this.count(chunk, bytes);
     this.writtenBytes += bytes;
@@ -68,27 +68,30 @@ export class RecordHeap {
   drop(row: number): number {
     const number = this.rows.chunkOf(row);
     const chunk = this.chunk(number);
-    const start = this.rows.offsetOf(row) - PREFIX_BYTES;
-    chunk.view.setUint32(start + DIED, this.images + 1, true);
-    const bytes = endAt(chunk.view, start + PREFIX_BYTES) - start;
+    const start = this.rows.offsetOf(row) - RECORD_PREFIX_BYTES;
+    chunk.view.setUint32(start + DELETED_MARK_OFFSET, this.images + 1, true);
+    const bytes = recordEndOffset(chunk.view, start + RECORD_PREFIX_BYTES) - start;
     this.count(chunk, -bytes);
     if (chunk.live === 0 && number !== this.newest) this.remove(number);
     return bytes;
   }
 
   /** Compacts the heap if needed. Call this only between changes, when every row has its record. */
-  tidy(): void {
+  compact(): void {
     while (this.writtenBytes - this.liveBytes > DEAD_BYTES_FREE + this.liveBytes / 2) {
-      const number = this.leastAlive();
+      const number = this.sparsestChunk();
       if (number >= 0) this.empty(number);
       // All dead bytes are in the newest chunk, so start a new chunk to let that one be compacted.
       else this.newChunk(0);
     }
   }
 
-  chunk(number: number): Chunk {
+  chunk(number: number): OffHeapChunk {
     const chunk = this.chunks[number];
-    invariant(chunk !== null && chunk !== undefined, 'a record row must point to an existing chunk');
+    invariant(
+      chunk !== null && chunk !== undefined,
+      'a record row must point to an existing chunk',
+    );
     return chunk;
   }
 
@@ -98,17 +101,17 @@ export class RecordHeap {
   }
 
   /** Takes a snapshot of the `count` records whose kind and namespace are in `names`. */
-  image(names: readonly (RecordName | null)[], count: number): RecordImage {
+  image(names: readonly (KindAndNamespace | null)[], count: number): RecordSnapshot {
     this.images += 1;
-    return new RecordImage(this.pool.hold(this.chunks), this.images, names, count);
+    return new RecordSnapshot(this.pool.hold(this.chunks), this.images, names, count);
   }
 
-  private count(chunk: Chunk, bytes: number): void {
+  private count(chunk: OffHeapChunk, bytes: number): void {
     chunk.live += bytes;
     this.liveBytes += bytes;
   }
 
-  private newChunk(needed: number): Chunk {
+  private newChunk(needed: number): OffHeapChunk {
     const before = this.chunks[this.newest] ?? null;
     const chunk = this.pool.next(before, needed);
     const last = this.newest;
@@ -122,7 +125,7 @@ export class RecordHeap {
    * Returns the chunk with the lowest live fraction, ignoring the newest chunk, or -1 if none of
    * the others has dead bytes.
    */
-  private leastAlive(): number {
+  private sparsestChunk(): number {
     let [least, share] = [-1, 1];
     for (const [number, chunk] of this.chunks.entries()) {
       if (!chunk || number === this.newest) continue;
@@ -138,8 +141,8 @@ export class RecordHeap {
     const { view } = chunk;
     for (let at = 0, next: number; this.chunks[number] === chunk; at = next) {
       invariant(at < chunk.end, 'scanning a chunk must find all of its live records');
-      next = endAt(view, at + PREFIX_BYTES);
-      if (view.getUint32(at + DIED, true) === 0) this.move(view.getUint32(at, true));
+      next = recordEndOffset(view, at + RECORD_PREFIX_BYTES);
+      if (view.getUint32(at + DELETED_MARK_OFFSET, true) === 0) this.move(view.getUint32(at, true));
     }
   }
 
@@ -147,7 +150,7 @@ export class RecordHeap {
   private move(row: number): void {
     const { bytes, view } = this.chunk(this.rows.chunkOf(row));
     const start = this.rows.offsetOf(row);
-    const end = endAt(view, start);
+    const end = recordEndOffset(view, start);
     const into = this.roomFor(end - start);
     bytes.copy(into.bytes, this.startIn(into), start, end);
     this.drop(row);
@@ -159,6 +162,6 @@ export class RecordHeap {
     this.chunks[number] = null;
     this.gaps.push(number);
     this.writtenBytes -= chunk.end;
-    this.pool.letGo(chunk);
+    this.pool.release(chunk);
   }
 }

@@ -1,34 +1,34 @@
 import type { StoredRecord } from '@metad/eventsourcing';
-import type { Chunk, HeldChunks } from '../off-heap/chunks.js';
-import type { RecordName } from './record-names.js';
-import { endAt, nameAt, readRecord } from './stored-record.js';
+import type { OffHeapChunk, PinnedChunks } from '../off-heap/chunks.js';
+import type { KindAndNamespace } from './record-names.js';
+import { recordEndOffset, readKindNamespaceNumber, readRecord } from './stored-record.js';
 
 /** Approximate size of one block of records in a snapshot, in bytes. */
 const BLOCK_BYTES = 256 * 1024;
-export const BLOCK_HEAD_BYTES = 8;
+export const BLOCK_HEADER_BYTES = 8;
 
 /**
  * Size of the prefix of each record in the heap: the row number (4 bytes) and the number of the
  * first snapshot that excludes the record, or 0 while it is live (4 bytes).
  */
-export const PREFIX_BYTES = 8;
-export const DIED = 4;
+export const RECORD_PREFIX_BYTES = 8;
+export const DELETED_MARK_OFFSET = 4;
 
 /**
  * Point-in-time view of a partition's records. Taking the snapshot needs no work per record,
  * because pinned record bytes never change and each replaced or removed record is marked with the
  * number of the first snapshot that excludes it.
  */
-export class RecordImage {
+export class RecordSnapshot {
   /** End offset of each chunk at the time of the snapshot. */
   private readonly ends: readonly number[];
 
   constructor(
-    private readonly held: HeldChunks,
+    private readonly held: PinnedChunks,
     /** Sequence number of this snapshot. Records that die later are marked with a higher one. */
     private readonly number: number,
     /** Kind and namespace pairs by number. Null for a pair with no records in this snapshot. */
-    readonly names: readonly (RecordName | null)[],
+    readonly names: readonly (KindAndNamespace | null)[],
     readonly count: number,
   ) {
     this.ends = held.chunks.map((chunk) => (chunk === null ? 0 : chunk.end));
@@ -37,7 +37,11 @@ export class RecordImage {
   /** Yields the snapshot's records in no particular order, decoding each on demand. */
   *records(): Generator<StoredRecord> {
     for (const [chunk, at] of this.places()) {
-      yield readRecord(chunk, at, this.names[nameAt(chunk.view, at)] as RecordName);
+      yield readRecord(
+        chunk,
+        at,
+        this.names[readKindNamespaceNumber(chunk.view, at)] as KindAndNamespace,
+      );
     }
   }
 
@@ -47,7 +51,7 @@ export class RecordImage {
   *blocks(): Generator<Buffer> {
     let [records, bytes]: [Buffer[], number] = [[], 0];
     for (const [chunk, at] of this.places()) {
-      const record = chunk.bytes.subarray(at, endAt(chunk.view, at));
+      const record = chunk.bytes.subarray(at, recordEndOffset(chunk.view, at));
       records.push(record);
       bytes += record.length;
       if (bytes < BLOCK_BYTES) continue;
@@ -62,30 +66,34 @@ export class RecordImage {
     this.held.release();
   }
 
-  private *places(): Generator<readonly [Chunk, number]> {
+  private *places(): Generator<readonly [OffHeapChunk, number]> {
     if (this.count === 0) return;
     for (const [nth, chunk] of this.held.chunks.entries()) {
       if (chunk === null) continue;
       const { view } = chunk;
       const end = this.ends[nth] as number;
-      for (let at = PREFIX_BYTES; at < end; at = endAt(view, at) + PREFIX_BYTES) {
-        const died = view.getUint32(at - PREFIX_BYTES + DIED, true);
+      for (
+        let at = RECORD_PREFIX_BYTES;
+        at < end;
+        at = recordEndOffset(view, at) + RECORD_PREFIX_BYTES
+      ) {
+        const died = view.getUint32(at - RECORD_PREFIX_BYTES + DELETED_MARK_OFFSET, true);
         if (died > 0 && died <= this.number) continue;
-        if (this.names[nameAt(view, at)] !== null) yield [chunk, at];
+        if (this.names[readKindNamespaceNumber(view, at)] !== null) yield [chunk, at];
       }
     }
   }
 }
 
 function blockOf(records: readonly Buffer[], bytes: number): Buffer {
-  const head = Buffer.alloc(BLOCK_HEAD_BYTES);
+  const head = Buffer.alloc(BLOCK_HEADER_BYTES);
   head.writeUInt32LE(records.length, 0);
   head.writeUInt32LE(bytes, 4);
   return Buffer.concat([head, ...records]);
 }
 
 /** Reads a block header: the number of records in the block and the number of bytes that follow. */
-export const readBlockHead = (
+export const readBlockHeader = (
   head: Buffer,
 ): { readonly count: number; readonly bytes: number } => ({
   count: head.readUInt32LE(0),
@@ -93,12 +101,16 @@ export const readBlockHead = (
 });
 
 /** Decodes the records of a snapshot block. `bytes` excludes the block header. */
-export function* readBlock(
+export function* readRecordBlock(
   bytes: Buffer,
-  names: readonly (RecordName | null)[],
+  names: readonly (KindAndNamespace | null)[],
 ): Generator<StoredRecord> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  for (let at = 0; at < bytes.length; at = endAt(view, at)) {
-    yield readRecord({ bytes, view }, at, names[nameAt(view, at)] as RecordName);
+  for (let at = 0; at < bytes.length; at = recordEndOffset(view, at)) {
+    yield readRecord(
+      { bytes, view },
+      at,
+      names[readKindNamespaceNumber(view, at)] as KindAndNamespace,
+    );
   }
 }

@@ -1,27 +1,27 @@
 import { invariant } from '@metad/foundation';
 
 /** A pair of kind and namespace. Many records share one pair, so records store only its number. */
-export interface RecordName {
+export interface KindAndNamespace {
   readonly kind: string;
   readonly namespace: string;
 }
 
 /** Number and size of one namespace's records, of all kinds, in one partition. */
-export interface NamespaceShare {
+export interface NamespaceRecordUsage {
   readonly records: number;
   /** Memory used by the namespace's records, in bytes. */
   readonly bytes: number;
 }
 
-const NOTHING: NamespaceShare = { records: 0, bytes: 0 };
+const NOTHING: NamespaceRecordUsage = { records: 0, bytes: 0 };
 
 /**
  * Assigns a number to each pair of kind and namespace that has records, and tracks usage per
  * namespace. The number of a pair whose last record was removed is reused.
  */
-export class RecordNames {
+export class KindNamespaceTable {
   private readonly numbers = new Map<string, Map<string, number>>();
-  private readonly names: (RecordName | null)[] = [];
+  private readonly names: (KindAndNamespace | null)[] = [];
   private readonly counts: number[] = [];
   /** Usage counters by pair number. All pairs of one namespace share the same counter object. */
   private readonly shares: { records: number; bytes: number }[] = [];
@@ -33,18 +33,18 @@ export class RecordNames {
     return this.numbers.get(kind)?.get(namespace) ?? -1;
   }
 
-  nameOf(number: number): RecordName {
+  nameOf(number: number): KindAndNamespace {
     const name = this.names[number];
     invariant(name !== null && name !== undefined, 'a record must have a known kind and namespace');
     return name;
   }
 
-  shareOf(namespace: string): NamespaceShare {
+  shareOf(namespace: string): NamespaceRecordUsage {
     return this.byNamespace.get(namespace) ?? NOTHING;
   }
 
   /** Usage of every namespace that has records. */
-  get namespaces(): ReadonlyMap<string, NamespaceShare> {
+  get namespaces(): ReadonlyMap<string, NamespaceRecordUsage> {
     return this.byNamespace;
   }
 
@@ -93,7 +93,7 @@ export class RecordNames {
    * Returns the pairs that match a kind and a namespace (null matches all), indexed by number.
    * Pairs that do not match are null.
    */
-  select(kind: string | null, namespace: string | null): readonly (RecordName | null)[] {
+  select(kind: string | null, namespace: string | null): readonly (KindAndNamespace | null)[] {
     return this.names.map((name) => {
       const isWanted =
         (kind ?? name?.kind) === name?.kind && (namespace ?? name?.namespace) === name?.namespace;
@@ -102,7 +102,7 @@ export class RecordNames {
   }
 
   /** Returns the total number of records in the given kind and namespace pairs. */
-  countAll(names: readonly (RecordName | null)[]): number {
+  countAll(names: readonly (KindAndNamespace | null)[]): number {
     return names.reduce(
       (sum, name, at) => sum + (name === null ? 0 : (this.counts[at] as number)),
       0,

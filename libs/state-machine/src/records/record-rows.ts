@@ -1,5 +1,5 @@
 import type { LogAge } from '@metad/foundation';
-import { Chunk } from '../off-heap/chunks.js';
+import { OffHeapChunk } from '../off-heap/chunks.js';
 
 /** Number of 32-bit words in a row. */
 const ROW_WORDS = 7;
@@ -23,7 +23,7 @@ const FREE = 0xffff_ffff;
  * long as it exists, and the row is reused after the record is removed.
  */
 export class RecordRows {
-  private readonly pages: Chunk[] = [];
+  private readonly pages: OffHeapChunk[] = [];
   private given = 0;
   /** Head of the free list, as row number + 1. Free rows are linked through their offset field. */
   private free = 0;
@@ -33,7 +33,7 @@ export class RecordRows {
     const row = this.free === 0 ? this.given++ : this.free - 1;
     if (this.free !== 0) this.free = this.offsetOf(row);
     else if (row === this.pages.length * PAGE_ROWS) {
-      this.pages.push(new Chunk(PAGE_ROWS * ROW_WORDS * 4));
+      this.pages.push(new OffHeapChunk(PAGE_ROWS * ROW_WORDS * 4));
     }
     this.set(row, NAME, name);
     this.setScheduledAt(row, null);
@@ -96,8 +96,8 @@ export class RecordRows {
     this.page(row).words[at(row, field)] = value;
   }
 
-  private page(row: number): Chunk {
-    return this.pages[row >>> ROW_BITS] as Chunk;
+  private page(row: number): OffHeapChunk {
+    return this.pages[row >>> ROW_BITS] as OffHeapChunk;
   }
 }
 

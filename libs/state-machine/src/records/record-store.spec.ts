@@ -2,10 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { logAge, logIndex, logTime } from '@metad/foundation';
 import { Digest, recordHash, type Lease, type StoredRecord } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { same } from '../../../../test/fixtures/same.js';
 import { dueRuns } from '../../../../test/fixtures/share.js';
-import { BLOCK_HEAD_BYTES, readBlock, type RecordImage } from './record-image.js';
+import { BLOCK_HEADER_BYTES, readRecordBlock, type RecordSnapshot } from './record-image.js';
 import { RecordStore } from './record-store.js';
 
 const kinds = ['tenant', 'resource', 'instance'];
@@ -41,9 +41,9 @@ const ownedUntil = (owner: string, fence: number, end: number) => ({
 
 /** A record store paired with a simple reference model. */
 class Both {
-  readonly store = new RecordStore(KINDS, 7);
+  readonly store = new RecordStore(BUILT_IN_KINDS, 7);
   readonly model = new Map<string, StoredRecord>();
-  readonly images: { image: RecordImage; held: StoredRecord[] }[] = [];
+  readonly images: { image: RecordSnapshot; held: StoredRecord[] }[] = [];
   private index = 0;
 
   step({ what, kind, namespace, key, bytes, text, leased }: Change): void {
@@ -104,10 +104,10 @@ const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, one) 
 const sorted = (records: Iterable<StoredRecord>): StoredRecord[] =>
   [...records].sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
 
-function fromBlocks(image: RecordImage): StoredRecord[] {
+function fromBlocks(image: RecordSnapshot): StoredRecord[] {
   const records: StoredRecord[] = [];
   for (const block of image.blocks()) {
-    records.push(...readBlock(block.subarray(BLOCK_HEAD_BYTES), image.names));
+    records.push(...readRecordBlock(block.subarray(BLOCK_HEADER_BYTES), image.names));
   }
   return sorted(records);
 }
@@ -125,7 +125,7 @@ describe('the record store', () => {
         }
         same(sorted(store.records()), both.sorted());
         expect(store.size).toBe(model.size);
-        const anew = new RecordStore(KINDS);
+        const anew = new RecordStore(BUILT_IN_KINDS);
         for (const record of model.values()) anew.replace(null, record);
         expect(store.shares).toEqual(anew.shares);
         const shares = [...store.shares.values()];
@@ -160,7 +160,7 @@ describe('the record store', () => {
       fc.property(groups, (drawn) => {
         const [late, early] = [new Both(), new Both()];
         for (const changes of drawn.map((group) => group.filter(isChange))) {
-          late.store.inOneGo(() => {
+          late.store.withDeferredWrites(() => {
             for (const each of changes) {
               late.step(each);
               const { kind, namespace, key } = each;
@@ -190,7 +190,7 @@ describe('the record store', () => {
     };
     both.step(put);
     const broken = () =>
-      both.store.inOneGo(() => {
+      both.store.withDeferredWrites(() => {
         both.step({ ...put, text: 'é' });
         throw new Error('broken');
       });

@@ -8,14 +8,21 @@ import {
   type Rejection,
   type StoredRecord,
 } from '@metad/eventsourcing';
-import { UniqueValues, type KindDefinition, type KindRegistry } from '@metad/kinds/rules';
-import { NONE, RowIndex } from '../off-heap/row-index.js';
+import { UniqueIndex, type KindDefinition, type KindRegistry } from '@metad/kinds/rules';
+import { NO_ROW, RowHashIndex } from '../off-heap/row-index.js';
 import { LeaseSchedule } from './lease-schedule.js';
 import { RecordHeap } from './record-heap.js';
-import type { RecordImage } from './record-image.js';
-import { RecordNames, type NamespaceShare } from './record-names.js';
+import type { RecordSnapshot } from './record-image.js';
+import { KindNamespaceTable, type NamespaceRecordUsage } from './record-names.js';
 import { RecordRows } from './record-rows.js';
-import { endAt, hasKey, leasesAt, readRecord, writeLeases, writeRecord } from './stored-record.js';
+import {
+  recordEndOffset,
+  recordHasKey,
+  readLeases,
+  readRecord,
+  writeLeases,
+  writeRecord,
+} from './stored-record.js';
 
 /**
  * Stores all records of one partition, with the digests, dependent counts and unique indexes that
@@ -30,8 +37,8 @@ export class RecordStore {
   readonly leases: LeaseSchedule;
   private readonly rows = new RecordRows();
   private readonly heap = new RecordHeap(this.rows);
-  private readonly index = new RowIndex();
-  private readonly names = new RecordNames();
+  private readonly index = new RowHashIndex();
+  private readonly names = new KindNamespaceTable();
   private readonly kinds = new Map<string, RecordsOfKind>();
   /** Caches the last record that was read or written, because it is usually read again at once. */
   private recent: StoredRecord | null = null;
@@ -39,14 +46,14 @@ export class RecordStore {
   /** Total size, in bytes, of all records replaced or removed since the store was created. */
   dropped = 0;
   /** Records whose write is deferred until `withDeferredWrites` ends, by row. */
-  private late: Map<number, LateRecord> | null = null;
+  private late: Map<number, DeferredWrite> | null = null;
 
   /** `seed` randomises the key hash, so that clients cannot choose keys that collide. */
   constructor(
     registry: KindRegistry,
     private readonly seed = 0,
   ) {
-    this.take(registry);
+    this.setKinds(registry);
     this.leases = new LeaseSchedule(
       this.rows,
       (row) => this.read(row),
@@ -76,12 +83,12 @@ export class RecordStore {
   }
 
   /** Returns the number and size of a namespace's records in this partition, which quotas limit. */
-  shareOf(namespace: string): NamespaceShare {
+  shareOf(namespace: string): NamespaceRecordUsage {
     return this.names.shareOf(namespace);
   }
 
   /** Usage of every namespace that has records in this partition. */
-  get shares(): ReadonlyMap<string, NamespaceShare> {
+  get shares(): ReadonlyMap<string, NamespaceRecordUsage> {
     return this.names.namespaces;
   }
 
@@ -94,7 +101,7 @@ export class RecordStore {
   }
 
   /** Replaces the set of kinds. A kind that is removed must have no records left. */
-  take(registry: KindRegistry): void {
+  setKinds(registry: KindRegistry): void {
     for (const { kind } of this.kinds.values()) {
       if (registry.kind(kind.kind) !== null) continue;
       const { names } = this;
@@ -118,19 +125,22 @@ export class RecordStore {
   }
 
   /** Returns a rejection if the record violates its kind's constraints, and null otherwise. */
-  refusalOf(record: StoredRecord, isNew: boolean): Rejection | null {
+  checkConstraints(record: StoredRecord, isNew: boolean): Rejection | null {
     const { kind, unique } = this.ofKind(record.kind);
     const misfit = kind.misfitOf?.(record, isNew) ?? null;
     if (misfit !== null) return misfit;
     for (const values of unique) {
-      const refusal = values.refusalOf(record);
+      const refusal = values.checkUnique(record);
       if (refusal !== null) return refusal;
     }
-    return kind.next ? this.orphanhood(kind.next, record) : null;
+    return kind.next ? this.checkRequiredParent(kind.next, record) : null;
   }
 
   /** Rejects a record that lacks the parent which the pending declaration requires. */
-  private orphanhood({ declaration }: KindDefinition, record: StoredRecord): Rejection | null {
+  private checkRequiredParent(
+    { declaration }: KindDefinition,
+    record: StoredRecord,
+  ): Rejection | null {
     const { parent } = declaration;
     if (parent?.required !== true) return null;
     const key = parent.by.map((field) => record.value[field]).join('/');
@@ -139,9 +149,9 @@ export class RecordStore {
   }
 
   /** Runs `change` and encodes each record that it updates only once, at the end. */
-  inOneGo<Result>(change: () => Result): Result {
+  withDeferredWrites<Result>(change: () => Result): Result {
     if (this.late !== null) return change();
-    const late = new Map<number, LateRecord>();
+    const late = new Map<number, DeferredWrite>();
     this.late = late;
     try {
       return change();
@@ -149,7 +159,7 @@ export class RecordStore {
       this.late = null;
       for (const [row, { record, hash }] of late) {
         this.write(row, record, hash);
-        this.heap.tidy();
+        this.heap.compact();
       }
     }
   }
@@ -161,7 +171,7 @@ export class RecordStore {
     for (const values of this.ofKind(record.kind).unique) values.replace(before, after);
     if (after === null) this.remove(row);
     else this.keepRecent(this.put(row, after, hash ?? recordHash(after)), after);
-    this.heap.tidy();
+    this.heap.compact();
     if (before === null) this.countDependent(after as StoredRecord, 1);
     if (after === null) this.countDependent(before as StoredRecord, -1);
   }
@@ -178,7 +188,7 @@ export class RecordStore {
     }
     this.heap.detach(row);
     writeLeases(this.heap.chunk(this.rows.chunkOf(row)).view, this.rows.offsetOf(row), after);
-    this.heap.tidy();
+    this.heap.compact();
     this.schedule(row, after);
   }
 
@@ -198,7 +208,7 @@ export class RecordStore {
   }
 
   /** Takes a snapshot of the records of one kind and one namespace. Null selects all. */
-  image(kind: string | null = null, namespace: string | null = null): RecordImage {
+  image(kind: string | null = null, namespace: string | null = null): RecordSnapshot {
     const names = this.names.select(kind, namespace);
     return this.heap.image(names, this.names.countAll(names));
   }
@@ -225,10 +235,10 @@ export class RecordStore {
     if (name < 0) return -1;
     const { rows, index } = this;
     const hash = hashOf(this.seed, name, key);
-    for (let link = index.first(hash); link !== NONE; link = index.after(link)) {
+    for (let link = index.first(hash); link !== NO_ROW; link = index.after(link)) {
       const row = link - 1;
       if (rows.nameOf(row) !== name) continue;
-      if (hasKey(this.heap.chunk(rows.chunkOf(row)), rows.offsetOf(row), key)) return row;
+      if (recordHasKey(this.heap.chunk(rows.chunkOf(row)), rows.offsetOf(row), key)) return row;
     }
     return -1;
   }
@@ -243,14 +253,14 @@ export class RecordStore {
 
   private bytesOfRow(row: number): number {
     const at = this.rows.offsetOf(row);
-    return endAt(this.heap.chunk(this.rows.chunkOf(row)).view, at) - at;
+    return recordEndOffset(this.heap.chunk(this.rows.chunkOf(row)).view, at) - at;
   }
 
   /** Returns the leases of a row's record, or an empty list if the record was removed. */
   private leasesOf(row: number): readonly (Lease | null)[] {
     const { rows } = this;
     if (!rows.isTaken(row)) return [];
-    return leasesAt(this.heap.chunk(rows.chunkOf(row)).view, rows.offsetOf(row));
+    return readLeases(this.heap.chunk(rows.chunkOf(row)).view, rows.offsetOf(row));
   }
 
   /** Writes a record to row `known`, or to a new row if `known` is -1. Returns the row. */
@@ -324,7 +334,7 @@ export class RecordStore {
   }
 }
 
-interface LateRecord {
+interface DeferredWrite {
   record: StoredRecord;
   readonly hash: ContentHash;
 }
@@ -335,15 +345,15 @@ interface RecordsOfKind {
   /** Number of child records of each record of this kind, by the parent's namespace and key. */
   readonly dependents: Map<string, number>;
   /** Unique indexes of the kind's current declaration and of its pending declaration. */
-  readonly unique: readonly UniqueValues[];
+  readonly unique: readonly UniqueIndex[];
 }
 
-const uniqueOf = (kind: KindDefinition): readonly UniqueValues[] =>
+const uniqueOf = (kind: KindDefinition): readonly UniqueIndex[] =>
   [kind, kind.next].flatMap((one) =>
-    one?.declaration.unique === undefined ? [] : [new UniqueValues(one.declaration)],
+    one?.declaration.unique === undefined ? [] : [new UniqueIndex(one.declaration)],
   );
 
-function* releasing(image: RecordImage): Generator<StoredRecord> {
+function* releasing(image: RecordSnapshot): Generator<StoredRecord> {
   try {
     yield* image.records();
   } finally {

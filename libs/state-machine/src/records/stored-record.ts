@@ -1,8 +1,8 @@
 import type { LogAge, LogIndex, LogTime } from '@metad/foundation';
-import { jsonText } from '@metad/eventsourcing';
+import { stringifyCached } from '@metad/eventsourcing';
 import type { Lease, StoredRecord, Value } from '@metad/eventsourcing';
 import type { RecordHeap } from './record-heap.js';
-import type { RecordName } from './record-names.js';
+import type { KindAndNamespace } from './record-names.js';
 
 /* Binary format of a record in the heap and in snapshots (little endian, sizes in bytes):
    
@@ -57,7 +57,7 @@ export function writeRecord(
 ): number {
   const { key, version, ownership, index, createdAt, updatedAt, value } = record;
   const owner = ownership === null ? '' : ownership.owner;
-  const text = jsonText(value);
+  const text = stringifyCached(value);
   const textBytesMax = bytesMaxOf(key) + bytesMaxOf(owner) + bytesMaxOf(text);
   const chunk = heap.roomFor(HEAD_BYTES + LEASE_BYTES * 2 + FIXED_BYTES + textBytesMax);
   const start = heap.startIn(chunk);
@@ -103,7 +103,7 @@ function writeLease(view: DataView, at: number, lease: Lease | null): void {
 }
 
 /** Decodes the record's own lease and its ownership lease from the record at `start`. */
-export function leasesAt(view: DataView, start: number): [Lease | null, Lease | null] {
+export function readLeases(view: DataView, start: number): [Lease | null, Lease | null] {
   if (view.getUint32(start + HAS_LEASES, true) === 0) return [null, null];
   const at = start + HEAD_BYTES;
   return [leaseAt(view, at), leaseAt(view, at + LEASE_BYTES)];
@@ -121,10 +121,11 @@ function leaseAt(view: DataView, at: number): Lease | null {
 }
 
 /** Returns the number of the kind and namespace pair of the record encoded at `start`. */
-export const nameAt = (view: DataView, start: number): number => view.getUint32(start, true);
+export const readKindNamespaceNumber = (view: DataView, start: number): number =>
+  view.getUint32(start, true);
 
 /** Returns the offset just past the record encoded at `start`. */
-export const endAt = (view: DataView, start: number): number =>
+export const recordEndOffset = (view: DataView, start: number): number =>
   versionAt(view, start) + view.getUint32(start + LENGTH, true);
 
 const versionAt = (view: DataView, start: number): number =>
@@ -133,15 +134,15 @@ const versionAt = (view: DataView, start: number): number =>
 export function readRecord(
   { bytes, view }: RecordBytes,
   start: number,
-  { kind, namespace }: RecordName,
+  { kind, namespace }: KindAndNamespace,
 ): StoredRecord {
   const at = versionAt(view, start);
   const keyEnd = at + FIXED_BYTES + view.getUint16(at + KEY_BYTES, true);
   const flags = view.getUint16(at + FLAGS, true);
   const fence = view.getFloat64(at + FENCE, true);
   const ownerEnd = keyEnd + view.getUint16(at + OWNER_BYTES, true);
-  const text = textAt(bytes, ownerEnd, endAt(view, start), (flags & PLAIN_VALUE) !== 0);
-  const [lease, owned] = leasesAt(view, start);
+  const text = textAt(bytes, ownerEnd, recordEndOffset(view, start), (flags & PLAIN_VALUE) !== 0);
+  const [lease, owned] = readLeases(view, start);
   const ownership =
     fence === NO_FENCE
       ? null
@@ -161,7 +162,7 @@ export function readRecord(
 }
 
 /** Returns true if the record encoded at `start` has this key. */
-export function hasKey({ bytes, view }: RecordBytes, start: number, key: string): boolean {
+export function recordHasKey({ bytes, view }: RecordBytes, start: number, key: string): boolean {
   const at = versionAt(view, start);
   const keyBytes = view.getUint16(at + KEY_BYTES, true);
   const from = at + FIXED_BYTES;

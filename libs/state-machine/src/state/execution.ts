@@ -2,7 +2,7 @@ import type { LogAge } from '@metad/foundation';
 import type { DecideContext, RecordChange, StoredRecord } from '@metad/eventsourcing';
 
 /** Records the changes that one log entry has made so far, so that they can be rolled back. */
-export class Execution {
+export class EntryExecution {
   readonly changes: RecordChange[] = [];
   /** Size of the record after each change. */
   private readonly sizes: number[] = [];

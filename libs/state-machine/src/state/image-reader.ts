@@ -3,7 +3,7 @@ import { invariant } from '@metad/foundation';
 const NEWLINE = 0x0a;
 
 /** Reads lines and byte ranges from a snapshot stream whose chunks may be split anywhere. */
-export class ImageReader {
+export class SnapshotReader {
   private readonly chunks: AsyncIterator<Uint8Array>;
   private held: Buffer = Buffer.alloc(0);
 

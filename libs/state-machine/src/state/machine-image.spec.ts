@@ -1,19 +1,19 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, term } from '@metad/foundation';
-import { KINDS } from '@metad/kinds/rules';
-import { MachineLog, NO_MEMBERS } from '../testing/machine-log.js';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { StateMachineHarness, NO_MEMBERS } from '../testing/machine-log.js';
 
 const labels = { pad: 'x'.repeat(200) };
-const assign = (log: MachineLog, at: number, node: string) =>
+const assign = (log: StateMachineHarness, at: number, node: string) =>
   log.send('AssignResource', { tenantId: 't', resourceId: `r${at}`, node, labels });
 
 function filled(records = 2_000) {
-  const log = new MachineLog(KINDS);
+  const log = new StateMachineHarness(BUILT_IN_KINDS);
   for (let at = 0; at < records; at += 1) assign(log, at, 'n1');
   return log;
 }
 
-async function restoredFrom(log: MachineLog, chunks: Uint8Array[], index: number) {
+async function restoredFrom(log: StateMachineHarness, chunks: Uint8Array[], index: number) {
   const machine = log.newMachine(() => undefined);
   const meta = { index: logIndex(index), term: term(1), conf: NO_MEMBERS };
   await machine.restore(meta, each(chunks));
@@ -24,7 +24,7 @@ async function* each(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> 
   yield* chunks;
 }
 
-async function chunksOf(log: MachineLog): Promise<Uint8Array[]> {
+async function chunksOf(log: StateMachineHarness): Promise<Uint8Array[]> {
   const chunks: Uint8Array[] = [];
   const image = log.machine.capture();
   for await (const chunk of image.chunks()) chunks.push(chunk);

@@ -1,23 +1,23 @@
 import { invariant, type LogIndex, type Term } from '@metad/foundation';
 import { hashContent } from '@metad/eventsourcing';
 import type { KindsState } from '@metad/kinds/rules';
-import type { SnapshotMeta, StateImage } from '@metad/raft';
-import { mustKnow, type FeatureLevels } from '../feature-level.js';
+import type { SnapshotMeta, StateSnapshot } from '@metad/raft';
+import { assertLevelSupported, type FeatureLevels } from '../feature-level.js';
 import type { LogClock } from '../log-clock.js';
 import type { MachineSettings } from '../machine-settings.js';
-import { takeUp, type MachineState } from './machine-state.js';
-import { ROW_BYTES, type Reason } from '../deduplication/command-rows.js';
-import type { ForgottenImage } from '../deduplication/forgotten-commands.js';
-import { ImageReader } from './image-reader.js';
+import { applyKindsChange, type MachineState } from './machine-state.js';
+import { DEDUPLICATION_ROW_BYTES, type RejectionReason } from '../deduplication/command-rows.js';
+import type { EvictedCommandIdsSnapshot } from '../deduplication/forgotten-commands.js';
+import { SnapshotReader } from './image-reader.js';
 import {
-  BLOCK_HEAD_BYTES,
-  readBlock,
-  readBlockHead,
-  type RecordImage,
+  BLOCK_HEADER_BYTES,
+  readRecordBlock,
+  readBlockHeader,
+  type RecordSnapshot,
 } from '../records/record-image.js';
 import type { LeaseSchedule } from '../records/lease-schedule.js';
-import type { RecordName } from '../records/record-names.js';
-import type { RememberedImage } from '../deduplication/remembered-commands.js';
+import type { KindAndNamespace } from '../records/record-names.js';
+import type { DeduplicationSnapshot } from '../deduplication/remembered-commands.js';
 
 /**
  * Snapshot format of a user partition: JSON lines mixed with binary data, sent in chunks of about
@@ -45,7 +45,7 @@ interface Header {
   readonly clock: Pick<LogClock, 'time' | 'age' | 'term' | 'monotonic'>;
   /** The time at which all leases were last restored to their full TTL. */
   readonly granted: LeaseSchedule['granted'];
-  readonly forgotten: ForgottenImage;
+  readonly forgotten: EvictedCommandIdsSnapshot;
   readonly settings: MachineSettings;
   readonly kinds: KindsState;
 }
@@ -74,9 +74,9 @@ export function stateDigest(state: MachineState): string {
   return digest.toString();
 }
 
-export function captureState(state: MachineState): StateImage {
+export function captureState(state: MachineState): StateSnapshot {
   const { records, remembered } = state;
-  const held: Held = {
+  const held: CapturedState = {
     header: headerOf(state),
     records: records.image(),
     remembered: remembered.image(),
@@ -103,10 +103,10 @@ export function captureState(state: MachineState): StateImage {
   };
 }
 
-interface Held {
+interface CapturedState {
   readonly header: Header;
-  readonly records: RecordImage;
-  readonly remembered: RememberedImage;
+  readonly records: RecordSnapshot;
+  readonly remembered: DeduplicationSnapshot;
   readonly digest: string;
 }
 
@@ -115,7 +115,7 @@ async function* chunksOf({
   records,
   remembered,
   digest,
-}: Held): AsyncGenerator<Uint8Array> {
+}: CapturedState): AsyncGenerator<Uint8Array> {
   const names: NamesLine = { count: records.count, names: records.names };
   yield Buffer.from(`${JSON.stringify(header)}\nN${JSON.stringify(names)}\n`);
   yield* records.blocks();
@@ -136,14 +136,14 @@ async function* chunksOf({
 interface NamesLine {
   readonly count: number;
   /** Kind and namespace pairs by number. Null for a number that no record uses. */
-  readonly names: readonly (RecordName | null)[];
+  readonly names: readonly (KindAndNamespace | null)[];
 }
 
 interface CommandsLine {
   readonly count: number;
   /** Number of newest commands whose full outcome is kept. */
   readonly full: number;
-  readonly reasons: readonly Reason[];
+  readonly reasons: readonly RejectionReason[];
   /** Number of the deduplication queue. Absent for queue 0, which is always written. */
   readonly account?: number;
 }
@@ -158,16 +158,28 @@ export async function restoreState(
   chunks: AsyncIterable<Uint8Array>,
   levels: FeatureLevels,
 ): Promise<void> {
-  const reader = new ImageReader(chunks);
+  const reader = new SnapshotReader(chunks);
   const header = JSON.parse(await reader.line()) as Header;
-  mustKnow(header.level, levels);
+  assertLevelSupported(header.level, levels);
   readHeader(state, header);
   const footer = await readLines(state, reader);
   invariant(await reader.isAtEnd(), 'a snapshot must have no data after its footer');
-  invariant(footer.records === state.records.size, 'a snapshot must have as many records as its footer states');
-  invariant(footer.commands === state.remembered.size, 'a snapshot must have as many commands as its footer states');
-  invariant(footer.digest === state.records.digest().toString(), 'the records of a snapshot must match the digest in its footer');
-  invariant(state.index === meta.index, 'snapshot data must have the log index given in its metadata');
+  invariant(
+    footer.records === state.records.size,
+    'a snapshot must have as many records as its footer states',
+  );
+  invariant(
+    footer.commands === state.remembered.size,
+    'a snapshot must have as many commands as its footer states',
+  );
+  invariant(
+    footer.digest === state.records.digest().toString(),
+    'the records of a snapshot must match the digest in its footer',
+  );
+  invariant(
+    state.index === meta.index,
+    'snapshot data must have the log index given in its metadata',
+  );
   state.term = meta.term;
 }
 
@@ -178,13 +190,13 @@ function readHeader(state: MachineState, header: Header): void {
   state.version = header.version;
   state.settings = header.settings;
   const { generation, applied } = header.kinds;
-  takeUp(state, JSON.stringify({ generation, changed: applied, removed: [] }));
+  applyKindsChange(state, JSON.stringify({ generation, changed: applied, removed: [] }));
   Object.assign(state.clock, header.clock);
   state.remembered.forgotten.restore(header.forgotten);
   state.records.leases.grantAll(header.granted);
 }
 
-async function readLines(state: MachineState, reader: ImageReader): Promise<Footer> {
+async function readLines(state: MachineState, reader: SnapshotReader): Promise<Footer> {
   await readBlocks(state, reader, contentOf<NamesLine>('N', await reader.line()));
   let line = await reader.line();
   while (line.startsWith('C')) {
@@ -196,14 +208,14 @@ async function readLines(state: MachineState, reader: ImageReader): Promise<Foot
 
 async function readCommands(
   { remembered }: MachineState,
-  reader: ImageReader,
+  reader: SnapshotReader,
   { count, full, reasons, account = 0 }: CommandsLine,
 ): Promise<void> {
   const queue = remembered.queueOf(account);
   queue.restoreReasons(reasons);
   for (let from = 0; from < count; from += ROWS_PER_CHUNK) {
     const run = Math.min(ROWS_PER_CHUNK, count - from);
-    queue.restoreRows(await reader.bytes(run * ROW_BYTES));
+    queue.restoreRows(await reader.bytes(run * DEDUPLICATION_ROW_BYTES));
   }
   const outcomes: string[] = [];
   while (outcomes.length < full) outcomes.push(await reader.line());
@@ -212,15 +224,18 @@ async function readCommands(
 
 async function readBlocks(
   { records }: MachineState,
-  reader: ImageReader,
+  reader: SnapshotReader,
   { count, names }: NamesLine,
 ): Promise<void> {
   while (records.size < count) {
-    const head = readBlockHead(await reader.bytes(BLOCK_HEAD_BYTES));
+    const head = readBlockHeader(await reader.bytes(BLOCK_HEADER_BYTES));
     const block = await reader.bytes(head.bytes);
     const before = records.size;
-    for (const record of readBlock(block, names)) records.replace(null, record);
-    invariant(records.size === before + head.count, 'a snapshot block must have as many records as its header states');
+    for (const record of readRecordBlock(block, names)) records.replace(null, record);
+    invariant(
+      records.size === before + head.count,
+      'a snapshot block must have as many records as its header states',
+    );
     invariant(head.count > 0, 'a snapshot block must not be empty');
   }
   invariant(records.size === count, 'a snapshot must have as many records as its header states');

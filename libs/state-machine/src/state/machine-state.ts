@@ -1,9 +1,9 @@
 import type { LogIndex, Term } from '@metad/foundation';
-import type { AppliedKinds } from '@metad/kinds/rules';
+import type { ActiveKinds } from '@metad/kinds/rules';
 import type { LogClock } from '../log-clock.js';
 import type { MachineSettings } from '../machine-settings.js';
 import type { RecordStore } from '../records/record-store.js';
-import type { RememberedCommands } from '../deduplication/remembered-commands.js';
+import type { DeduplicationTable } from '../deduplication/remembered-commands.js';
 
 /** The replicated state of a user partition, which is also the content of its snapshots. */
 export interface MachineState {
@@ -20,13 +20,13 @@ export interface MachineState {
   readonly clock: LogClock;
   settings: MachineSettings;
   /** The active kinds. A change takes effect at the log entry that carries it. */
-  kinds: AppliedKinds;
+  kinds: ActiveKinds;
   readonly records: RecordStore;
-  readonly remembered: RememberedCommands;
+  readonly remembered: DeduplicationTable;
 }
 
 /** Applies a `KindsChange`, given as JSON, to the partition's kinds and record store. */
-export function takeUp(state: MachineState, step: string): void {
+export function applyKindsChange(state: MachineState, step: string): void {
   state.kinds = state.kinds.after(step);
-  state.records.take(state.kinds.registry);
+  state.records.setKinds(state.kinds.registry);
 }

@@ -5,11 +5,14 @@ export type SystemDecision =
   | { readonly state: SystemState; readonly refusal: null }
   | { readonly state: null; readonly refusal: SystemResult & { accepted: false } };
 
-export type CommandOf<T extends SystemCommand['type']> = Extract<SystemCommand, { type: T }>;
+export type SystemCommandOfType<T extends SystemCommand['type']> = Extract<
+  SystemCommand,
+  { type: T }
+>;
 
-export const becomes = (state: SystemState): SystemDecision => ({ state, refusal: null });
+export const acceptWithState = (state: SystemState): SystemDecision => ({ state, refusal: null });
 
-export const refuse = (rule: string, message: string): SystemDecision => ({
+export const rejectSystemCommand = (rule: string, message: string): SystemDecision => ({
   state: null,
   refusal: { accepted: false, rule, message },
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { decideSystem } from './system-rules.js';
+import { decideSystemCommand } from './system-rules.js';
 import type { SystemCommand, SystemState } from './system-state.js';
 
 const state: SystemState = {
@@ -32,7 +32,7 @@ const begin: Extract<SystemCommand, { type: 'BeginIncarnation' }> = {
 
 describe('a new incarnation', () => {
   it('keeps the disks that hold its data and retires the others', () => {
-    expect(decideSystem(state, begin).state).toEqual({
+    expect(decideSystemCommand(state, begin).state).toEqual({
       clusterId: 'c',
       incarnation: 'i3',
       former: ['i1', 'i2'],
@@ -50,16 +50,16 @@ describe('a new incarnation', () => {
 
   it('can keep disks from the previous incarnation', () => {
     const survivor = { ...begin, disks: { n1: 'a1' } };
-    expect(decideSystem(state, survivor).state).toMatchObject({
+    expect(decideSystemCommand(state, survivor).state).toMatchObject({
       forgotten: { n2: 'b2', n9: 'a9' },
       members: [{ node: 'n1', disk: 'a1' }, { node: 'n2' }, { node: 'n4' }],
     });
   });
 
   it('starts once, only after the incarnation that it names, and never at a lower level', () => {
-    const after = decideSystem(state, begin).state;
-    expect(decideSystem(after, begin).state).toBe(after);
-    const refused = (command: SystemCommand) => decideSystem(state, command).refusal;
+    const after = decideSystemCommand(state, begin).state;
+    expect(decideSystemCommand(after, begin).state).toBe(after);
+    const refused = (command: SystemCommand) => decideSystemCommand(state, command).refusal;
     expect(refused({ ...begin, from: 'i1' })).toMatchObject({ rule: 'incarnation-follows' });
     expect(refused({ ...begin, featureLevel: 0 })).toMatchObject({ rule: 'level-never-falls' });
   });

@@ -1,5 +1,10 @@
-import { becomes, refuse, type CommandOf, type SystemDecision } from './decision.js';
-import { agreedFrom } from './agreed-rules.js';
+import {
+  acceptWithState,
+  rejectSystemCommand,
+  type SystemCommandOfType,
+  type SystemDecision,
+} from './decision.js';
+import { initialActiveRules } from './agreed-rules.js';
 import type { Member, SystemState } from './system-state.js';
 
 /** Number of former incarnations kept. A disk from an older one does not recognise the cluster. */
@@ -12,22 +17,28 @@ const formerMax = 64;
  */
 export function beginIncarnation(
   state: SystemState,
-  command: CommandOf<'BeginIncarnation'>,
+  command: SystemCommandOfType<'BeginIncarnation'>,
 ): SystemDecision {
   const { from, clusterId, incarnation, disks, expected, featureLevel, kinds } = command;
-  if (state.incarnation === incarnation) return becomes(state);
+  if (state.incarnation === incarnation) return acceptWithState(state);
   if (state.incarnation !== from) {
-    return refuse('incarnation-follows', `cannot start a new incarnation: the current one is ${state.incarnation}, not ${from}`);
+    return rejectSystemCommand(
+      'incarnation-follows',
+      `cannot start a new incarnation: the current one is ${state.incarnation}, not ${from}`,
+    );
   }
   if (featureLevel < state.featureLevel) {
-    return refuse('level-never-falls', `cannot lower the feature level: the cluster is already at level ${state.featureLevel}`);
+    return rejectSystemCommand(
+      'level-never-falls',
+      `cannot lower the feature level: the cluster is already at level ${state.featureLevel}`,
+    );
   }
   const names = [...new Set([...Object.keys(disks), ...expected])].sort();
   // A new cluster id makes this cluster a copy, which must not claim the original's history or its
   // projection tables.
   const isCopy = clusterId !== state.clusterId;
   const former = [...(state.former ?? []), from].slice(-formerMax);
-  return becomes({
+  return acceptWithState({
     clusterId,
     incarnation,
     featureLevel,
@@ -37,7 +48,7 @@ export function beginIncarnation(
     forgotten: forgottenBy(state, Object.values(disks)),
     kinds: kinds ?? state.kinds,
     ...(state.quotas && { quotas: state.quotas }),
-    ...agreedFrom(command.rules),
+    ...initialActiveRules(command.rules),
   });
 }
 

@@ -1,23 +1,23 @@
-import { invalidArgument, MetadError, unknownName, type FieldFault } from '@metad/contract';
-import { sameContent } from '@metad/eventsourcing';
+import { invalidArgument, MetadError, unknownNameError, type FieldError } from '@metad/contract';
+import { hasSameContent } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
 import {
-  isNarrower,
-  lastingFaults,
+  isStricterDeclaration,
+  immutablePropertyErrors,
   readKind,
   readNewKind,
-  type AppliedKind,
-  type AppliedKinds,
+  type DynamicKind,
+  type ActiveKinds,
   type KindsState,
-  type RefusedChange,
-  type Written,
+  type RejectedKindChange,
+  type RawKindDeclaration,
 } from '@metad/kinds/rules';
 
 const kindsMax = 200;
 
 /** A command that creates, changes or removes a dynamic kind. */
 export type KindCommand =
-  | { readonly type: 'ApplyKind'; readonly written: Written }
+  | { readonly type: 'ApplyKind'; readonly written: RawKindDeclaration }
   | { readonly type: 'RemoveKind'; readonly kind: string; readonly withRecords: boolean }
   | {
       /** Ends a pending kind change once every partition has checked its records against it. */
@@ -26,14 +26,14 @@ export type KindCommand =
       /** Generation of the kinds in which the pending change began. */
       readonly generation: number;
       /** The reason why the change is rejected, or null if the change takes effect. */
-      readonly refused: RefusedChange | null;
+      readonly refused: RejectedKindChange | null;
     };
 
 /**
  * Returns the dynamic kinds after a kind command, or the same object if nothing changes. Throws if
  * the command is rejected. Has no side effects.
  */
-export function decideKinds(state: AppliedKinds, command: KindCommand): KindsState {
+export function decideKindCommand(state: ActiveKinds, command: KindCommand): KindsState {
   switch (command.type) {
     case 'ApplyKind':
       return applyKind(state, command);
@@ -46,13 +46,13 @@ export function decideKinds(state: AppliedKinds, command: KindCommand): KindsSta
 
 type CommandOf<T extends KindCommand['type']> = Extract<KindCommand, { type: T }>;
 
-function applyKind(state: AppliedKinds, { written }: CommandOf<'ApplyKind'>): KindsState {
+function applyKind(state: ActiveKinds, { written }: CommandOf<'ApplyKind'>): KindsState {
   const { registry } = state;
   const name = written['kind'];
   const known = state.applied.find(({ kind }) => kind === name);
   const declared = registry.kinds.map(({ declaration }) => declaration);
   const others = declared.filter(({ kind }) => known === undefined || kind !== name);
-  const isSame = known !== undefined && sameContent(known.next ?? known.written, written);
+  const isSame = known !== undefined && hasSameContent(known.next ?? known.written, written);
   const after = (isSame ? readKind : readNewKind)(written, others);
   const generation = state.generation + 1;
   const { kind } = after;
@@ -64,39 +64,41 @@ function applyKind(state: AppliedKinds, { written }: CommandOf<'ApplyKind'>): Ki
     return becomes(state, { kind, written, since: generation, generation });
   }
   if (isSame && known.refused === undefined) return state;
-  mustRest(known);
+  assertNoPendingChange(known);
   const before = declared.find((one) => one.kind === kind) as typeof after;
-  const faults = [...lastingFaults(before, after), ...endingFaults(after, others)];
+  const faults = [...immutablePropertyErrors(before, after), ...parentTtlErrors(after, others)];
   if (faults.length > 0) throw invalidArgument(faults);
   const { since } = known;
-  return isNarrower(before, after)
+  return isStricterDeclaration(before, after)
     ? becomes(state, { kind, written: known.written, since, generation, next: written })
     : becomes(state, { kind, written, since, generation });
 }
 
 /** Rejects a TTL on a parent kind, because expiring a parent would orphan its child records. */
-function endingFaults(
+function parentTtlErrors(
   { kind, ttl }: KindDeclaration,
   others: readonly KindDeclaration[],
-): readonly FieldFault[] {
+): readonly FieldError[] {
   const child = others.find(({ parent }) => parent?.kind === kind);
   if (ttl === undefined || child === undefined) return [];
-  return [{ field: 'ttl', reason: `is not allowed, because this kind is the parent of ${child.kind}` }];
+  return [
+    { field: 'ttl', reason: `is not allowed, because this kind is the parent of ${child.kind}` },
+  ];
 }
 
 function removeKind(
-  state: AppliedKinds,
+  state: ActiveKinds,
   { kind, withRecords }: CommandOf<'RemoveKind'>,
 ): KindsState {
   const known = state.applied.find((one) => one.kind === kind);
   if (known === undefined) {
     const names = state.applied.map((one) => one.kind);
-    if (state.builtIn.kind(kind) === null) throw unknownName('UNKNOWN_KIND', kind, names);
+    if (state.builtIn.kind(kind) === null) throw unknownNameError('UNKNOWN_KIND', kind, names);
     const message = `cannot remove kind ${kind}: it is built into the server`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-was-applied', kind });
   }
   if (known.next === null && (known.withRecords ?? false) === withRecords) return state;
-  mustRest(known);
+  assertNoPendingChange(known);
   const child = state.registry.kinds.find(({ declaration }) => declaration.parent?.kind === kind);
   if (child !== undefined) {
     const message = `cannot remove kind ${kind}: it is the parent of ${child.kind}; remove ${child.kind} first`;
@@ -122,13 +124,13 @@ function settleKind(
   return { generation, applied: state.applied.filter((one) => one !== known) };
 }
 
-function mustRest({ kind, next }: AppliedKind): void {
+function assertNoPendingChange({ kind, next }: DynamicKind): void {
   if (next === undefined) return;
   const message = `another change to kind ${kind} is in progress; wait until it has finished`;
   throw new MetadError('RULE_VIOLATED', message, { rule: 'one-change-at-a-time', kind });
 }
 
-function becomes({ applied }: KindsState, now: AppliedKind): KindsState {
+function becomes({ applied }: KindsState, now: DynamicKind): KindsState {
   const isKnown = applied.some(({ kind }) => kind === now.kind);
   return {
     generation: now.generation,

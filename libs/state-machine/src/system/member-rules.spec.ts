@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeName, partitionId } from '@metad/foundation';
 import { lacksMajority } from './member-standing.js';
-import { disksOf, firstReplicas, wantedReplicas } from './placement.js';
-import { decideSystem } from './system-rules.js';
+import { memberDisks, bootstrapReplicas, desiredReplicas } from './placement.js';
+import { decideSystemCommand } from './system-rules.js';
 import type { SystemCommand, SystemState } from './system-state.js';
 
 const began = { disks: { n1: 'a', n2: 'b', n3: 'c' }, partitions: 4 };
@@ -13,11 +13,11 @@ const one = partitionId(1);
 function after(...commands: readonly SystemCommand[]): SystemState | string {
   let state: SystemState | null = null;
   for (const command of [begin, ...commands]) {
-    const decision = decideSystem(state, command);
+    const decision = decideSystemCommand(state, command);
     if (decision.refusal !== null) return decision.refusal.rule;
     ({ state } = decision);
     // Every command is idempotent.
-    expect(decideSystem(state, command).state ?? state).toEqual(state);
+    expect(decideSystemCommand(state, command).state ?? state).toEqual(state);
   }
   return state as unknown as SystemState;
 }
@@ -40,11 +40,11 @@ const forgotten = (node: string, disk: string): SystemCommand => ({
 describe('members', () => {
   it('join with an empty disk once they are expected, and then hold replicas', () => {
     const state = after(expected('n4'), admitted('n4', 'd')) as SystemState;
-    expect(disksOf(state)).toEqual({ ...began.disks, n4: 'd' });
-    const { voters, learners } = wantedReplicas(state, one);
+    expect(memberDisks(state)).toEqual({ ...began.disks, n4: 'd' });
+    const { voters, learners } = desiredReplicas(state, one);
     expect([...voters, ...learners].sort()).toEqual(['n1', 'n2', 'n3', 'n4']);
     expect(voters).toHaveLength(3);
-    expect(firstReplicas(state.began, one).voters).toEqual(['n1', 'n2', 'n3']);
+    expect(bootstrapReplicas(state.began, one).voters).toEqual(['n1', 'n2', 'n3']);
   });
 
   it('can join only if they are expected, each with one disk', () => {
@@ -56,8 +56,8 @@ describe('members', () => {
 
   it('still count until they are removed from every partition', () => {
     const leaving = after(dismissed('n3')) as SystemState;
-    expect(wantedReplicas(leaving, one)).toEqual({ voters: ['n1', 'n2'], learners: [] });
-    expect(disksOf(leaving)).toHaveProperty('n3');
+    expect(desiredReplicas(leaving, one)).toEqual({ voters: ['n1', 'n2'], learners: [] });
+    expect(memberDisks(leaving)).toHaveProperty('n3');
     const gone = after(dismissed('n3'), forgotten('n3', 'c'));
     expect(members(gone)).toEqual([
       { node: 'n1', disk: 'a' },
@@ -67,9 +67,9 @@ describe('members', () => {
 
   it('rejoin under the same name with a new disk, never with the old one', () => {
     const replaced = [dismissed('n3', true), forgotten('n3', 'c')];
-    expect(disksOf(after(...replaced) as SystemState)).toEqual({ n1: 'a', n2: 'b' });
+    expect(memberDisks(after(...replaced) as SystemState)).toEqual({ n1: 'a', n2: 'b' });
     const state = after(...replaced, admitted('n3', 'new')) as SystemState;
-    expect(disksOf(state)).toEqual({ n1: 'a', n2: 'b', n3: 'new' });
+    expect(memberDisks(state)).toEqual({ n1: 'a', n2: 'b', n3: 'new' });
     expect(state.forgotten).toEqual({ n3: 'c' });
   });
 
@@ -92,12 +92,12 @@ describe('pinned voters', () => {
 
   it('replace the default voters until one of them leaves', () => {
     const state = after(pin(['n2'])) as SystemState;
-    expect(wantedReplicas(state, one)).toEqual({ voters: ['n2'], learners: ['n1', 'n3'] });
-    expect(wantedReplicas(after(pin(['n2']), pin(null)) as SystemState, one).voters).toHaveLength(
+    expect(desiredReplicas(state, one)).toEqual({ voters: ['n2'], learners: ['n1', 'n3'] });
+    expect(desiredReplicas(after(pin(['n2']), pin(null)) as SystemState, one).voters).toHaveLength(
       3,
     );
     const without = after(pin(['n2']), dismissed('n2')) as SystemState;
-    expect(wantedReplicas(without, one).voters).toEqual(['n1', 'n3']);
+    expect(desiredReplicas(without, one).voters).toEqual(['n1', 'n3']);
   });
 
   it('are an odd number of members in a partition that exists', () => {

@@ -1,94 +1,118 @@
-import { agreeOnRules } from './agreed-rules.js';
-import { becomes, refuse, type CommandOf, type SystemDecision } from './decision.js';
+import { updateActiveRules } from './agreed-rules.js';
+import {
+  acceptWithState,
+  rejectSystemCommand,
+  type SystemCommandOfType,
+  type SystemDecision,
+} from './decision.js';
 import type { Member, SystemState } from './system-state.js';
 
 // Nodes join and leave in steps. Each step is idempotent, because a new leader may propose it
 // again. A node name has one disk at a time, and a retired disk is never accepted again.
 
 /** Returns true if the member has joined and is not leaving, so that it should hold replicas. */
-export const isPresent = ({ disk, leaving }: Member): boolean =>
+export const isActiveMember = ({ disk, leaving }: Member): boolean =>
   disk !== null && leaving === undefined;
 
 const membersMax = 15;
 
-export function expectMember(
+export function allowMemberToJoin(
   state: SystemState,
-  { node }: CommandOf<'ExpectMember'>,
+  { node }: SystemCommandOfType<'ExpectMember'>,
 ): SystemDecision {
   const known = find(state, node);
-  if (known?.disk === null) return becomes(state);
-  if (known !== undefined) return refuse('member-known', `node ${node} is already a member of the cluster`);
+  if (known?.disk === null) return acceptWithState(state);
+  if (known !== undefined)
+    return rejectSystemCommand('member-known', `node ${node} is already a member of the cluster`);
   if (state.members.length === membersMax) {
-    return refuse('members-max', `a cluster can have at most ${membersMax} members`);
+    return rejectSystemCommand('members-max', `a cluster can have at most ${membersMax} members`);
   }
-  return becomes(withMember(state, { node, disk: null }));
+  return acceptWithState(withMember(state, { node, disk: null }));
 }
 
 export function admitDisk(
   state: SystemState,
-  { node, disk }: CommandOf<'AdmitDisk'>,
+  { node, disk }: SystemCommandOfType<'AdmitDisk'>,
 ): SystemDecision {
   const known = find(state, node);
-  if (known?.disk === disk) return becomes(state);
-  if (known?.disk !== null) return refuse('member-expected', `the cluster is not expecting node ${node} to join`);
-  return becomes(withMember(state, { ...known, disk }));
+  if (known?.disk === disk) return acceptWithState(state);
+  if (known?.disk !== null)
+    return rejectSystemCommand(
+      'member-expected',
+      `the cluster is not expecting node ${node} to join`,
+    );
+  return acceptWithState(withMember(state, { ...known, disk }));
 }
 
-export function dismissMember(
+export function startMemberRemoval(
   state: SystemState,
-  { node, returns }: CommandOf<'DismissMember'>,
+  { node, returns }: SystemCommandOfType<'DismissMember'>,
 ): SystemDecision {
   const known = find(state, node);
-  if (known === undefined) return refuse('member-exists', `node ${node} is not a member of the cluster`);
-  if (known.disk === null) return becomes(returns ? state : withoutMember(state, node));
-  if (!state.members.some((member) => member.node !== node && isPresent(member))) {
-    return refuse('cluster-keeps-a-member', `cannot remove node ${node}: it is the last member of the cluster`);
+  if (known === undefined)
+    return rejectSystemCommand('member-exists', `node ${node} is not a member of the cluster`);
+  if (known.disk === null) return acceptWithState(returns ? state : withoutMember(state, node));
+  if (!state.members.some((member) => member.node !== node && isActiveMember(member))) {
+    return rejectSystemCommand(
+      'cluster-keeps-a-member',
+      `cannot remove node ${node}: it is the last member of the cluster`,
+    );
   }
   const leaving = returns ? 'toReturn' : 'forGood';
-  return becomes(withMember(unpinned(state, node), { ...known, leaving }));
+  return acceptWithState(withMember(unpinned(state, node), { ...known, leaving }));
 }
 
-export function forgetDisk(
+export function retireDisk(
   state: SystemState,
-  { node, disk }: CommandOf<'ForgetDisk'>,
+  { node, disk }: SystemCommandOfType<'ForgetDisk'>,
 ): SystemDecision {
   const known = find(state, node);
-  if (known?.disk !== disk || known.leaving === undefined) return becomes(state);
+  if (known?.disk !== disk || known.leaving === undefined) return acceptWithState(state);
   const next = { ...state, forgotten: { ...state.forgotten, [node]: disk } };
-  if (known.leaving === 'forGood') return becomes(withoutMember(next, node));
-  return becomes(withMember(next, { node, disk: null }));
+  if (known.leaving === 'forGood') return acceptWithState(withoutMember(next, node));
+  return acceptWithState(withMember(next, { node, disk: null }));
 }
 
-export function pinVoters(state: SystemState, command: CommandOf<'PinVoters'>): SystemDecision {
+export function pinVoters(
+  state: SystemState,
+  command: SystemCommandOfType<'PinVoters'>,
+): SystemDecision {
   const { partition, voters } = command;
   const { [partition]: _before, ...others } = state.pinned ?? {};
-  if (voters === null) return becomes({ ...state, pinned: others });
+  if (voters === null) return acceptWithState({ ...state, pinned: others });
   if (partition > state.began.partitions) {
-    return refuse('partition-exists', `there is no partition ${partition}`);
+    return rejectSystemCommand('partition-exists', `there is no partition ${partition}`);
   }
   const names = [...new Set(voters)].sort();
   const absent = names.find((name) => !state.members.some((one) => isNamed(one, name)));
-  if (absent !== undefined) return refuse('member-exists', `node ${absent} is not a member of the cluster, has not joined yet, or is leaving`);
+  if (absent !== undefined)
+    return rejectSystemCommand(
+      'member-exists',
+      `node ${absent} is not a member of the cluster, has not joined yet, or is leaving`,
+    );
   if (names.length > 5 || names.length % 2 === 0) {
-    return refuse('voters-are-odd', `a partition must have 1, 3 or 5 voters, not ${names.length}`);
+    return rejectSystemCommand(
+      'voters-are-odd',
+      `a partition must have 1, 3 or 5 voters, not ${names.length}`,
+    );
   }
-  return becomes({ ...state, pinned: { ...others, [partition]: names } });
+  return acceptWithState({ ...state, pinned: { ...others, [partition]: names } });
 }
 
-export function tellAbout(
+export function setMemberRulesAndZone(
   state: SystemState,
-  { node, rules, zone }: CommandOf<'SetRules'>,
+  { node, rules, zone }: SystemCommandOfType<'SetRules'>,
 ): SystemDecision {
   const isUsual = state.rules === undefined && Object.keys(rules).length === 0;
-  const next = isUsual ? state : { ...state, rules: agreeOnRules(state, node, rules) };
+  const next = isUsual ? state : { ...state, rules: updateActiveRules(state, node, rules) };
   const known = find(state, node);
-  if (known === undefined || known.zone === zone) return becomes(next);
+  if (known === undefined || known.zone === zone) return acceptWithState(next);
   const { zone: _before, ...rest } = known;
-  return becomes(withMember(next, zone === undefined ? rest : { ...rest, zone }));
+  return acceptWithState(withMember(next, zone === undefined ? rest : { ...rest, zone }));
 }
 
 const isNamed = (member: Member, name: string): boolean =>
-  member.node === name && isPresent(member);
+  member.node === name && isActiveMember(member);
 
 const find = ({ members }: SystemState, node: string): Member | undefined =>
   members.find((member) => member.node === node);

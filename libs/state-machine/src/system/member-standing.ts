@@ -1,23 +1,27 @@
 import type { NodeName, PartitionId } from '@metad/foundation';
 import type { ConfState } from '@metad/raft';
-import { wantedReplicas } from './placement.js';
+import { desiredReplicas } from './placement.js';
 import type { Member, SystemState } from './system-state.js';
 
 /** The voters and learners of one partition, and the nodes that have yet to become voters. */
-export type Standing = Readonly<Record<'votes' | 'learns' | 'toVote', readonly NodeName[]>>;
+export type ReplicaRoles = Readonly<Record<'votes' | 'learns' | 'toVote', readonly NodeName[]>>;
 
-export function standingIn(state: SystemState, of: PartitionId, now: ConfState | null): Standing {
+export function replicaRolesOf(
+  state: SystemState,
+  of: PartitionId,
+  now: ConfState | null,
+): ReplicaRoles {
   const { voters: votes = [], learners: learns = [] } = now ?? {};
-  const toVote = wantedReplicas(state, of).voters.filter((node) => !votes.includes(node));
+  const toVote = desiredReplicas(state, of).voters.filter((node) => !votes.includes(node));
   return { votes, learns, toVote };
 }
 
 /** Describes a member for operators, with the number of partitions in which it has each role. */
 export function describeMember(
   { node, disk, zone, leaving }: Member,
-  standings: readonly Standing[],
+  standings: readonly ReplicaRoles[],
 ): object {
-  const count = (list: keyof Standing): number =>
+  const count = (list: keyof ReplicaRoles): number =>
     standings.filter((one) => (one[list] as readonly string[]).includes(node)).length;
   const state = disk === null ? 'expected' : 'member';
   const going = leaving && (leaving === 'toReturn' ? 'being replaced' : 'leaving');
@@ -43,6 +47,6 @@ export function lacksMajority(
   { voters, votersOutgoing }: Pick<ConfState, 'voters' | 'votersOutgoing'>,
   isAlive: (node: NodeName) => boolean,
 ): boolean {
-  const majorities = [wantedReplicas(state, of).voters, voters, votersOutgoing];
+  const majorities = [desiredReplicas(state, of).voters, voters, votersOutgoing];
   return majorities.some((all) => all.length > 0 && all.filter(isAlive).length * 2 <= all.length);
 }

@@ -1,23 +1,23 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { DEFAULT_QUOTA, type NamespaceQuota } from '../checks/namespace-quota.js';
-import { EVERY_NAMESPACE, quotasIn } from './quota-rules.js';
-import { decideSystem } from './system-rules.js';
+import { EVERY_NAMESPACE, effectiveQuotas } from './quota-rules.js';
+import { decideSystemCommand } from './system-rules.js';
 import type { SystemState } from './system-state.js';
 
 const began = { disks: { n1: 'a' }, partitions: 4 };
 const begin = (featureLevel: number): SystemState => {
   const cluster = { clusterId: 'metad', incarnation: 'c7f3', began, featureLevel };
-  return decideSystem(null, { type: 'InitCluster', ...cluster }).state as SystemState;
+  return decideSystemCommand(null, { type: 'InitCluster', ...cluster }).state as SystemState;
 };
 
 let state: SystemState;
 const set = (namespace: string, quota: Partial<NamespaceQuota> | null) => {
-  const decided = decideSystem(state, { type: 'SetQuota', namespace, quota });
+  const decided = decideSystemCommand(state, { type: 'SetQuota', namespace, quota });
   if (decided.state !== null) state = decided.state;
   return decided.refusal;
 };
 const quotaOf = (namespace: string): NamespaceQuota => {
-  const { usual, own } = quotasIn(state);
+  const { usual, own } = effectiveQuotas(state);
   return own.get(namespace) ?? usual;
 };
 
@@ -74,7 +74,7 @@ describe('the quota of a namespace', () => {
     set('prod', { records: 5 });
     const next = { incarnation: 'd001', clusterId: 'c1', disks: { n1: 'd9' }, expected: [] };
     const command = { type: 'BeginIncarnation', from: 'c7f3', featureLevel: 2, ...next } as const;
-    state = decideSystem(state, command).state as SystemState;
+    state = decideSystemCommand(state, command).state as SystemState;
     expect(quotaOf('prod').records).toBe(5);
   });
 });

@@ -1,6 +1,11 @@
 import { DEFAULT_QUOTA, type NamespaceQuota } from '../checks/namespace-quota.js';
 import { QUOTAS_LEVEL } from '../feature-level.js';
-import { becomes, refuse, type CommandOf, type SystemDecision } from './decision.js';
+import {
+  acceptWithState,
+  rejectSystemCommand,
+  type SystemCommandOfType,
+  type SystemDecision,
+} from './decision.js';
 import type { SystemState } from './system-state.js';
 
 /** Maximum number of namespaces with a quota override, including the `*` entry. */
@@ -10,14 +15,20 @@ const namespacesMax = 1_000;
 export const EVERY_NAMESPACE = '*';
 
 /** Quota overrides set by operators, by namespace. Omitted fields use the default quota. */
-export type StatedQuotas = Readonly<Record<string, Partial<NamespaceQuota>>>;
+export type QuotaOverrides = Readonly<Record<string, Partial<NamespaceQuota>>>;
 
 /** Updates a namespace's quota override. Omitted fields are kept; null removes the override. */
-export function setQuota(state: SystemState, command: CommandOf<'SetQuota'>): SystemDecision {
+export function setQuota(
+  state: SystemState,
+  command: SystemCommandOfType<'SetQuota'>,
+): SystemDecision {
   const { namespace, quota } = command;
   if (state.featureLevel < QUOTAS_LEVEL) {
     const message = `setting quotas requires feature level ${QUOTAS_LEVEL}`;
-    return refuse('level-knows-quotas', `${message}; run metactl cluster level --raise`);
+    return rejectSystemCommand(
+      'level-knows-quotas',
+      `${message}; run metactl cluster level --raise`,
+    );
   }
   const { quotas = {}, ...others } = state;
   const stated = new Map(Object.entries(quotas));
@@ -25,13 +36,16 @@ export function setQuota(state: SystemState, command: CommandOf<'SetQuota'>): Sy
   else stated.set(namespace, { ...stated.get(namespace), ...quota });
   if (stated.size > namespacesMax) {
     const message = `at most ${namespacesMax} namespaces can have their own quota; reset one first`;
-    return refuse('few-quotas', message);
+    return rejectSystemCommand('few-quotas', message);
   }
-  return becomes({ ...others, ...(stated.size > 0 && { quotas: Object.fromEntries(stated) }) });
+  return acceptWithState({
+    ...others,
+    ...(stated.size > 0 && { quotas: Object.fromEntries(stated) }),
+  });
 }
 
 /** Returns the default quota and the effective quota of each namespace that has an override. */
-export function quotasIn({ quotas = {} }: Pick<SystemState, 'quotas'>): {
+export function effectiveQuotas({ quotas = {} }: Pick<SystemState, 'quotas'>): {
   readonly usual: NamespaceQuota;
   readonly own: ReadonlyMap<string, NamespaceQuota>;
 } {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, logTime, term } from '@metad/foundation';
-import { encodeEntry, type StateMark } from '../command-codec.js';
+import { encodeEntry, type DigestAtIndex } from '../command-codec.js';
 import { NO_MEMBERS } from '../testing/machine-log.js';
 import { SystemMachine } from './system-machine.js';
-import { newestBackup } from './system-rules.js';
+import { newestBackupTime } from './system-rules.js';
 import type { SystemCommand, SystemState } from './system-state.js';
 
 const begin = {
@@ -24,7 +24,7 @@ function newCluster() {
     return machine.apply(entry as never, undefined);
   };
   const send = (command: SystemCommand) => apply(encodeEntry('system', stamp, command));
-  const note = (agreed: StateMark | null) => apply(encodeEntry('digest', stamp, { agreed }));
+  const note = (agreed: DigestAtIndex | null) => apply(encodeEntry('digest', stamp, { agreed }));
   return { machine, send, note, seen };
 }
 
@@ -53,7 +53,7 @@ describe('partition 0', () => {
 
   it('records the newest backup from level 2 on, until a new incarnation starts', () => {
     const { machine, send } = newCluster();
-    const known = (): number | null => newestBackup(machine.state());
+    const known = (): number | null => newestBackupTime(machine.state());
     expect(known()).toBeNull();
     send(begin);
     expect(known()).toBeNull();
@@ -73,7 +73,7 @@ describe('partition 0', () => {
     const { machine, send, note } = newCluster();
     send(begin);
     note(null);
-    const mark = machine.mark as StateMark;
+    const mark = machine.mark as DigestAtIndex;
     expect(mark).toEqual({ index: 2, digest: machine.digest() });
     note(mark);
     expect(() => note({ index: 3, digest: 'another' })).toThrow(/differs from .* majority/);

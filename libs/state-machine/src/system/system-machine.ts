@@ -1,19 +1,19 @@
 import { invariant } from '@metad/foundation';
 import type { LogIndex, LogTime } from '@metad/foundation';
-import { Digest, hashContent, sameContent } from '@metad/eventsourcing';
-import type { Entry, SnapshotMeta, StateImage, StateMachine } from '@metad/raft';
+import { Digest, hashContent, hasSameContent } from '@metad/eventsourcing';
+import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/raft';
 import { decodeEntry } from '../command-codec.js';
 import type { DigestPayload } from '../command-codec.js';
-import { ComparedMachine } from '../compared-machine.js';
-import { FEATURE_LEVELS, mustKnow, UnreadableEntry } from '../feature-level.js';
-import { decideSystem } from './system-rules.js';
+import { DigestCheckedStateMachine } from '../compared-machine.js';
+import { FEATURE_LEVELS, assertLevelSupported, UnreadableEntry } from '../feature-level.js';
+import { decideSystemCommand } from './system-rules.js';
 import type { SystemCommand, SystemResult, SystemState } from './system-state.js';
 
 /**
  * The state machine of partition 0. The state is small and rarely changes, so it is one immutable
  * object that each change replaces. A snapshot is that object as JSON.
  */
-export class SystemMachine extends ComparedMachine implements StateMachine {
+export class SystemMachine extends DigestCheckedStateMachine implements StateMachine {
   readonly isUrgent = true;
   private index = 0 as LogIndex;
   private time = 0 as LogTime;
@@ -74,7 +74,7 @@ export class SystemMachine extends ComparedMachine implements StateMachine {
     return this.decide(JSON.parse(body) as SystemCommand);
   }
 
-  capture(): StateImage {
+  capture(): StateSnapshot {
     const image: SystemImage = {
       level: this.current?.featureLevel ?? 0,
       index: this.index,
@@ -88,8 +88,11 @@ export class SystemMachine extends ComparedMachine implements StateMachine {
     const parts: Uint8Array[] = [];
     for await (const chunk of chunks) parts.push(chunk);
     const image = JSON.parse(Buffer.concat(parts).toString('utf8')) as SystemImage;
-    mustKnow(image.level, this.levels, image.state?.levelKnownBy);
-    invariant(image.index === meta.index, 'snapshot data must have the log index given in its metadata');
+    assertLevelSupported(image.level, this.levels, image.state?.levelKnownBy);
+    invariant(
+      image.index === meta.index,
+      'snapshot data must have the log index given in its metadata',
+    );
     this.index = image.index;
     this.time = image.time;
     this.mark = null;
@@ -97,15 +100,15 @@ export class SystemMachine extends ComparedMachine implements StateMachine {
   }
 
   private decide(command: SystemCommand): SystemResult {
-    const { state, refusal } = decideSystem(this.current, command);
+    const { state, refusal } = decideSystemCommand(this.current, command);
     if (refusal !== null) return refusal;
-    const changed = !sameContent(state, this.current);
+    const changed = !hasSameContent(state, this.current);
     if (changed) this.become(state);
     return { accepted: true, changed };
   }
 
   private become(state: SystemState | null): void {
-    if (state !== null) mustKnow(state.featureLevel, this.levels, state.levelKnownBy);
+    if (state !== null) assertLevelSupported(state.featureLevel, this.levels, state.levelKnownBy);
     this.current = state;
     if (state !== null) this.onChange(state);
   }

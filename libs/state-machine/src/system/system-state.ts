@@ -1,8 +1,8 @@
 import type { KindsChange, KindsState } from '@metad/kinds/rules';
-import type { Beginning, Disks } from '@metad/raft';
+import type { InitialClusterConfig, DiskIdsByNode } from '@metad/raft';
 import type { NamespaceQuota } from '../checks/namespace-quota.js';
-import type { AgreedRules, RulesFingerprint } from './agreed-rules.js';
-import type { StatedQuotas } from './quota-rules.js';
+import type { ActiveRules, RulesFingerprint } from './agreed-rules.js';
+import type { QuotaOverrides } from './quota-rules.js';
 
 /** The cluster-wide state that partition 0 replicates to every node. It is plain JSON. */
 export interface SystemState {
@@ -16,11 +16,11 @@ export interface SystemState {
   /** Version of a release that supports `featureLevel`. Absent until the level is first raised. */
   readonly levelKnownBy?: string;
   /** The bootstrap configuration, from which the log of each partition starts. */
-  readonly began: Beginning;
+  readonly began: InitialClusterConfig;
   /** The cluster's members, sorted by node name. */
   readonly members: readonly Member[];
   /** The last retired disk of each node. A retired disk is never accepted again. */
-  readonly forgotten?: Disks;
+  readonly forgotten?: DiskIdsByNode;
   /** The voters that an operator has pinned, by partition. */
   readonly pinned?: Readonly<Record<string, readonly string[]>>;
   /**
@@ -29,11 +29,11 @@ export interface SystemState {
    */
   readonly backedUpUntil?: number;
   /** Quota overrides set by operators, from feature level 2 on. Absent if there are none. */
-  readonly quotas?: StatedQuotas;
+  readonly quotas?: QuotaOverrides;
   /** The dynamic kinds. Each user partition adopts changes to them through its own log. */
   readonly kinds: KindsState;
   /** The cluster's active rules. Absent while all members have only the built-in kinds. */
-  readonly rules?: AgreedRules;
+  readonly rules?: ActiveRules;
 }
 
 /** A node that belongs to the cluster: it has a replica of every partition. */
@@ -62,7 +62,7 @@ export type SystemCommand =
       readonly type: 'InitCluster';
       readonly clusterId: string;
       readonly incarnation: string;
-      readonly began: Beginning;
+      readonly began: InitialClusterConfig;
       /** Initial feature level of the cluster. Defaults to 1. */
       readonly featureLevel?: number;
       /** Fingerprints of the custom kinds in the nodes' binaries. Absent if there are none. */
@@ -111,7 +111,7 @@ export type SystemCommand =
       /** Cluster id of the new incarnation. A changed id makes a copy that shares no history. */
       readonly clusterId: string;
       /** Disks of the nodes that hold all the data of the new incarnation. */
-      readonly disks: Disks;
+      readonly disks: DiskIdsByNode;
       /** Nodes that may join later, each with an empty disk. */
       readonly expected: readonly string[];
       readonly featureLevel: number;

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { logAge, logIndex, logTime } from '@metad/foundation';
 import type { Lease, StoredRecord, Value } from '@metad/eventsourcing';
-import { KINDS } from '@metad/kinds/rules';
-import type { Accepted } from '../outcome.js';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import type { AcceptedOutcome } from '../outcome.js';
 
 const field = fc.string({ unit: 'binary', maxLength: 12 });
 const content = fc.oneof(fc.jsonValue({ maxDepth: 2 }), fc.string({ unit: 'binary' }));
@@ -20,8 +20,8 @@ const lease: fc.Arbitrary<Lease> = fc.record({
 });
 
 /** Generates random records, including values and keys that no client could send. */
-export const records: fc.Arbitrary<StoredRecord> = fc.record({
-  kind: fc.constantFrom(...KINDS.kinds.map(({ kind }) => kind)),
+export const arbitraryRecord: fc.Arbitrary<StoredRecord> = fc.record({
+  kind: fc.constantFrom(...BUILT_IN_KINDS.kinds.map(({ kind }) => kind)),
   namespace: fc.constantFrom('prod', 'a_b-C'),
   key: fc.string({ unit: 'binary', minLength: 1 }).map((key) => `acme/${key}`),
   version: fc.integer({ min: 1, max: 1e6 }),
@@ -36,7 +36,7 @@ export const records: fc.Arbitrary<StoredRecord> = fc.record({
 });
 
 /** Generates random accepted outcomes. In half, the record's value is the last event's data. */
-export const outcomes: fc.Arbitrary<Accepted> = fc
+export const arbitraryOutcome: fc.Arbitrary<AcceptedOutcome> = fc
   .record({
     changed: fc.boolean(),
     version: fc.integer({ min: 0, max: 1e6 }),
@@ -46,10 +46,10 @@ export const outcomes: fc.Arbitrary<Accepted> = fc
     events: fc.array(fc.record({ type: fc.constant('ResourceAssigned'), data: value }), {
       maxLength: 3,
     }),
-    record: fc.option(records),
+    record: fc.option(arbitraryRecord),
     isShared: fc.boolean(),
   })
-  .map(({ isShared, ...drawn }): Accepted => {
+  .map(({ isShared, ...drawn }): AcceptedOutcome => {
     const shared = isShared ? drawn.events.at(-1)?.data : undefined;
     const after = drawn.record;
     if (after === null || shared === undefined) return { accepted: true, ...drawn };

@@ -1,3 +1,3 @@
-export { MachineLog, NO_MEMBERS } from './machine-log.js';
+export { StateMachineHarness, NO_MEMBERS } from './machine-log.js';
 export { errorOf, replyOf } from './reply-of.js';
-export { LAST_LEVELS, NEXT_KINDS, NEXT_LEVELS } from './notes.js';
+export { PREVIOUS_RELEASE_LEVELS, NEXT_RELEASE_KINDS, NEXT_RELEASE_LEVELS } from './notes.js';

@@ -2,17 +2,17 @@ import { logIndex, logTime, partitionId, term, type LogIndex, type Term } from '
 import type { CommandRequest } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
-import { changeSince, type KindRegistry } from '@metad/kinds/rules';
+import { kindsChangeSince, type KindRegistry } from '@metad/kinds/rules';
 import { encodeCommand, encodeEntry, type EntryStamp } from '../command-codec.js';
 import { FEATURE_LEVELS } from '../feature-level.js';
 import type { MachineSettings } from '../machine-settings.js';
 import type { ApplyResult } from '../outcome.js';
 import { PartitionMachine } from '../partition-machine.js';
-import { misfitsOf } from '../records/misfits.js';
-import { decideKinds, type KindCommand } from '../system/kind-rules.js';
+import { findConstraintViolations } from '../records/misfits.js';
+import { decideKindCommand, type KindCommand } from '../system/kind-rules.js';
 
 /** Optional envelope fields of a test command. Omitted fields get defaults. */
-export interface Sent extends Partial<Omit<CommandRequest, 'data'>> {
+export interface SendOptions extends Partial<Omit<CommandRequest, 'data'>> {
   readonly namespace?: string;
   readonly level?: number;
   readonly provedBy?: string;
@@ -22,7 +22,7 @@ export interface Sent extends Partial<Omit<CommandRequest, 'data'>> {
  * Test harness that drives one state machine. It commits entries as a leader would and keeps them,
  * so that other state machines can replay the same log.
  */
-export class MachineLog {
+export class StateMachineHarness {
   readonly entries: Entry[] = [];
   readonly applied: AppliedEntry[] = [];
   readonly machine: PartitionMachine;
@@ -40,7 +40,7 @@ export class MachineLog {
     this.machine = this.newMachine((entry) => this.applied.push(entry));
   }
 
-  send(command: string, data: CommandRequest['data'], sent: Sent = {}): ApplyResult {
+  send(command: string, data: CommandRequest['data'], sent: SendOptions = {}): ApplyResult {
     const { namespace = 'prod', level = 1, provedBy = null, ...envelope } = sent;
     const request: CommandRequest = { commandId: this.freshId(), data, ...envelope };
     const body = Buffer.from(JSON.stringify(request));
@@ -75,8 +75,8 @@ export class MachineLog {
    * the command is rejected. Call `settleKinds` to finish a change that stays pending.
    */
   kinds(command: KindCommand): void {
-    const after = decideKinds(this.machine.kinds, command);
-    const step = changeSince(this.machine.kinds, after);
+    const after = decideKindCommand(this.machine.kinds, command);
+    const step = kindsChangeSince(this.machine.kinds, after);
     this.commit(encodeEntry('kinds', this.stamp(), step));
   }
 
@@ -85,7 +85,7 @@ export class MachineLog {
     for (const { kind, next, generation } of this.machine.kinds.applied) {
       const definition = this.machine.kinds.registry.kind(kind);
       if (next === undefined || definition === null) continue;
-      const records = [...misfitsOf(this.machine.records, definition)].filter(
+      const records = [...findConstraintViolations(this.machine.records, definition)].filter(
         (one) => one !== null,
       );
       const refused =

@@ -1,7 +1,7 @@
 import { accept, reject } from '@metad/eventsourcing';
 import type { Decider } from '@metad/eventsourcing';
 import { defineKind, partitionKeyOf } from '@metad/kinds';
-import { kindOf, KindRegistry } from '@metad/kinds/rules';
+import { buildKindDefinition, KindRegistry } from '@metad/kinds/rules';
 import { z } from 'zod';
 
 const note = defineKind({
@@ -25,8 +25,8 @@ const stricter: Decider = {
 };
 
 /** The kinds of a simulated next release, which supports one more feature level. */
-export const NEXT_KINDS = new KindRegistry([
-  kindOf(note, {
+export const NEXT_RELEASE_KINDS = new KindRegistry([
+  buildKindDefinition(note, {
     commands: [
       {
         name: 'TakeNote',
@@ -45,6 +45,6 @@ export const NEXT_KINDS = new KindRegistry([
 ]);
 
 /** The feature levels that the simulated next release supports. */
-export const NEXT_LEVELS = ['notes', 'short notes'];
+export const NEXT_RELEASE_LEVELS = ['notes', 'short notes'];
 /** The feature levels that the simulated previous release supports. */
-export const LAST_LEVELS = ['notes'];
+export const PREVIOUS_RELEASE_LEVELS = ['notes'];

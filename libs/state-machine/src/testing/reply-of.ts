@@ -1,6 +1,6 @@
 import { partitionId } from '@metad/foundation';
 import type { CommandReply, MetadError } from '@metad/contract';
-import { replyText, toCommandReply } from '../record-text.js';
+import { replyToJson, toCommandReply } from '../record-text.js';
 import type { ApplyResult } from '../outcome.js';
 
 const SCOPE = { incarnation: 'c7f3', partition: partitionId(1) };
@@ -9,9 +9,9 @@ const SCOPE = { incarnation: 'c7f3', partition: partitionId(1) };
 export const replyOf = (result: ApplyResult): CommandReply => toCommandReply(result, SCOPE);
 
 /** Returns the reply to an accepted command as the JSON text that is sent to the client. */
-export function textOf({ outcome, duplicate }: ApplyResult): string {
+export function replyJsonOf({ outcome, duplicate }: ApplyResult): string {
   if (!outcome.accepted) throw new Error(`the command was rejected: ${JSON.stringify(outcome)}`);
-  return replyText(outcome, duplicate, SCOPE);
+  return replyToJson(outcome, duplicate, SCOPE);
 }
 
 /** Returns the error that a client receives for a rejected command. */

@@ -1,25 +1,25 @@
-import { text, toggle } from '../flags.js';
+import { stringFlag, booleanFlag } from '../flags.js';
 import type { Session } from '../session/session.js';
-import { placeOf } from './backup-place.js';
+import { resolveBackupLocation } from './backup-place.js';
 
 /** Flags of irreversible subcommands, which create a backup before they change anything. */
-export const BACKUP_FIRST = {
-  backup: text('<place>', 'location of the backup to create first (default: METAD_BACKUP)'),
-  noBackup: toggle('do not create a backup first'),
+export const BACKUP_FIRST_FLAGS = {
+  backup: stringFlag('<place>', 'location of the backup to create first (default: METAD_BACKUP)'),
+  noBackup: booleanFlag('do not create a backup first'),
 };
 
 /**
  * Creates a backup before an irreversible change. Throws `UsageError` if neither a backup location
  * nor `--no-backup` is given.
  */
-export async function backUpFirst(
+export async function backUpBeforeChange(
   session: Session,
   { backup, noBackup }: { readonly backup?: string; readonly noBackup?: true },
 ): Promise<void> {
   if (noBackup === true) return;
   const hint = 'This change cannot be undone: pass --backup <place> or --no-backup, or';
-  const place = placeOf(backup, hint);
-  const { makeIn } = await import('./backup.js');
+  const place = resolveBackupLocation(backup, hint);
+  const { backUpWithProgress: makeIn } = await import('./backup.js');
   await makeIn(session, place);
   session.printer.note(`backed up in ${place}`);
 }

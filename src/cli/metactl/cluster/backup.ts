@@ -1,52 +1,59 @@
-import { AskedCluster } from '../../../backup/create/asked-cluster.js';
+import { AdminApiBackupSource } from '../../../backup/create/asked-cluster.js';
 import {
   BackupFault,
-  momentsOf,
-  type BackupFaultCode,
+  restorableTimeRange,
+  type BackupErrorCode,
   type BackupManifest,
 } from '../../../backup/manifest.js';
-import { followCluster } from '../../../backup/create/follow-cluster.js';
-import { madeIn } from '../../../backup/s3/s3-place.js';
+import { backUpContinuously } from '../../../backup/create/follow-cluster.js';
+import { resolveStagingDirectory } from '../../../backup/s3/s3-place.js';
 import { makeBackup } from '../../../backup/create/make-backup.js';
 import { readManifest } from '../../../backup/read/open-backup.js';
 import { verifyBackup } from '../../../backup/read/verify-backup.js';
-import { duration } from '../../../config/configuration.js';
+import { durationSchema } from '../../../config/configuration.js';
 import { systemClock } from '@metad/client';
-import { Degraded, NoAnswer, Refused, UsageError } from '../../errors.js';
-import { NODE, connected, offline, untilInterrupted } from '../action.js';
-import { toggle, type Flag } from '../flags.js';
+import { CheckFailedError, CliTimeoutError, CliRejectedError, UsageError } from '../../errors.js';
+import {
+  NODE_FLAG,
+  connectedSubcommand,
+  offlineSubcommand,
+  createInterruptSignal,
+} from '../action.js';
+import { booleanFlag, type Flag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
-import { Progress } from '../output/progress.js';
+import { ProgressBar } from '../output/progress.js';
 import type { Row } from '../output/table.js';
 import type { Session } from '../session/session.js';
-import { placeOf } from './backup-place.js';
+import { resolveBackupLocation } from './backup-place.js';
 
-const MAKING = {
-  node: NODE,
-  withoutHistory: toggle('start from the latest snapshots: the backup is smaller but cannot restore earlier times'),
+const CREATE_FLAGS = {
+  node: NODE_FLAG,
+  withoutHistory: booleanFlag(
+    'start from the latest snapshots: the backup is smaller but cannot restore earlier times',
+  ),
 };
 const followEveryMs = 10_000;
 
 /** Reads the secret that signs new backups and authenticates existing ones. */
-const sealing = () => ({ secret: process.env['METAD_BACKUP_SECRET'] ?? '' });
+const readBackupSecret = () => ({ secret: process.env['METAD_BACKUP_SECRET'] ?? '' });
 
-interface Making {
+interface BackupSettings {
   readonly node?: string;
   readonly withoutHistory?: true;
   readonly survivors?: ReadonlyMap<number, string>;
 }
 
-function makingOf(
+function buildBackupOptions(
   session: Session,
   place: string,
-  { node, withoutHistory, survivors }: Making,
+  { node, withoutHistory, survivors }: BackupSettings,
   signal?: AbortSignal,
 ) {
   const ask = (to: string, act: string, body: object): Promise<Row | null> => {
     const [noun = '', verb = ''] = act.split('.');
     return session.adminOrNull(to, noun, verb, body);
   };
-  const source = new AskedCluster({
+  const source = new AdminApiBackupSource({
     ask,
     clock: systemClock,
     node,
@@ -55,89 +62,114 @@ function makingOf(
   });
   const withHistory = withoutHistory !== true;
   process.umask(0o077); // Keep the backup files private, because they contain every record.
-  const { secret } = sealing();
-  return { secret, ...madeIn(place, secret), source, clock: systemClock, withHistory };
+  const { secret } = readBackupSecret();
+  return {
+    secret,
+    ...resolveStagingDirectory(place, secret),
+    source,
+    clock: systemClock,
+    withHistory,
+  };
 }
 
 /** Creates or updates a backup and displays its progress. */
-export function makeIn(
+export function backUpWithProgress(
   session: Session,
   place: string,
-  values: Making = {},
+  values: BackupSettings = {},
 ): Promise<BackupManifest> {
-  const progress = new Progress('backup', 'entries');
+  const progress = new ProgressBar('backup', 'entries');
   const onProgress = (done: number, total: number): void => progress.update(done, total);
-  const making = makingOf(session, place, values);
+  const making = buildBackupOptions(session, place, values);
   return makeBackup({ ...making, onProgress })
     .finally(() => progress.end())
-    .catch(refuse);
+    .catch(throwAsCliError);
 }
 
 /**
  * `metactl backup create /backups/prod` creates a full backup, or adds the new entries to an
  * existing one.
  */
-export const createBackup = connected(MAKING, async (session, values, place) =>
-  tell(session.printer, placeOf(place), await makeIn(session, placeOf(place), values)),
+export const createBackup = connectedSubcommand(CREATE_FLAGS, async (session, values, place) =>
+  printManifest(
+    session.printer,
+    resolveBackupLocation(place),
+    await backUpWithProgress(session, resolveBackupLocation(place), values),
+  ),
 );
 
 const every: Flag<number> = {
   value: '<time>',
   about: 'interval between backups (default: 10s)',
   read(given, flag) {
-    const read = duration.safeParse(given);
+    const read = durationSchema.safeParse(given);
     if (read.success && read.data > 0) return read.data;
     throw new UsageError(`${flag} must be a duration such as 10s or 5m, not "${given}"`);
   },
 };
 
 /** `metactl backup follow /backups/prod --every 10s` keeps a backup up to date until Ctrl-C. */
-export const runContinuousBackup = connected({ ...MAKING, every }, async (session, values, place) => {
-  const { printer } = session;
-  const signal = untilInterrupted();
-  const making = makingOf(session, placeOf(place), values, signal);
-  await followCluster({
-    ...making,
-    signal,
-    everyMs: values.every ?? followEveryMs,
-    onMade: (made) => tell(printer, placeOf(place), made),
-    onTrouble: (fault) => printer.note(`the backup failed and will be retried: ${fault.message}`),
-  }).catch(refuse);
-});
-
-/** `metactl backup status /backups/prod` prints the time range that a backup can restore. */
-export const showBackupStatus = offline({ verbose: toggle('show details for each partition') }, async (printer, values, place) =>
-  tell(
-    printer,
-    placeOf(place),
-    await readManifest(placeOf(place), sealing()).catch(refuse),
-    values.verbose,
-  ),
+export const runContinuousBackup = connectedSubcommand(
+  { ...CREATE_FLAGS, every },
+  async (session, values, place) => {
+    const { printer } = session;
+    const signal = createInterruptSignal();
+    const making = buildBackupOptions(session, resolveBackupLocation(place), values, signal);
+    await backUpContinuously({
+      ...making,
+      signal,
+      everyMs: values.every ?? followEveryMs,
+      onMade: (made) => printManifest(printer, resolveBackupLocation(place), made),
+      onTrouble: (fault) => printer.note(`the backup failed and will be retried: ${fault.message}`),
+    }).catch(throwAsCliError);
+  },
 );
 
-const VERIFYING = { replay: toggle('also replay every log entry and compare the resulting state') };
+/** `metactl backup status /backups/prod` prints the time range that a backup can restore. */
+export const showBackupStatus = offlineSubcommand(
+  { verbose: booleanFlag('show details for each partition') },
+  async (printer, values, place) =>
+    printManifest(
+      printer,
+      resolveBackupLocation(place),
+      await readManifest(resolveBackupLocation(place), readBackupSecret()).catch(throwAsCliError),
+      values.verbose,
+    ),
+);
+
+const VERIFY_FLAGS = {
+  replay: booleanFlag('also replay every log entry and compare the resulting state'),
+};
 
 /**
  * `metactl backup verify /backups/prod --replay` checks that a backup is complete and undamaged.
  */
-export const runBackupVerification = offline(VERIFYING, async (printer, { replay }, place) => {
-  const checking = new Progress('checksums', 'bytes');
-  const replaying = new Progress('replay', 'entries');
-  const verified = await verifyBackup(placeOf(place), {
-    ...sealing(),
-    clock: systemClock,
-    withReplay: replay === true,
-    onProgress: (done, total) => checking.update(done, total),
-    onReplay: (done, total) => replaying.update(done, total),
-  })
-    .finally(() => [checking, replaying].forEach((progress) => progress.end()))
-    .catch(refuse);
-  tell(printer, placeOf(place), verified);
-});
+export const runBackupVerification = offlineSubcommand(
+  VERIFY_FLAGS,
+  async (printer, { replay }, place) => {
+    const checking = new ProgressBar('checksums', 'bytes');
+    const replaying = new ProgressBar('replay', 'entries');
+    const verified = await verifyBackup(resolveBackupLocation(place), {
+      ...readBackupSecret(),
+      clock: systemClock,
+      withReplay: replay === true,
+      onProgress: (done, total) => checking.update(done, total),
+      onReplay: (done, total) => replaying.update(done, total),
+    })
+      .finally(() => [checking, replaying].forEach((progress) => progress.end()))
+      .catch(throwAsCliError);
+    printManifest(printer, resolveBackupLocation(place), verified);
+  },
+);
 
-function tell(printer: Printer, place: string, made: BackupManifest, isVerbose = false): void {
+function printManifest(
+  printer: Printer,
+  place: string,
+  made: BackupManifest,
+  isVerbose = false,
+): void {
   const { files, partitions, ...facts } = made;
-  const { from, until } = momentsOf(made);
+  const { from, until } = restorableTimeRange(made);
   if (printer.format !== 'table')
     return printer.value({ place, ...facts, from, until, partitions });
   printer.text(`${place} can restore cluster ${facts.cluster} from ${from} to ${until}`);
@@ -148,17 +180,17 @@ function tell(printer: Printer, place: string, made: BackupManifest, isVerbose =
  * Rethrows a backup error as the CLI error with the matching exit code, and adds its code to the
  * message.
  */
-function refuse(fault: unknown): never {
+function throwAsCliError(fault: unknown): never {
   if (!(fault instanceof BackupFault)) throw fault;
   const { code, message } = fault;
-  const Refusal = REFUSALS[code];
+  const Refusal = CLI_ERRORS[code];
   throw new Refusal(`${code}: ${message}`);
 }
 
-const REFUSALS = {
-  NO_BACKUP: Refused,
-  BACKUP_FOREIGN: Refused,
-  BACKUP_DAMAGED: Degraded,
-  BACKUP_INCOMPLETE: NoAnswer,
-  BACKUP_UNREACHABLE: NoAnswer,
-} as const satisfies Record<BackupFaultCode, unknown>;
+const CLI_ERRORS = {
+  NO_BACKUP: CliRejectedError,
+  BACKUP_FOREIGN: CliRejectedError,
+  BACKUP_DAMAGED: CheckFailedError,
+  BACKUP_INCOMPLETE: CliTimeoutError,
+  BACKUP_UNREACHABLE: CliTimeoutError,
+} as const satisfies Record<BackupErrorCode, unknown>;

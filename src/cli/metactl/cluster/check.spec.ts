@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { faultsOf } from './check.js';
+import { findHealthProblems } from './check.js';
 
 describe('metactl check health', () => {
   it('reports nodes that are unreachable or still starting', () => {
@@ -9,7 +9,7 @@ describe('metactl check health', () => {
       { node: 'n3', state: 'starting' },
       { node: 'n4', state: 'not reachable' },
     ];
-    expect(faultsOf({ nodes, away: ['n4'], partitions: [] })).toEqual([
+    expect(findHealthProblems({ nodes, away: ['n4'], partitions: [] })).toEqual([
       'n4 is not reachable',
       'n3 is still starting',
     ]);

@@ -1,26 +1,30 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { asking } from '../action.js';
-import { Degraded } from '../../errors.js';
-import { whole } from '../flags.js';
+import { requestSubcommand } from '../action.js';
+import { CheckFailedError } from '../../errors.js';
+import { integerFlag } from '../flags.js';
 import type { Session } from '../session/session.js';
-import { lagOf, surveyOf, type Survey } from './survey.js';
+import { maxReplicaLag, fetchClusterOverview, type ClusterOverview } from './survey.js';
 
 /**
  * Prints the result of a check as one line for monitoring tools. The exit code is 0, or 7 if there
  * are problems.
  */
-function verdict({ printer }: Session, check: string, faults: readonly string[]): void {
+function printCheckResult({ printer }: Session, check: string, faults: readonly string[]): void {
   const ok = faults.length === 0;
   if (printer.format !== 'table') printer.value({ check, ok, faults });
   else printer.text(ok ? `ok: ${check}` : `degraded: ${faults.join('; ')}`);
-  if (!ok) throw new Degraded(`check ${check} failed`);
+  if (!ok) throw new CheckFailedError(`check ${check} failed`);
 }
 
 /**
  * Lists the health problems of a cluster. A node that is still starting counts as a problem, so
  * that a rolling restart does not stop the next node too early.
  */
-export function faultsOf({ away, nodes, partitions }: Omit<Survey, 'reports'>): readonly string[] {
+export function findHealthProblems({
+  away,
+  nodes,
+  partitions,
+}: Omit<ClusterOverview, 'reports'>): readonly string[] {
   const starting = nodes.filter(({ state }) => state === 'starting');
   const faults = away.map((node) => `${node} is not reachable`);
   for (const { node } of starting) faults.push(`${String(node)} is still starting`);
@@ -32,32 +36,41 @@ export function faultsOf({ away, nodes, partitions }: Omit<Survey, 'reports'>): 
   return faults;
 }
 
-export const checkHealth = asking({}, async (session) =>
-  verdict(session, 'health', faultsOf(await surveyOf(session))),
+export const checkHealth = requestSubcommand({}, async (session) =>
+  printCheckResult(session, 'health', findHealthProblems(await fetchClusterOverview(session))),
 );
 
-const most = (unit: string) => whole('<n>', `maximum acceptable lag in ${unit} (default: 10000)`, 0, Number.MAX_SAFE_INTEGER);
-const LAG_FLAGS = { maxEntries: most('entries'), maxMs: most('milliseconds') };
+const lagLimitFlag = (unit: string) =>
+  integerFlag(
+    '<n>',
+    `maximum acceptable lag in ${unit} (default: 10000)`,
+    0,
+    Number.MAX_SAFE_INTEGER,
+  );
+const LAG_FLAGS = { maxEntries: lagLimitFlag('entries'), maxMs: lagLimitFlag('milliseconds') };
 
-export const checkLag = asking(LAG_FLAGS, async (session, { maxEntries = 10_000, maxMs = 10_000 }) => {
-  const { partitions, reports } = await surveyOf(session);
-  const faults = partitions
-    .map((view) => [view.partition, lagOf([view])] as const)
-    .filter(([, entries]) => entries > maxEntries)
-    .map(([partition, far]) => `partition ${partition}: a replica is ${far} entries behind`);
-  for (const { node, projections } of reports) {
-    for (const { name, lagEntries, lagMs } of projections) {
-      if (lagEntries <= maxEntries && lagMs <= maxMs) continue;
-      faults.push(`${node}: projection ${name} is ${lagEntries} entries, ${lagMs} ms behind`);
+export const checkLag = requestSubcommand(
+  LAG_FLAGS,
+  async (session, { maxEntries = 10_000, maxMs = 10_000 }) => {
+    const { partitions, reports } = await fetchClusterOverview(session);
+    const faults = partitions
+      .map((view) => [view.partition, maxReplicaLag([view])] as const)
+      .filter(([, entries]) => entries > maxEntries)
+      .map(([partition, far]) => `partition ${partition}: a replica is ${far} entries behind`);
+    for (const { node, projections } of reports) {
+      for (const { name, lagEntries, lagMs } of projections) {
+        if (lagEntries <= maxEntries && lagMs <= maxMs) continue;
+        faults.push(`${node}: projection ${name} is ${lagEntries} entries, ${lagMs} ms behind`);
+      }
     }
-  }
-  verdict(session, 'lag', faults);
-});
+    printCheckResult(session, 'lag', faults);
+  },
+);
 
 const comparisonsMax = 20;
 const comparisonPauseMs = 250;
 
-export const checkDigests = asking({}, async (session) => {
+export const checkDigests = requestSubcommand({}, async (session) => {
   const compared = new Set<number>();
   const faults: string[] = [];
   let missed = 0;
@@ -65,7 +78,7 @@ export const checkDigests = asking({}, async (session) => {
   // compared once.
   for (let attempt = 0; attempt < comparisonsMax; attempt += 1) {
     if (attempt > 0) await sleep(comparisonPauseMs);
-    const { partitions } = await surveyOf(session);
+    const { partitions } = await fetchClusterOverview(session);
     for (const { partition, replicas, problems } of partitions) {
       if (problems.includes('diverged')) {
         faults.push(`partition ${partition}: replicas at the same index differ`);
@@ -76,6 +89,9 @@ export const checkDigests = asking({}, async (session) => {
     missed = partitions.length - compared.size;
     if (faults.length > 0 || missed === 0) break;
   }
-  if (missed > 0) session.printer.note(`${missed} partitions were not compared, because their replicas were never at the same index`);
-  verdict(session, 'digest', faults);
+  if (missed > 0)
+    session.printer.note(
+      `${missed} partitions were not compared, because their replicas were never at the same index`,
+    );
+  printCheckResult(session, 'digest', faults);
 });

@@ -1,17 +1,17 @@
 import { newestBackupOf } from '../../../dashboard/page/data/newest-backup.js';
 import type { PartitionView } from '../../../dashboard/cluster/snapshot.js';
-import { EXIT } from '../../errors.js';
-import { NODE, asking } from '../action.js';
-import { field, fields, yielding, type Row } from '../output/table.js';
+import { EXIT_CODES } from '../../errors.js';
+import { NODE_FLAG, requestSubcommand } from '../action.js';
+import { fieldColumn, fieldColumns, truncatedFirst, type Row } from '../output/table.js';
 import { rowsByNode } from '../session/session.js';
-import { partitionNumber } from './admin.js';
-import { lagOf, surveyOf } from './survey.js';
+import { parsePartitionNumber } from './admin.js';
+import { maxReplicaLag, fetchClusterOverview } from './survey.js';
 
 const REPLICA_COLUMNS = [
-  ...fields('partition', 'node', 'role', 'term'),
-  ...['first', 'last', 'commit', 'applied'].map((name) => field(name, `${name}Index`)),
-  ...fields('voters', 'learners'),
-  yielding(field('digest')),
+  ...fieldColumns('partition', 'node', 'role', 'term'),
+  ...['first', 'last', 'commit', 'applied'].map((name) => fieldColumn(name, `${name}Index`)),
+  ...fieldColumns('voters', 'learners'),
+  truncatedFirst(fieldColumn('digest')),
 ];
 
 /**
@@ -19,22 +19,22 @@ const REPLICA_COLUMNS = [
  * address.
  */
 const NODE_COLUMNS = [
-  ...fields('node', 'state', 'leads', 'replicas', 'lag', 'http', 'version'),
-  yielding(field('started')),
+  ...fieldColumns('node', 'state', 'leads', 'replicas', 'lag', 'http', 'version'),
+  truncatedFirst(fieldColumn('started')),
 ];
 
 function summary(view: PartitionView): Row {
   const { partition, leader, term, commit, replicas: all, problems } = view;
   const names = all.filter(({ state }) => state !== null).map(({ node }) => node);
-  return { partition, leader, term, commit, lag: lagOf([view]), replicas: names, problems };
+  return { partition, leader, term, commit, lag: maxReplicaLag([view]), replicas: names, problems };
 }
 
 /**
  * Prints the nodes and partitions. Exits with code 7 if a node is unreachable or a partition has no
  * leader.
  */
-export const showClusterStatus = asking({}, async (session) => {
-  const { nodes: all, away, partitions: groups, reports } = await surveyOf(session);
+export const showClusterStatus = requestSubcommand({}, async (session) => {
+  const { nodes: all, away, partitions: groups, reports } = await fetchClusterOverview(session);
   const { printer } = session;
   const rows = groups.map(summary);
   const until = newestBackupOf(reports.map(({ facts }) => facts));
@@ -53,19 +53,22 @@ export const showClusterStatus = asking({}, async (session) => {
     const numbers = leaderless.map(({ partition }) => partition);
     printer.note(`without a leader: partition ${numbers.join(', ')}`);
   }
-  if (away.length + leaderless.length > 0) process.exitCode = EXIT.degraded;
+  if (away.length + leaderless.length > 0) process.exitCode = EXIT_CODES.degraded;
 });
 
-export const listNodes = asking({}, async (session) =>
-  session.printer.rows((await surveyOf(session)).nodes, NODE_COLUMNS),
+export const listNodes = requestSubcommand({}, async (session) =>
+  session.printer.rows((await fetchClusterOverview(session)).nodes, NODE_COLUMNS),
 );
 
-export const listPartitions = asking({}, async (session) =>
-  session.printer.rows((await surveyOf(session)).partitions.map(summary)),
+export const listPartitions = requestSubcommand({}, async (session) =>
+  session.printer.rows((await fetchClusterOverview(session)).partitions.map(summary)),
 );
 
-export const describePartition = asking({ node: NODE }, async (session, { node }, text) => {
-  const partition = partitionNumber(text);
-  const answers = await session.each(node, 'partition', 'describe', { partition });
-  session.printer.rows(rowsByNode(answers), REPLICA_COLUMNS);
-});
+export const describePartition = requestSubcommand(
+  { node: NODE_FLAG },
+  async (session, { node }, text) => {
+    const partition = parsePartitionNumber(text);
+    const answers = await session.each(node, 'partition', 'describe', { partition });
+    session.printer.rows(rowsByNode(answers), REPLICA_COLUMNS);
+  },
+);

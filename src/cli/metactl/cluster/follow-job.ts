@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { NoAnswer } from '../../errors.js';
-import { Progress } from '../output/progress.js';
+import { CliTimeoutError } from '../../errors.js';
+import { ProgressBar } from '../output/progress.js';
 import type { Row } from '../output/table.js';
 import type { Session } from '../session/session.js';
 
 /** Reply to the `job.show` request. Additional fields depend on the type of job. */
-export interface JobFacts extends Row {
+export interface JobStatusReply extends Row {
   readonly state: string;
   readonly done?: number;
   readonly total?: number;
@@ -33,19 +33,23 @@ export async function followJob(
   node: string,
   jobId: string,
   title: string,
-): Promise<JobFacts> {
-  const progress = new Progress(title, 'entries');
+): Promise<JobStatusReply> {
+  const progress = new ProgressBar(title, 'entries');
   let heardAt = performance.now();
   try {
     for (;;) {
-      const facts = (await session.adminOrNull(node, 'job', 'show', { jobId })) as JobFacts | null;
+      const facts = (await session.adminOrNull(node, 'job', 'show', {
+        jobId,
+      })) as JobStatusReply | null;
       if (facts !== null) {
         heardAt = performance.now();
         const note = facts.reason ?? (facts.state === 'running' ? '' : facts.state);
         progress.update(facts.done ?? 0, facts.total ?? 0, note);
         if (ENDED.has(facts.state)) return facts;
       } else if (performance.now() - heardAt > absenceMsMax) {
-        throw new NoAnswer(`stopped waiting for job ${jobId}: node ${node} has not responded for ${absenceMsMax / 1_000} s`);
+        throw new CliTimeoutError(
+          `stopped waiting for job ${jobId}: node ${node} has not responded for ${absenceMsMax / 1_000} s`,
+        );
       }
       await sleep(pollMs);
     }

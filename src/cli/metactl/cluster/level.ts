@@ -1,49 +1,56 @@
-import type { RaisedLevel } from '../../../consensus/membership/level-raises.js';
-import { asking } from '../action.js';
-import { BACKUP_FIRST, backUpFirst } from './backup-first.js';
+import type { FeatureLevelRaiseResult } from '../../../consensus/membership/level-raises.js';
+import { requestSubcommand } from '../action.js';
+import { BACKUP_FIRST_FLAGS, backUpBeforeChange } from './backup-first.js';
 import { UsageError } from '../../errors.js';
-import { toggle } from '../flags.js';
-import { field, fields } from '../output/table.js';
+import { booleanFlag } from '../flags.js';
+import { fieldColumn, fieldColumns } from '../output/table.js';
 import { rowsByNode, type Session } from '../session/session.js';
 
 const FLAGS = {
-  ...BACKUP_FIRST,
-  raise: toggle('raise the feature level to the latest one, if all members support it; this cannot be undone'),
-  dryRun: toggle('with --raise: show what would change without changing it'),
+  ...BACKUP_FIRST_FLAGS,
+  raise: booleanFlag(
+    'raise the feature level to the latest one, if all members support it; this cannot be undone',
+  ),
+  dryRun: booleanFlag('with --raise: show what would change without changing it'),
 };
 
 const COLUMNS = [
-  ...fields('node', 'version'),
-  field('knows up to', 'knownLevel'),
-  field('in force', 'featureLevel'),
-  field('error'),
+  ...fieldColumns('node', 'version'),
+  fieldColumn('knows up to', 'knownLevel'),
+  fieldColumn('in force', 'featureLevel'),
+  fieldColumn('error'),
 ];
 
 /**
  * `metactl cluster level` shows the feature level. With `--raise`, it performs the last step of an
  * upgrade.
  */
-export const showOrRaiseFeatureLevel = asking(FLAGS, async (session, { raise, dryRun = false, ...first }) => {
-  if (raise === true) return raiseLevel(session, dryRun, first);
-  if (dryRun) throw new UsageError('--dry-run requires --raise');
-  session.printer.rows(rowsByNode(await session.each(undefined, 'node', 'describe')), COLUMNS);
-});
+export const showOrRaiseFeatureLevel = requestSubcommand(
+  FLAGS,
+  async (session, { raise, dryRun = false, ...first }) => {
+    if (raise === true) return raiseLevel(session, dryRun, first);
+    if (dryRun) throw new UsageError('--dry-run requires --raise');
+    session.printer.rows(rowsByNode(await session.each(undefined, 'node', 'describe')), COLUMNS);
+  },
+);
 
 async function raiseLevel(
   session: Session,
   dryRun: boolean,
-  first: Parameters<typeof backUpFirst>[1],
+  first: Parameters<typeof backUpBeforeChange>[1],
 ): Promise<void> {
   const { printer } = session;
   let reply = await session.admin('_any', 'cluster', 'raise', { dryRun: true });
   if (!dryRun && reply['outcome'] === 'raised') {
-    await backUpFirst(session, first);
+    await backUpBeforeChange(session, first);
     reply = await session.admin('_any', 'cluster', 'raise', { dryRun });
   }
   if (printer.format !== 'table') return printer.value(reply);
-  const { outcome, before, featureLevel, brings } = reply as unknown as RaisedLevel;
+  const { outcome, before, featureLevel, brings } = reply as unknown as FeatureLevelRaiseResult;
   if (outcome === 'unchanged') {
-    return printer.text(`feature level ${featureLevel} is already active, and no member supports a higher one`);
+    return printer.text(
+      `feature level ${featureLevel} is already active, and no member supports a higher one`,
+    );
   }
   const done = dryRun ? 'would be raised' : 'was raised';
   printer.text(`the feature level ${done} from ${before} to ${featureLevel}`);

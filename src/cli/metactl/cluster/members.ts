@@ -1,17 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isPassing, UsageError } from '../../errors.js';
-import { asking, type Action } from '../action.js';
-import { text, toggle } from '../flags.js';
-import { Progress } from '../output/progress.js';
-import { field, fields, yielding, type Row } from '../output/table.js';
-import { rowsOf, type Session } from '../session/session.js';
-import { partitionNumber } from './admin.js';
-import { surveyOf } from './survey.js';
+import { isTransientError, UsageError } from '../../errors.js';
+import { requestSubcommand, type SubcommandAction } from '../action.js';
+import { stringFlag, booleanFlag } from '../flags.js';
+import { ProgressBar } from '../output/progress.js';
+import { fieldColumn, fieldColumns, truncatedFirst, type Row } from '../output/table.js';
+import { replyRows, type Session } from '../session/session.js';
+import { parsePartitionNumber } from './admin.js';
+import { fetchClusterOverview } from './survey.js';
 
 const pollMs = 250;
 const COLUMNS = [
-  ...fields('node', 'state', 'zone', 'votes', 'learns', 'behind'),
-  yielding(field('disk')),
+  ...fieldColumns('node', 'state', 'zone', 'votes', 'learns', 'behind'),
+  truncatedFirst(fieldColumn('disk')),
 ];
 
 interface MemberRow extends Row {
@@ -23,11 +23,11 @@ interface MemberRow extends Row {
 }
 
 const list = async (session: Session): Promise<readonly MemberRow[]> =>
-  rowsOf(await session.admin('_any', 'member', 'list')) as readonly MemberRow[];
+  replyRows(await session.admin('_any', 'member', 'list')) as readonly MemberRow[];
 
 /** Lists the cluster members and the nodes that have asked to join. */
-export const listMembers = asking({}, async (session) => {
-  const [rows, { nodes }] = await Promise.all([list(session), surveyOf(session)]);
+export const listMembers = requestSubcommand({}, async (session) => {
+  const [rows, { nodes }] = await Promise.all([list(session), fetchClusterOverview(session)]);
   const behind = (node: string): unknown => nodes.find((one) => one['node'] === node)?.['lag'];
   session.printer.rows(
     rows.map((row) => ({ ...row, behind: behind(row.node) })),
@@ -37,10 +37,10 @@ export const listMembers = asking({}, async (session) => {
   if (asker !== undefined) session.printer.note(`to accept it: metactl member add ${asker.node}`);
 });
 
-const WAIT = { wait: toggle('show progress and wait until the change is complete') };
+const WAIT = { wait: booleanFlag('show progress and wait until the change is complete') };
 
 /** Returns the number of partitions in which a node has a replica. */
-const held = ({ votes = 0, learns = 0 }: MemberRow): number => votes + learns;
+const countReplicas = ({ votes = 0, learns = 0 }: MemberRow): number => votes + learns;
 
 /**
  * Polls a member until its change is complete in every partition. `countDone` returns the number of
@@ -50,16 +50,16 @@ async function follow(
   session: Session,
   node: string,
   title: string,
-  far: (row: MemberRow, partitions: number) => number,
+  countDone: (row: MemberRow, partitions: number) => number,
 ): Promise<void> {
-  const progress = new Progress(title, 'partitions');
+  const progress = new ProgressBar(title, 'partitions');
   try {
     for (; ; await sleep(pollMs)) {
-      const rows = await list(session).catch(passing);
+      const rows = await list(session).catch(ignoreTransientError);
       if (rows === null) continue;
-      const partitions = Math.max(1, ...rows.map(held));
+      const partitions = Math.max(1, ...rows.map(countReplicas));
       const row = rows.find((one) => one.node === node) ?? { node, state: 'gone' };
-      const done = far(row, partitions);
+      const done = countDone(row, partitions);
       const note = row.state === 'expected' ? 'start it with an empty data directory' : '';
       progress.update(done, partitions, note);
       if (done >= partitions) return;
@@ -69,19 +69,19 @@ async function follow(
   }
 }
 
-function passing(error: unknown): null {
-  if (isPassing(error)) return null;
+function ignoreTransientError(error: unknown): null {
+  if (isTransientError(error)) return null;
   throw error;
 }
 
-const changing = (
+const membershipSubcommand = (
   verb: 'add' | 'remove' | 'replace',
   title: string,
-  far: (row: MemberRow, partitions: number) => number,
-): Action =>
-  asking(WAIT, async (session, { wait }, node = '') => {
+  countDone: (row: MemberRow, partitions: number) => number,
+): SubcommandAction =>
+  requestSubcommand(WAIT, async (session, { wait }, node = '') => {
     const row = await session.admin('_any', 'member', verb, { node });
-    if (wait === true) await follow(session, node, title, far);
+    if (wait === true) await follow(session, node, title, countDone);
     else session.printer.record(row);
   });
 
@@ -89,19 +89,26 @@ const changing = (
  * Counts the partitions that a node has fully joined. A learner that awaits promotion does not
  * count, because it adds no fault tolerance yet.
  */
-const there = ({ toVote = 0, ...row }: MemberRow): number =>
-  row.state === 'member' ? held(row) - toVote : 0;
+const countJoinedPartitions = ({ toVote = 0, ...row }: MemberRow): number =>
+  row.state === 'member' ? countReplicas(row) - toVote : 0;
 
-export const addMember = changing('add', 'joining', there);
-export const removeMember = changing('remove', 'leaving', (row, all) => all - held(row));
-export const replaceMember = changing('replace', 'replacing', there);
+export const addMember = membershipSubcommand('add', 'joining', countJoinedPartitions);
+export const removeMember = membershipSubcommand(
+  'remove',
+  'leaving',
+  (row, all) => all - countReplicas(row),
+);
+export const replaceMember = membershipSubcommand('replace', 'replacing', countJoinedPartitions);
 
 const VOTERS = {
-  voters: text('<nodes>', 'pin the voters of the partition, such as n1,n2,n4; auto restores automatic placement'),
+  voters: stringFlag(
+    '<nodes>',
+    'pin the voters of the partition, such as n1,n2,n4; auto restores automatic placement',
+  ),
 };
 
-export const showOrPinReplicas = asking(VOTERS, async (session, { voters }, given) => {
-  const partition = partitionNumber(given);
+export const showOrPinReplicas = requestSubcommand(VOTERS, async (session, { voters }, given) => {
+  const partition = parsePartitionNumber(given);
   if (voters === undefined) {
     session.printer.record(await session.admin('_any', 'partition', 'replicas', { partition }));
     return;

@@ -1,113 +1,144 @@
 import { MetadError } from '@metad/contract';
-import { NODE, asking, type Action } from '../action.js';
-import { EXIT } from '../../errors.js';
-import { oneOf, text, toggle, whole } from '../flags.js';
+import { NODE_FLAG, requestSubcommand, type SubcommandAction } from '../action.js';
+import { EXIT_CODES } from '../../errors.js';
+import { enumFlag, stringFlag, booleanFlag, integerFlag } from '../flags.js';
 import { confirm } from '../input/confirm.js';
-import { field, fields, time, yielding, type Column, type Row } from '../output/table.js';
-import { rowsByNode, rowsOf, type Session } from '../session/session.js';
-import { followJob, type JobFacts } from './follow-job.js';
+import {
+  fieldColumn,
+  fieldColumns,
+  timeColumn,
+  truncatedFirst,
+  type Column,
+  type Row,
+} from '../output/table.js';
+import { rowsByNode, replyRows, type Session } from '../session/session.js';
+import { followJob, type JobStatusReply } from './follow-job.js';
 
-const VERSION_COLUMNS = [field('node'), field('projection', 'name'), field('version')];
+const VERSION_COLUMNS = [
+  fieldColumn('node'),
+  fieldColumn('projection', 'name'),
+  fieldColumn('version'),
+];
 const PROJECTION_COLUMNS = [
   ...VERSION_COLUMNS,
-  field('state'),
-  field('lag', 'lagEntries'),
-  field('lag ms', 'lagMs'),
-  field('reason'),
-  field('error'),
+  fieldColumn('state'),
+  fieldColumn('lag', 'lagEntries'),
+  fieldColumn('lag ms', 'lagMs'),
+  fieldColumn('reason'),
+  fieldColumn('error'),
 ];
-const CHECKPOINT_COLUMNS = [...VERSION_COLUMNS, ...fields('partition', 'index', 'term', 'digest')];
+const CHECKPOINT_COLUMNS = [
+  ...VERSION_COLUMNS,
+  ...fieldColumns('partition', 'index', 'term', 'digest'),
+];
 
 const listed = async (session: Session, node: string | undefined): Promise<readonly Row[]> =>
   rowsByNode(await session.each(node, 'projection', 'list'));
 
-export const listProjections = asking({ node: NODE }, async (session, { node }) =>
+export const listProjections = requestSubcommand({ node: NODE_FLAG }, async (session, { node }) =>
   session.printer.rows(await listed(session, node), PROJECTION_COLUMNS),
 );
 
-export const showProjectionStatus = asking({ node: NODE }, async (session, { node }, wanted?: string) => {
-  const all = await listed(session, node);
-  const rows = all.filter(({ name }) => wanted === undefined || name === wanted);
-  const { printer } = session;
-  printer.rows(rows, PROJECTION_COLUMNS);
-  if (printer.format !== 'table' || wanted === undefined) return;
-  const checkpoints = rows.flatMap(({ node: of, name, version, checkpoints: items }) =>
-    rowsOf({ items }).map((each) => ({ node: of, name, version, ...each })),
-  );
-  printer.text('');
-  printer.rows(checkpoints, CHECKPOINT_COLUMNS);
-});
+export const showProjectionStatus = requestSubcommand(
+  { node: NODE_FLAG },
+  async (session, { node }, wanted?: string) => {
+    const all = await listed(session, node);
+    const rows = all.filter(({ name }) => wanted === undefined || name === wanted);
+    const { printer } = session;
+    printer.rows(rows, PROJECTION_COLUMNS);
+    if (printer.format !== 'table' || wanted === undefined) return;
+    const checkpoints = rows.flatMap(({ node: of, name, version, checkpoints: items }) =>
+      replyRows({ items }).map((each) => ({ node: of, name, version, ...each })),
+    );
+    printer.text('');
+    printer.rows(checkpoints, CHECKPOINT_COLUMNS);
+  },
+);
 
 const JOB_COLUMNS: readonly Column[] = [
-  ...fields('jobId', 'kind', 'projection', 'node'),
-  { title: 'state', of: (job) => stateOf(job as JobFacts) },
-  { title: 'proof', of: (job) => proofOf(job as JobFacts) },
-  time('began', 'createdAt'),
-  yielding({ title: 'reason', of: ({ reason, error }) => reason ?? error }),
+  ...fieldColumns('jobId', 'kind', 'projection', 'node'),
+  { title: 'state', of: (job) => stateOf(job as JobStatusReply) },
+  { title: 'proof', of: (job) => proofOf(job as JobStatusReply) },
+  timeColumn('began', 'createdAt'),
+  truncatedFirst({ title: 'reason', of: ({ reason, error }) => reason ?? error }),
 ];
 
-export const listJobs = asking({ node: NODE }, async (session, { node }) =>
+export const listJobs = requestSubcommand({ node: NODE_FLAG }, async (session, { node }) =>
   session.printer.rows(rowsByNode(await session.each(node, 'job', 'list')), JOB_COLUMNS),
 );
 
-const JOB_FLAGS = { node: NODE, detach: toggle('print the job id and return without waiting') };
+const JOB_FLAGS = {
+  node: NODE_FLAG,
+  detach: booleanFlag('print the job id and return without waiting'),
+};
 
 /**
  * Defines a subcommand that starts a projection job. Without `--node`, it runs on one node at a
  * time.
  */
-const jobOf = (verb: string): Action =>
-  asking(JOB_FLAGS, (session, { node, detach }, name) =>
-    workOnEach(session, { verb, node, detach, request: { name } }),
+const jobSubcommand = (verb: string): SubcommandAction =>
+  requestSubcommand(JOB_FLAGS, (session, { node, detach }, name) =>
+    runJobOnEachNode(session, { verb, node, detach, request: { name } }),
   );
-export const activateProjection = jobOf('activate');
-export const rollBackProjection = jobOf('rollback');
-export const verifyProjection = jobOf('verify');
+export const activateProjection = jobSubcommand('activate');
+export const rollBackProjection = jobSubcommand('rollback');
+export const verifyProjection = jobSubcommand('verify');
 
 const REBUILD_FLAGS = {
-  source: oneOf('<source>', 'replay the log from its start (log, the default) or begin at a snapshot (snapshot)', [
-    'log',
-    'snapshot',
-  ]),
-  throttle: whole('<n>', 'maximum number of changes per second', 1, 100_000_000),
-  noActivate: toggle('build the new version but do not activate it'),
-  allNodes: toggle('start one job (on --node) that rebuilds the projection on every node in turn'),
+  source: enumFlag(
+    '<source>',
+    'replay the log from its start (log, the default) or begin at a snapshot (snapshot)',
+    ['log', 'snapshot'],
+  ),
+  throttle: integerFlag('<n>', 'maximum number of changes per second', 1, 100_000_000),
+  noActivate: booleanFlag('build the new version but do not activate it'),
+  allNodes: booleanFlag(
+    'start one job (on --node) that rebuilds the projection on every node in turn',
+  ),
   ...JOB_FLAGS,
 };
 
 /** Rebuilds a projection: `metactl projection rebuild resource --node n2`. */
-export const rebuildProjection = asking(REBUILD_FLAGS, async (session, values, name) => {
+export const rebuildProjection = requestSubcommand(REBUILD_FLAGS, async (session, values, name) => {
   const { source, throttle, noActivate, allNodes, detach } = values;
   const activation = noActivate === true ? { activate: false } : {};
   const request = { name, source, throttle, ...activation, allNodes };
   // With `--all-nodes`, one node coordinates the job, which continues after metactl exits.
   const node = values.node ?? (allNodes === true ? (await session.nodes())[0] : undefined);
-  await workOnEach(session, { verb: 'rebuild', node, detach, request });
+  await runJobOnEachNode(session, { verb: 'rebuild', node, detach, request });
 });
 
 /**
  * Prints the SQL that creates the schema: `metactl schema print --role metad_node | psql
  * "$OWNERS_URL"`.
  */
-export const printSchema = asking(
-  { role: text('<role>', 'database role that the nodes connect as, if it does not own the schema'), node: NODE },
+export const printSchema = requestSubcommand(
+  {
+    role: stringFlag(
+      '<role>',
+      'database role that the nodes connect as, if it does not own the schema',
+    ),
+    node: NODE_FLAG,
+  },
   async (session, { role, node }) => {
     const { script } = await session.admin(node ?? '_any', 'schema', 'print', { role });
     session.printer.text(String(script));
   },
 );
 
-export const adoptSchema = asking(
-  { yes: toggle('do not ask for confirmation'), node: NODE },
+export const adoptSchema = requestSubcommand(
+  { yes: booleanFlag('do not ask for confirmation'), node: NODE_FLAG },
   async (session, { yes, node }) => {
     if (yes !== true) {
-      await confirm('Take over the tables of the other cluster? Its SQL list queries will stop working.');
+      await confirm(
+        'Take over the tables of the other cluster? Its SQL list queries will stop working.',
+      );
     }
     session.printer.rows(rowsByNode(await session.each(node, 'schema', 'adopt')));
   },
 );
 
-interface Work {
+interface JobRequest {
   readonly verb: string;
   readonly node: string | undefined;
   readonly detach: true | undefined;
@@ -119,18 +150,20 @@ interface Work {
  * compares its own state machine with the rows. Other jobs run once per schema. Meanwhile, nodes
  * that use other schemas keep serving from their unchanged tables.
  */
-async function workOnEach(session: Session, { node, ...work }: Work): Promise<void> {
+async function runJobOnEachNode(session: Session, { node, ...work }: JobRequest): Promise<void> {
   const all = () => (work.verb === 'verify' ? session.nodes() : session.writers());
   const nodes = node === undefined ? await all() : [node];
   if (nodes.length > 1) {
     const { verb, request } = work;
     const all = `${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)}`;
-    session.printer.note(`running ${verb} of ${request.name} on ${all} in turn (use --node to select one node)`);
+    session.printer.note(
+      `running ${verb} of ${request.name} on ${all} in turn (use --node to select one node)`,
+    );
   }
   const refusals: unknown[] = [];
   for (const each of nodes) {
     try {
-      await workOn(session, each, work);
+      await runJobOnNode(session, each, work);
     } catch (error) {
       // Skip a node that lacks this projection version; other nodes may have it.
       if (!(error instanceof MetadError) || error.status !== 404) throw error;
@@ -140,10 +173,10 @@ async function workOnEach(session: Session, { node, ...work }: Work): Promise<vo
   if (refusals.length === nodes.length) throw refusals[0];
 }
 
-async function workOn(
+async function runJobOnNode(
   session: Session,
   node: string,
-  { verb, detach, request }: Omit<Work, 'node'>,
+  { verb, detach, request }: Omit<JobRequest, 'node'>,
 ): Promise<void> {
   const { printer } = session;
   const { jobId } = await session.admin(node, 'projection', verb, request);
@@ -158,10 +191,13 @@ async function workOn(
   if (printer.format !== 'table') printer.value({ node, seconds, ...facts });
   else printer.record({ ...about, ...verdictOf(facts), seconds, jobId });
   if (facts.state === 'ready') {
-    printer.note(`to activate the new version: metactl projection activate ${request.name} --node ${node}`);
+    printer.note(
+      `to activate the new version: metactl projection activate ${request.name} --node ${node}`,
+    );
   }
-  if (facts.state === 'failed' || facts.state === 'cancelled') process.exitCode = EXIT.serverFault;
-  else if (!isSound(facts)) process.exitCode = EXIT.degraded;
+  if (facts.state === 'failed' || facts.state === 'cancelled')
+    process.exitCode = EXIT_CODES.serverFault;
+  else if (!isSound(facts)) process.exitCode = EXIT_CODES.degraded;
 }
 
 /** The part of a job's report that shows whether the rebuilt projection is correct. */
@@ -178,20 +214,20 @@ interface Report {
   } | null;
 }
 
-const reportOf = (facts: JobFacts): Report => facts['report'] ?? {};
-const isSound = (facts: JobFacts): boolean => {
+const reportOf = (facts: JobStatusReply): Report => facts['report'] ?? {};
+const isSound = (facts: JobStatusReply): boolean => {
   const { verification } = reportOf(facts);
   return !verification || (verification.equal && verification.missingIndexes.length === 0);
 };
-const stateOf = ({ state, done = 0, total = 0 }: JobFacts): string =>
+const stateOf = ({ state, done = 0, total = 0 }: JobStatusReply): string =>
   state === 'running' && total > 0 ? `${Math.floor((100 * done) / total)} %` : state;
-const proofOf = (job: JobFacts): string | null => {
+const proofOf = (job: JobStatusReply): string | null => {
   const { verification } = reportOf(job);
   return verification ? equality(verification.equal) : null;
 };
 const equality = (equal: boolean): string => (equal ? 'equal' : 'DIFFERS');
 
-function verdictOf(facts: JobFacts): Row {
+function verdictOf(facts: JobStatusReply): Row {
   const { state, reason } = facts;
   const { activated, equalsLive, verification } = reportOf(facts);
   return {

@@ -3,21 +3,24 @@ import { BackupFault } from '../../../backup/manifest.js';
 import {
   NoRecovery,
   planRecovery,
-  recoveryPlan,
-  unheard,
+  recoveryPlanSchema,
+  findUnresponsiveVoters,
   type RecoveryPlan,
   type ReplicaReport,
 } from '../../../backup/recovery/plan.js';
 import { readManifest } from '../../../backup/read/open-backup.js';
-import { sameContent } from '@metad/eventsourcing';
+import { hasSameContent } from '@metad/eventsourcing';
 import { UsageError } from '../../errors.js';
-import { asking, connected } from '../action.js';
-import { text, toggle } from '../flags.js';
-import { field, fields } from '../output/table.js';
+import { requestSubcommand, connectedSubcommand } from '../action.js';
+import { stringFlag, booleanFlag } from '../flags.js';
+import { fieldColumn, fieldColumns } from '../output/table.js';
 import { rowsByNode, type Session } from '../session/session.js';
-import { makeIn } from './backup.js';
+import { backUpWithProgress } from './backup.js';
 
-const node = text('<name>', 'running node to contact; a node that is not ready responds only when addressed by name');
+const node = stringFlag(
+  '<name>',
+  'running node to contact; a node that is not ready responds only when addressed by name',
+);
 
 /** Collects the replica status from every reachable node. */
 async function survey(session: Session, by?: string): Promise<readonly ReplicaReport[]> {
@@ -27,15 +30,15 @@ async function survey(session: Session, by?: string): Promise<readonly ReplicaRe
 }
 
 const COLUMNS = [
-  ...fields('partition', 'majority', 'node', 'state'),
-  ...['last', 'commit'].map((name) => field(name, `${name}Index`)),
+  ...fieldColumns('partition', 'majority', 'node', 'state'),
+  ...['last', 'commit'].map((name) => fieldColumn(name, `${name}Index`)),
 ];
 
 /** Lists the surviving replicas and shows which partitions have lost their majority. */
-export const inspectSurvivors = asking({ node }, async (session, values) => {
+export const inspectSurvivors = requestSubcommand({ node }, async (session, values) => {
   const { printer } = session;
   const reports = await survey(session, values.node);
-  const { lost, silent } = unheard(reports);
+  const { lost, silent } = findUnresponsiveVoters(reports);
   const rows = [...reports]
     .sort((a, b) => a.partition - b.partition || (a.node < b.node ? -1 : 1))
     .map((one) => ({ ...one, majority: lost.includes(one.partition) ? 'lost' : 'there' }));
@@ -43,10 +46,16 @@ export const inspectSurvivors = asking({ node }, async (session, values) => {
   if (silent.length > 0) printer.note(`not responding: ${silent.join(', ')}`);
   const planning = `metactl recover plan --dead ${silent.join()}`;
   if (lost.length === 0) printer.note('every partition has a majority: nothing to recover');
-  else printer.note(`Restart the missing nodes if possible. If they are permanently lost, run: ${planning}`);
+  else
+    printer.note(
+      `Restart the missing nodes if possible. If they are permanently lost, run: ${planning}`,
+    );
 });
 
-const PLANNING = { node, dead: text('<nodes>', 'nodes that are permanently lost, such as n2,n3') };
+const PLANNING = {
+  node,
+  dead: stringFlag('<nodes>', 'nodes that are permanently lost, such as n2,n3'),
+};
 
 async function planFor(
   session: Session,
@@ -65,23 +74,29 @@ async function planFor(
 }
 
 /** Writes a recovery plan to stdout, to be saved in a file. Does not change the cluster. */
-export const printRecoveryPlan = asking(PLANNING, async (session, { dead = '', ...values }) => {
-  const names = dead.split(',').filter((name) => name !== '');
-  const made = await planFor(session, names, values.node);
-  session.printer.value(made);
-  session.printer.note(
-    'Acknowledged commands that only the lost nodes had stored will be lost. The plan shows the last ' +
-      'surviving entry of each partition. To proceed, run: metactl recover apply <plan> <folder> --i-accept-loss',
-  );
-});
+export const printRecoveryPlan = requestSubcommand(
+  PLANNING,
+  async (session, { dead = '', ...values }) => {
+    const names = dead.split(',').filter((name) => name !== '');
+    const made = await planFor(session, names, values.node);
+    session.printer.value(made);
+    session.printer.note(
+      'Acknowledged commands that only the lost nodes had stored will be lost. The plan shows the last ' +
+        'surviving entry of each partition. To proceed, run: metactl recover apply <plan> <folder> --i-accept-loss',
+    );
+  },
+);
 
-const APPLYING = { node, iAcceptLoss: toggle('confirm that acknowledged commands may be lost') };
+const APPLYING = {
+  node,
+  iAcceptLoss: booleanFlag('confirm that acknowledged commands may be lost'),
+};
 
 /**
  * Creates a backup from the surviving replicas. `metad restore` then starts a new incarnation of
  * the cluster from it.
  */
-export const applyRecoveryPlan = connected(
+export const applyRecoveryPlan = connectedSubcommand(
   APPLYING,
   async (session, { iAcceptLoss, ...values }, file = '', place = '') => {
     const wanted = planIn(file);
@@ -92,15 +107,21 @@ export const applyRecoveryPlan = connected(
     }
     await mustBeNew(place);
     const now = await planFor(session, wanted.dead, values.node);
-    if (!sameContent(now, wanted)) {
-      throw new UsageError('the cluster has changed since the plan was created: run metactl recover plan again');
+    if (!hasSameContent(now, wanted)) {
+      throw new UsageError(
+        'the cluster has changed since the plan was created: run metactl recover plan again',
+      );
     }
     const { printer } = session;
     const survivors = new Map(now.partitions.map(({ partition, node }) => [partition, node]));
-    await makeIn(session, place, { ...values, survivors });
+    await backUpWithProgress(session, place, { ...values, survivors });
     const [first = ''] = [...new Set(survivors.values())].sort();
-    printer.text(`${place} contains the surviving data of cluster ${now.cluster}. Now stop all nodes.`);
-    printer.text(`Move the data directory of ${first} elsewhere and keep it. Then run on that machine:`);
+    printer.text(
+      `${place} contains the surviving data of cluster ${now.cluster}. Now stop all nodes.`,
+    );
+    printer.text(
+      `Move the data directory of ${first} elsewhere and keep it. Then run on that machine:`,
+    );
     printer.text(`  metad restore ${place} --node ${first} --members ${now.members.join()}`);
   },
 );
@@ -112,10 +133,12 @@ function planIn(file: string): RecoveryPlan {
   } catch (error) {
     throw new UsageError(`${file} is not a valid recovery plan: ${(error as Error).message}`);
   }
-  const read = recoveryPlan.safeParse(given);
+  const read = recoveryPlanSchema.safeParse(given);
   if (read.success) return read.data;
   const [issue] = read.error.issues;
-  throw new UsageError(`${file} is not a valid recovery plan: ${issue?.path.join('.')}: ${issue?.message}`);
+  throw new UsageError(
+    `${file} is not a valid recovery plan: ${issue?.path.join('.')}: ${issue?.message}`,
+  );
 }
 
 /**

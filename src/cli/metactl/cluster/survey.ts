@@ -8,7 +8,7 @@ import type { Session } from '../session/session.js';
  * Status of the cluster, combined from the reports of all nodes in the same way as on the
  * dashboard.
  */
-export interface Survey {
+export interface ClusterOverview {
   readonly reports: readonly NodeReport[];
   /** One table row per node, including nodes that did not respond. */
   readonly nodes: readonly Row[];
@@ -16,7 +16,7 @@ export interface Survey {
   readonly partitions: readonly PartitionView[];
 }
 
-export async function surveyOf(session: Session): Promise<Survey> {
+export async function fetchClusterOverview(session: Session): Promise<ClusterOverview> {
   const answers = await session.each(undefined, 'node', 'report');
   const reports = answers
     .filter(({ error }) => error === null)
@@ -27,7 +27,16 @@ export async function surveyOf(session: Session): Promise<Survey> {
     if (facts === undefined) return { node, state: error };
     const { leaders: leads, partitions: replicas, http, version, startedAt: started } = facts;
     const state = facts.state === 'serving' ? 'up' : facts.state;
-    return { node, state, leads, replicas, lag: lagOf(partitions, node), http, version, started };
+    return {
+      node,
+      state,
+      leads,
+      replicas,
+      lag: maxReplicaLag(partitions, node),
+      http,
+      version,
+      started,
+    };
   });
   const away = answers.filter(({ error }) => error !== null).map(({ node }) => node);
   return { reports, nodes, away, partitions };
@@ -37,7 +46,7 @@ export async function surveyOf(session: Session): Promise<Survey> {
  * Returns how many entries the slowest replica is behind the commit index, optionally for one node
  * only.
  */
-export const lagOf = (partitions: readonly PartitionView[], node?: string): number =>
+export const maxReplicaLag = (partitions: readonly PartitionView[], node?: string): number =>
   Math.max(
     0,
     ...partitions.flatMap(({ replicas }) =>

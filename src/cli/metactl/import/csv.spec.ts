@@ -24,6 +24,8 @@ describe('CSV', () => {
   });
 
   it('fails on an unterminated quote instead of reading everything into memory', async () => {
-    await expect(rows(`"${'x'.repeat(3_000_000)}`, 65_536)).rejects.toThrow(/missing closing quote/);
+    await expect(rows(`"${'x'.repeat(3_000_000)}`, 65_536)).rejects.toThrow(
+      /missing closing quote/,
+    );
   });
 });

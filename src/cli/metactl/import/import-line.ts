@@ -1,4 +1,4 @@
-import { parseExactly, type CommandMeta, type Expectation } from '@metad/contract';
+import { parseJsonLosslessly, type CommandMeta, type Expectation } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 
 /** A command to import, parsed from an NDJSON line or built from a CSV row. */
@@ -34,11 +34,15 @@ export interface CsvMapping {
 const FIELDS = new Set(['namespace', 'command', 'data', 'expect', 'meta']);
 
 /** Parses one NDJSON line and checks its structure. The server validates the command itself. */
-export function parseLine(number: number, text: string, namespace: string | null): ImportLine {
+export function parseImportLine(
+  number: number,
+  text: string,
+  namespace: string | null,
+): ImportLine {
   const wrong = (fault: string): ImportLine => ({ number, text, command: null, fault });
   let value: unknown;
   try {
-    value = parseExactly(text);
+    value = parseJsonLosslessly(text);
   } catch (error) {
     return wrong(`the line is not valid JSON: ${(error as Error).message}`);
   }

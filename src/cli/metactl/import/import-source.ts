@@ -3,9 +3,9 @@ import type { Readable } from 'node:stream';
 import type { KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
 import { parseAssignments } from '../input/assignments.js';
-import { typedFor } from '../input/typed.js';
+import { coerceFieldTypes } from '../input/typed.js';
 import { readCsv } from './csv.js';
-import { parseLine } from './import-line.js';
+import { parseImportLine } from './import-line.js';
 import type { CsvMapping, ImportCommand, ImportLine } from './import-line.js';
 
 interface SourceOptions {
@@ -25,7 +25,7 @@ interface SourceOptions {
 /**
  * Opens an import file and yields its lines in order, reading only as fast as they are consumed.
  */
-export function openSource(options: SourceOptions): AsyncGenerator<ImportLine> {
+export function openImportSource(options: SourceOptions): AsyncGenerator<ImportLine> {
   const chunks = openText(options.path);
   if (options.format === 'ndjson') return ndjsonLines(chunks, options.namespace);
   if (options.mapping === null)
@@ -63,7 +63,7 @@ async function* ndjsonLines(
   const take = (text: string): ImportLine | null => {
     if (text.trim() === '') return null;
     number += 1;
-    return parseLine(number, text.replace(/\r$/, ''), namespace);
+    return parseImportLine(number, text.replace(/\r$/, ''), namespace);
   };
   for await (const chunk of chunks) {
     const lines = (rest + chunk).split('\n');
@@ -103,7 +103,9 @@ async function* csvLines(
 function mustHaveColumns(header: readonly string[], mapping: CsvMapping): void {
   const missing = Object.values(mapping.columns).filter((name) => !header.includes(name));
   if (missing.length === 0) return;
-  throw new UsageError(`the CSV file has no column ${missing.join(', ')}; its columns are ${header.join(', ')}`);
+  throw new UsageError(
+    `the CSV file has no column ${missing.join(', ')}; its columns are ${header.join(', ')}`,
+  );
 }
 
 function commandOf(
@@ -117,6 +119,6 @@ function commandOf(
     .filter(([, value]) => value !== '')
     .map(([field, value]) => `${field}=${value}`);
   const said = { ...structuredClone(mapping.constants), ...parseAssignments('--column', pairs) };
-  const data = kind === null ? said : typedFor(kind, said);
+  const data = kind === null ? said : coerceFieldTypes(kind, said);
   return { namespace: mapping.namespace, command: mapping.command, data };
 }

@@ -21,27 +21,33 @@ export interface ImportCounts {
   rejected: number;
 }
 
-export const noCounts = (): ImportCounts => ({ applied: 0, noop: 0, duplicate: 0, rejected: 0 });
+export const emptyImportCounts = (): ImportCounts => ({
+  applied: 0,
+  noop: 0,
+  duplicate: 0,
+  rejected: 0,
+});
 
 /** Digest of an empty input. `continueDigest` extends it with each line. */
-export const firstDigest = '';
+export const initialImportDigest = '';
 export function continueDigest(digest: string, text: string): string {
   return createHash('sha256').update(digest).update('\n').update(text).digest('base64url');
 }
 
-export async function loadState(file: string): Promise<ImportState | null> {
+export async function loadImportState(file: string): Promise<ImportState | null> {
   const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return null;
     throw error;
   });
   if (text === null) return null;
   const state = parse(text);
-  if (state?.version !== 1) throw new UsageError(`${file} is not a valid import state file: remove it`);
+  if (state?.version !== 1)
+    throw new UsageError(`${file} is not a valid import state file: remove it`);
   return state;
 }
 
 /** Writes the import state atomically, so that a crash leaves the previous state intact. */
-export async function saveState(file: string, state: ImportState): Promise<void> {
+export async function saveImportState(file: string, state: ImportState): Promise<void> {
   const draft = `${file}.new`;
   await writeFile(draft, `${JSON.stringify(state, null, 2)}\n`);
   await rename(draft, file);

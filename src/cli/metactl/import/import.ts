@@ -1,56 +1,83 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
-import { connected } from '../action.js';
-import { EXIT, UsageError } from '../../errors.js';
-import { oneOf, pairs, text, toggle, whole, type ValuesOf } from '../flags.js';
+import { connectedSubcommand } from '../action.js';
+import { EXIT_CODES, UsageError } from '../../errors.js';
+import {
+  enumFlag,
+  keyValueFlag,
+  stringFlag,
+  booleanFlag,
+  integerFlag,
+  type FlagValues,
+} from '../flags.js';
 import { parseAssignments } from '../input/assignments.js';
-import { Progress, rateText } from '../output/progress.js';
-import { send } from '../sending/send.js';
-import { subjectNameOf } from '../session/session.js';
+import { ProgressBar, formatRate } from '../output/progress.js';
+import { sendCommand } from '../sending/send.js';
+import { validateSubjectToken } from '../session/session.js';
 import type { CsvMapping } from './import-line.js';
-import { countLines, openSource } from './import-source.js';
-import { loadState, saveState, type ImportCounts } from './import-state.js';
+import { countLines, openImportSource } from './import-source.js';
+import { loadImportState, saveImportState, type ImportCounts } from './import-state.js';
 import { Importer } from './importer.js';
 
 const concurrencyDefault = 64;
 const patienceMsDefault = 60_000;
 
 const FLAGS = {
-  namespace: text('<name>', 'namespace for CSV rows and for lines that do not specify one', 'n'),
-  format: oneOf('<format>', 'input format: ndjson or csv (default: from the file extension)', ['ndjson', 'csv']),
-  command: text('<Command>', 'CSV: command to send for each row'),
-  column: pairs('CSV: take a field from a column, as in field=column or labels.zone=column'),
-  set: pairs('CSV: fields that have the same value in every row'),
-  csvMap: text('<file>', 'CSV: JSON file with the command, namespace, columns and constants'),
-  concurrency: whole('<n>', `maximum number of commands in flight (default: ${concurrencyDefault})`, 1, 4_096),
-  patience: whole('<ms>', `timeout of each command, including retries (default: ${patienceMsDefault})`, 1, 86_400_000),
-  label: text('<text>', 'label of this import; with a different label, the same lines are sent as new commands'),
-  state: text('<file>', 'file that stores the progress (default: next to the input file)'),
-  restart: toggle('ignore the saved progress and start at the first line'),
-  failFast: toggle('stop at the first rejected line'),
+  namespace: stringFlag(
+    '<name>',
+    'namespace for CSV rows and for lines that do not specify one',
+    'n',
+  ),
+  format: enumFlag('<format>', 'input format: ndjson or csv (default: from the file extension)', [
+    'ndjson',
+    'csv',
+  ]),
+  command: stringFlag('<Command>', 'CSV: command to send for each row'),
+  column: keyValueFlag('CSV: take a field from a column, as in field=column or labels.zone=column'),
+  set: keyValueFlag('CSV: fields that have the same value in every row'),
+  csvMap: stringFlag('<file>', 'CSV: JSON file with the command, namespace, columns and constants'),
+  concurrency: integerFlag(
+    '<n>',
+    `maximum number of commands in flight (default: ${concurrencyDefault})`,
+    1,
+    4_096,
+  ),
+  patience: integerFlag(
+    '<ms>',
+    `timeout of each command, including retries (default: ${patienceMsDefault})`,
+    1,
+    86_400_000,
+  ),
+  label: stringFlag(
+    '<text>',
+    'label of this import; with a different label, the same lines are sent as new commands',
+  ),
+  state: stringFlag('<file>', 'file that stores the progress (default: next to the input file)'),
+  restart: booleanFlag('ignore the saved progress and start at the first line'),
+  failFast: booleanFlag('stop at the first rejected line'),
 };
-type Values = ValuesOf<typeof FLAGS>;
+type Values = FlagValues<typeof FLAGS>;
 
 /**
  * `metactl import commands.ndjson` sends the commands in a file. Running it again resumes an
  * interrupted import.
  */
-export const importFile = connected(FLAGS, async (session, values, path = '') => {
+export const importFile = connectedSubcommand(FLAGS, async (session, values, path = '') => {
   const { printer, namespaceOrNull: namespace } = session;
   const format = values.format ?? (path.endsWith('.csv') ? 'csv' : 'ndjson');
   const mapping = format === 'csv' ? mappingOf(values, namespace) : null;
   const kind = mapping === null ? null : await session.kinds.ofCommand(mapping.command);
   if (path !== '-' && !existsSync(path)) throw new UsageError(`file ${path} does not exist`);
   const files = filesOf(path, values);
-  const before = values.restart || files.state === null ? null : await loadState(files.state);
+  const before = values.restart || files.state === null ? null : await loadImportState(files.state);
   const header = format === 'csv' ? 1 : 0;
   const total = ((await countLines(path)) ?? header) - header;
-  const progress = new Progress(`import ${path}`, 'lines');
+  const progress = new ProgressBar(`import ${path}`, 'lines');
   // This namespace is a placeholder: each line specifies its own.
   const client = await session.client({ namespace: 'metactl' });
   const { concurrency = concurrencyDefault, patience = patienceMsDefault, label = '' } = values;
   const importer = new Importer(
     async (own, ...command) =>
-      send(client.in(subjectNameOf('namespace', own)), ...command, patience),
+      sendCommand(client.in(validateSubjectToken('namespace', own)), ...command, patience),
     session.kinds,
     { concurrency, label, failFast: values.failFast === true },
     {
@@ -61,7 +88,7 @@ export const importFile = connected(FLAGS, async (session, values, path = '') =>
       onProgress: (settled, counts) =>
         progress.update(settled, Math.max(total, settled), noteOf(counts)),
       onState: async (state) => {
-        if (files.state !== null) await saveState(files.state, state);
+        if (files.state !== null) await saveImportState(files.state, state);
       },
     },
     before,
@@ -69,15 +96,16 @@ export const importFile = connected(FLAGS, async (session, values, path = '') =>
   const isInterrupted = onInterrupt(() => importer.stop());
   const startedAt = performance.now();
   const { lines, counts } = await importer
-    .run(openSource({ path, format, namespace, mapping, kind }))
+    .run(openImportSource({ path, format, namespace, mapping, kind }))
     .finally(() => progress.end());
   const seconds = (performance.now() - startedAt) / 1_000;
-  const perSecond = rateText((lines - (before?.lines ?? 0)) / Math.max(seconds, 0.001));
+  const perSecond = formatRate((lines - (before?.lines ?? 0)) / Math.max(seconds, 0.001));
   printer.record({ lines, ...counts, seconds: Number(seconds.toFixed(1)), perSecond });
-  if (isInterrupted()) printer.note('the import was interrupted: run the same command again to resume it');
+  if (isInterrupted())
+    printer.note('the import was interrupted: run the same command again to resume it');
   if (counts.rejected === 0) return;
   printer.note(`the rejected lines were written to ${files.rejected}`);
-  process.exitCode = EXIT.rejected;
+  process.exitCode = EXIT_CODES.rejected;
 });
 
 function filesOf(path: string, values: Values): { state: string | null; rejected: string } {
@@ -94,14 +122,18 @@ function mappingOf(values: Values, given: string | null): CsvMapping {
   const columns = Object.fromEntries(
     (values.column ?? []).map((pair) => {
       const [field = '', column = ''] = pair.split(/=(.*)/s, 2);
-      if (field === '' || column === '') throw new UsageError(`--column ${pair}: expected field=column`);
+      if (field === '' || column === '')
+        throw new UsageError(`--column ${pair}: expected field=column`);
       return [field, column];
     }),
   );
   const command = values.command ?? file.command;
   const namespace = given ?? file.namespace;
   if (command === undefined) throw new UsageError('a CSV import requires --command or --csv-map');
-  if (namespace === undefined) throw new UsageError('a CSV import requires a namespace: pass -n, or set it in the --csv-map file');
+  if (namespace === undefined)
+    throw new UsageError(
+      'a CSV import requires a namespace: pass -n, or set it in the --csv-map file',
+    );
   return {
     command,
     namespace,

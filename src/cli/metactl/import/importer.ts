@@ -1,12 +1,12 @@
 import { MetadError } from '@metad/contract';
 import type { CommandReply, CommandRequest } from '@metad/contract';
-import { isFinal, UsageError } from '../../errors.js';
-import type { Kinds } from '../session/kinds.js';
-import { commandIdOf } from '../sending/command-id.js';
-import { continueDigest, firstDigest, noCounts } from './import-state.js';
+import { isPermanentRejection, UsageError } from '../../errors.js';
+import type { KindResolver } from '../session/kinds.js';
+import { deriveCommandId } from '../sending/command-id.js';
+import { continueDigest, initialImportDigest, emptyImportCounts } from './import-state.js';
 import type { ImportCounts, ImportState } from './import-state.js';
 import type { ImportCommand, ImportLine } from './import-line.js';
-import { LineOrder, recordPath } from './line-order.js';
+import { ImportConflictTracker, recordPath } from './line-order.js';
 
 /** Sends one command and retries until its outcome is known. */
 type Send = (namespace: string, command: string, request: CommandRequest) => Promise<CommandReply>;
@@ -43,7 +43,7 @@ const saveIntervalMs = 1_000;
  * sent twice (after a crash, or by a repeated import) takes effect once.
  */
 export class Importer {
-  private readonly order = new LineOrder();
+  private readonly order = new ImportConflictTracker();
   private readonly counts: ImportCounts;
   /** Lines after the contiguous finished prefix of the file, keyed by line number. */
   private readonly pending = new Map<number, Pending>();
@@ -57,15 +57,15 @@ export class Importer {
 
   constructor(
     private readonly sendOne: Send,
-    private readonly kinds: Kinds,
+    private readonly kinds: KindResolver,
     private readonly options: ImportOptions,
     private readonly events: ImportEvents,
     private readonly resumeFrom: ImportState | null,
   ) {
     this.head = resumeFrom?.lines ?? 0;
-    this.headDigest = resumeFrom?.digest ?? firstDigest;
+    this.headDigest = resumeFrom?.digest ?? initialImportDigest;
     this.settled = this.head;
-    this.counts = { ...(resumeFrom?.counts ?? noCounts()) };
+    this.counts = { ...(resumeFrom?.counts ?? emptyImportCounts()) };
   }
 
   /** Stops sending new lines. `run` resolves when the commands in flight have finished. */
@@ -78,7 +78,7 @@ export class Importer {
    * cases, `onState` is first called with the progress.
    */
   async run(lines: AsyncIterable<ImportLine>): Promise<ImportState> {
-    let digest = firstDigest;
+    let digest = initialImportDigest;
     let last = 0;
     try {
       for await (const line of lines) {
@@ -125,7 +125,7 @@ export class Importer {
   private async send(line: ImportLine, command: ImportCommand): Promise<void> {
     const { data, expect, meta } = command;
     const request: CommandRequest = {
-      commandId: commandIdOf(`${this.options.label}\n${line.number}\n${line.text}`),
+      commandId: deriveCommandId(`${this.options.label}\n${line.number}\n${line.text}`),
       data,
       ...(expect !== undefined && { expect }),
       ...(meta !== undefined && { meta }),
@@ -134,7 +134,7 @@ export class Importer {
       const reply = await this.sendOne(command.namespace, command.command, request);
       this.settle(line, reply.outcome);
     } catch (error) {
-      if (isFinal(error)) this.reject(line, error);
+      if (isPermanentRejection(error)) this.reject(line, error);
       else this.failure ??= error instanceof Error ? error : new Error(String(error));
     }
   }

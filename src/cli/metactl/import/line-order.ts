@@ -1,5 +1,5 @@
 import type { KindDeclaration } from '@metad/kinds';
-import type { Kinds } from '../session/kinds.js';
+import type { KindResolver } from '../session/kinds.js';
 import type { ImportCommand } from './import-line.js';
 
 type Data = ImportCommand['data'];
@@ -10,7 +10,7 @@ type Data = ImportCommand['data'];
  * for the commands on acme's resources, and later ones wait for it. A command whose record is
  * unknown waits for all commands in its namespace.
  */
-export class LineOrder {
+export class ImportConflictTracker {
   /** Number of commands in flight for exactly this record path. */
   private readonly exactly = new Map<string, number>();
   /** Number of commands in flight for this record path or any path below it. */
@@ -44,7 +44,7 @@ export class LineOrder {
  */
 export async function recordPath(
   { namespace, command, data }: ImportCommand,
-  kinds: Kinds,
+  kinds: KindResolver,
 ): Promise<readonly string[]> {
   const kind = await kinds.ofCommand(command);
   const place = kind === null ? [] : await placeOf(kind, data, kinds);
@@ -55,7 +55,7 @@ export async function recordPath(
 async function placeOf(
   { kind, key, parent }: KindDeclaration,
   data: Data,
-  kinds: Kinds,
+  kinds: KindResolver,
 ): Promise<readonly unknown[]> {
   const of = parent === undefined ? null : await kinds.find(parent.kind);
   if (parent === undefined || of === null) return [kind, ...key.map((name) => data[name])];

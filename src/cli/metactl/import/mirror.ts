@@ -3,24 +3,27 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadError, uuidV7 } from '@metad/client';
 import { ConsulSource } from '../../mirror/consul-source.js';
 import { EtcdSource } from '../../mirror/etcd-source.js';
-import { KeyMappings, mappings, type Meant } from '../../mirror/key-mapping.js';
-import { KeysFile } from '../../mirror/keys-file.js';
+import { KeyMappings, keyMappingsSchema, type MappedCommand } from '../../mirror/key-mapping.js';
+import { MirrorStateFile } from '../../mirror/keys-file.js';
 import { Mirror } from '../../mirror/mirror.js';
 import { SourceFault, type KeySource } from '../../mirror/key-source.js';
 import { parse } from 'yaml';
-import { CannotConnect, EXIT, UsageError } from '../../errors.js';
-import { connected, NAMESPACE, untilInterrupted } from '../action.js';
-import { text, toggle } from '../flags.js';
-import { typedFor } from '../input/typed.js';
-import { Progress } from '../output/progress.js';
-import { send } from '../sending/send.js';
+import { CannotConnect, EXIT_CODES, UsageError } from '../../errors.js';
+import { connectedSubcommand, NAMESPACE_FLAG, createInterruptSignal } from '../action.js';
+import { stringFlag, booleanFlag } from '../flags.js';
+import { coerceFieldTypes } from '../input/typed.js';
+import { ProgressBar } from '../output/progress.js';
+import { sendCommand } from '../sending/send.js';
 import type { Session } from '../session/session.js';
 
 const FLAGS = {
-  map: { ...text('<file>', 'YAML or JSON file that maps keys to commands'), isRequired: true as const },
-  namespace: NAMESPACE,
-  once: toggle('copy the current keys and exit instead of following changes'),
-  state: text('<file>', 'file that tracks the copied keys (default: next to the map file)'),
+  map: {
+    ...stringFlag('<file>', 'YAML or JSON file that maps keys to commands'),
+    isRequired: true as const,
+  },
+  namespace: NAMESPACE_FLAG,
+  once: booleanFlag('copy the current keys and exit instead of following changes'),
+  state: stringFlag('<file>', 'file that tracks the copied keys (default: next to the map file)'),
 };
 
 const againAfterMs = 2_000;
@@ -29,41 +32,44 @@ const againAfterMs = 2_000;
  * Mirrors another key-value store until Ctrl-C: `metactl mirror etcd http://127.0.0.1:2379 --map
  * keys.yaml -n prod`.
  */
-export const mirrorStore = connected(FLAGS, async (session, values, store = '', url = '') => {
-  const { printer, namespace } = session;
-  const { map = '' } = values;
-  const meanings = readMap(map);
-  const source = sourceOf(store, url.replace(/\/$/, ''), meanings.prefix);
-  const state = values.state ?? `${map}.state`;
-  const known = await KeysFile.open(state, `${source.name}, for ${namespace}`);
-  const progress = new Progress(source.name, 'changes');
-  let isLevel = false;
-  const carried = new Mirror(meanings, known, await carrier(session, source.name), {
-    onProgress: (done, total) => progress.update(done, total),
-    onLevel: (standing, changes, counts) => {
-      if (isLevel && changes === 0) return;
-      isLevel = true;
-      progress.end();
-      const { keys, refused, leftOut } = counts;
-      const others = `${refused} rejected, ${leftOut} unmapped`;
-      printer.note(`caught up with ${source.name}, ${standing}: ${keys} keys, ${others}`);
-    },
-  });
-  const interrupted = untilInterrupted();
-  await until(interrupted, async () => {
-    await carried.run(source, interrupted, values.once).catch(async (error: unknown) => {
-      if (!(error instanceof SourceFault)) throw error;
-      // Do not retry before the first successful sync, because the URL is probably wrong.
-      if (!isLevel) throw new CannotConnect(error.message);
-      printer.note(`${error.message}; trying again …`);
-      await sleep(againAfterMs, undefined, { signal: interrupted }).catch(() => undefined);
+export const mirrorStore = connectedSubcommand(
+  FLAGS,
+  async (session, values, store = '', url = '') => {
+    const { printer, namespace } = session;
+    const { map = '' } = values;
+    const meanings = readMap(map);
+    const source = sourceOf(store, url.replace(/\/$/, ''), meanings.prefix);
+    const state = values.state ?? `${map}.state`;
+    const known = await MirrorStateFile.open(state, `${source.name}, for ${namespace}`);
+    const progress = new ProgressBar(source.name, 'changes');
+    let isLevel = false;
+    const carried = new Mirror(meanings, known, await createCommandSender(session, source.name), {
+      onProgress: (done, total) => progress.update(done, total),
+      onLevel: (standing, changes, counts) => {
+        if (isLevel && changes === 0) return;
+        isLevel = true;
+        progress.end();
+        const { keys, refused, leftOut } = counts;
+        const others = `${refused} rejected, ${leftOut} unmapped`;
+        printer.note(`caught up with ${source.name}, ${standing}: ${keys} keys, ${others}`);
+      },
     });
-    return values.once === true;
-  });
-  printer.record({ ...carried.counts });
-  for (const { key, reason } of carried.refused()) printer.note(`rejected: ${key}: ${reason}`);
-  if (carried.counts.refused > 0) process.exitCode = EXIT.rejected;
-});
+    const interrupted = createInterruptSignal();
+    await until(interrupted, async () => {
+      await carried.run(source, interrupted, values.once).catch(async (error: unknown) => {
+        if (!(error instanceof SourceFault)) throw error;
+        // Do not retry before the first successful sync, because the URL is probably wrong.
+        if (!isLevel) throw new CannotConnect(error.message);
+        printer.note(`${error.message}; trying again …`);
+        await sleep(againAfterMs, undefined, { signal: interrupted }).catch(() => undefined);
+      });
+      return values.once === true;
+    });
+    printer.record({ ...carried.counts });
+    for (const { key, reason } of carried.refused()) printer.note(`rejected: ${key}: ${reason}`);
+    if (carried.counts.refused > 0) process.exitCode = EXIT_CODES.rejected;
+  },
+);
 
 async function until(signal: AbortSignal, work: () => Promise<boolean>): Promise<void> {
   try {
@@ -80,7 +86,7 @@ function readMap(path: string): KeyMappings {
   } catch (error) {
     throw new UsageError(`--map ${path}: ${(error as Error).message}`);
   }
-  const read = mappings.safeParse(written);
+  const read = keyMappingsSchema.safeParse(written);
   if (read.success) return new KeyMappings(read.data);
   const faults = read.error.issues.map((issue) => `  ${issue.path.join('.')}: ${issue.message}`);
   throw new UsageError(
@@ -93,11 +99,13 @@ function readMap(path: string): KeyMappings {
  * and consul use.
  */
 function sourceOf(store: string, url: string, prefix: string): KeySource {
-  if (!/^https?:\/\//.test(url)) throw new UsageError(`the URL must have the form http://host:port, not "${url}"`);
+  if (!/^https?:\/\//.test(url))
+    throw new UsageError(`the URL must have the form http://host:port, not "${url}"`);
   if (store === 'consul') {
     return new ConsulSource({ url, prefix, token: process.env['CONSUL_HTTP_TOKEN'] || null });
   }
-  if (store !== 'etcd') throw new UsageError(`the store to mirror must be etcd or consul, not "${store}"`);
+  if (store !== 'etcd')
+    throw new UsageError(`the store to mirror must be etcd or consul, not "${store}"`);
   const [user = '', password = ''] = (process.env['ETCDCTL_USER'] ?? '').split(/:(.*)/s, 2);
   return new EtcdSource({ url, prefix, login: user === '' ? null : { user, password } });
 }
@@ -106,17 +114,17 @@ function sourceOf(store: string, url: string, prefix: string): KeySource {
  * Returns the function that sends the command for a mirrored key. A key that is sent again after a
  * crash changes nothing. Removing a record that does not exist counts as success.
  */
-async function carrier(session: Session, from: string) {
+async function createCommandSender(session: Session, from: string) {
   const client = await session.client();
-  return async ({ command, data, isRemoval }: Meant): Promise<string | null> => {
+  return async ({ command, data, isRemoval }: MappedCommand): Promise<string | null> => {
     const kind = await session.kinds.ofCommand(command);
     const request = {
       commandId: uuidV7(Date.now()),
-      data: kind === null ? data : typedFor(kind, data),
+      data: kind === null ? data : coerceFieldTypes(kind, data),
       meta: { reason: `as in ${from}` },
     };
     try {
-      await send(client, command, request);
+      await sendCommand(client, command, request);
       return null;
     } catch (error) {
       if (!(error instanceof MetadError) || error.code === 'OUTCOME_UNKNOWN') throw error;

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from '@jest/globals';
-import { commandLine } from '@metad/kinds';
+import { formatMetactlCommand } from '@metad/kinds';
 import { parseAssignments, parseExpectation } from './assignments.js';
 
 describe('assignments', () => {
@@ -59,7 +59,7 @@ describe('the metactl command that the dashboard shows', () => {
       list: ['a', 'b'],
       empty: {},
     };
-    const line = commandLine({
+    const line = formatMetactlCommand({
       command: 'PutThing',
       namespace: 'prod',
       data,
@@ -76,6 +76,6 @@ describe('the metactl command that the dashboard shows', () => {
   it('can require that a record is absent', () => {
     const said = { command: 'EvictTenant', namespace: 'prod', data: { tenantId: 'a' } };
     const line = 'metactl cmd EvictTenant -n prod --set tenantId=a --expect absent';
-    expect(commandLine({ ...said, expect: { absent: true } })).toBe(line);
+    expect(formatMetactlCommand({ ...said, expect: { absent: true } })).toBe(line);
   });
 });

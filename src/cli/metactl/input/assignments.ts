@@ -1,4 +1,4 @@
-import { parseExactly } from '@metad/contract';
+import { parseJsonLosslessly } from '@metad/contract';
 import { UsageError } from '../../errors.js';
 
 /**
@@ -22,11 +22,15 @@ function assign(result: Record<string, unknown>, flag: string, text: string): vo
   const [, path = '', operator, raw = ''] = match;
   const value = operator === ':=' ? parseJson(flag, text, raw) : raw;
   const keys = path.split('.');
-  if (keys.some((key) => FORBIDDEN.has(key))) throw new UsageError(`${flag} ${text}: this field name is not allowed`);
+  if (keys.some((key) => FORBIDDEN.has(key)))
+    throw new UsageError(`${flag} ${text}: this field name is not allowed`);
   let target = result;
   for (const key of keys.slice(0, -1)) {
     const next = (target[key] ??= {});
-    if (typeof next !== 'object') throw new UsageError(`${flag} ${text}: ${key} already has a value, so it cannot have nested fields`);
+    if (typeof next !== 'object')
+      throw new UsageError(
+        `${flag} ${text}: ${key} already has a value, so it cannot have nested fields`,
+      );
     target = next as Record<string, unknown>;
   }
   target[keys.at(-1) ?? ''] = value;
@@ -34,7 +38,7 @@ function assign(result: Record<string, unknown>, flag: string, text: string): vo
 
 function parseJson(flag: string, text: string, raw: string): unknown {
   try {
-    return parseExactly(raw);
+    return parseJsonLosslessly(raw);
   } catch (error) {
     const { message } = error as Error;
     throw new UsageError(`${flag} ${text}: the value after := must be JSON: ${message}`);
@@ -50,7 +54,8 @@ export function parseExpectation(texts: readonly string[]): Record<string, unkno
   const expectation = parseAssignments('--expect', written);
   const { version } = expectation;
   if (typeof version === 'string') {
-    if (!/^\d+$/.test(version)) throw new UsageError(`--expect version=${version}: the version must be a whole number`);
+    if (!/^\d+$/.test(version))
+      throw new UsageError(`--expect version=${version}: the version must be a whole number`);
     expectation['version'] = Number(version);
   }
   for (const key of ['absent', 'exists']) {

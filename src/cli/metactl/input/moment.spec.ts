@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { momentOf } from './moment.js';
+import { parsePastTime } from './moment.js';
 
 describe('parsing a past time', () => {
   const now = Date.parse('2026-12-22T14:00:00.000Z');
@@ -14,6 +14,6 @@ describe('parsing a past time', () => {
     ['yesterday', null],
     ['2', null],
   ])('reads %s as %s', (said, expected) => {
-    expect(momentOf(said, now)?.toISOString() ?? null).toBe(expected);
+    expect(parsePastTime(said, now)?.toISOString() ?? null).toBe(expected);
   });
 });

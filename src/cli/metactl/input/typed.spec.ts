@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { instance, type KindDeclaration } from '@metad/kinds';
-import { typedFor } from './typed.js';
+import { coerceFieldTypes } from './typed.js';
 
 describe('string values', () => {
   it('are converted to the types of their fields', () => {
@@ -12,7 +12,7 @@ describe('string values', () => {
       note: { type: 'text' },
     };
     const written = { size: '8', ratio: '-0.5', ready: 'false', slots: '1,2', note: '8' };
-    expect(typedFor({ fields }, { ...written, ttlMs: '60000', region: '7' })).toEqual({
+    expect(coerceFieldTypes({ fields }, { ...written, ttlMs: '60000', region: '7' })).toEqual({
       size: 8,
       ratio: -0.5,
       ready: false,
@@ -25,7 +25,7 @@ describe('string values', () => {
 
   it('are left unchanged if they cannot be converted', () => {
     const written = { port: 'http', tags: ['a,b'], metadata: { a: '1' } };
-    expect(typedFor(instance, written)).toEqual(written);
-    expect(typedFor(instance, { port: '', tags: '' })).toEqual({ port: '', tags: [] });
+    expect(coerceFieldTypes(instance, written)).toEqual(written);
+    expect(coerceFieldTypes(instance, { port: '', tags: '' })).toEqual({ port: '', tags: [] });
   });
 });

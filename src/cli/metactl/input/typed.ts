@@ -6,7 +6,7 @@ type Data = Readonly<Record<string, unknown>>;
  * Converts string values to the declared types of their fields: `size=8` becomes a number and
  * `tags=a,b` a list. A value that cannot be converted is left unchanged for the server to reject.
  */
-export function typedFor(
+export function coerceFieldTypes(
   { fields, numbered }: Pick<KindDeclaration, 'fields' | 'numbered'>,
   data: Data,
 ): Record<string, unknown> {

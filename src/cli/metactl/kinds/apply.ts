@@ -1,16 +1,16 @@
 import { readFileSync } from 'node:fs';
-import { MetadError, type FieldFault } from '@metad/contract';
-import { DECLARATIONS, type KindDeclaration } from '@metad/kinds';
-import { asking } from '../action.js';
-import { EXIT, Refused, UsageError } from '../../errors.js';
-import { texts, toggle } from '../flags.js';
+import { MetadError, type FieldError } from '@metad/contract';
+import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
+import { requestSubcommand } from '../action.js';
+import { EXIT_CODES, CliRejectedError, UsageError } from '../../errors.js';
+import { stringListFlag, booleanFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import type { Session } from '../session/session.js';
-import { readDeclarations, type DeclarationText } from './declaration-file.js';
-import { parentsFirst } from './parents-first.js';
+import { readDeclarations, type ParsedDeclaration } from './declaration-file.js';
+import { sortParentsFirst } from './parents-first.js';
 
 /** A kind declaration together with the name of its source file. */
-interface Source extends DeclarationText {
+interface Source extends ParsedDeclaration {
   readonly file: string;
   readonly kind?: unknown;
   readonly parent?: { readonly kind?: unknown } | undefined;
@@ -39,20 +39,26 @@ interface FieldChange {
 /**
  * Default timeout of a kind change, which must validate existing records and then reach every node.
  */
-export const changeMsMax = 30_000;
+export const kindChangeTimeoutMs = 30_000;
 
 const FILES = {
-  ...texts('<paths...>', 'YAML or JSON files, or - for stdin; separate multiple declarations with ---'),
+  ...stringListFlag(
+    '<paths...>',
+    'YAML or JSON files, or - for stdin; separate multiple declarations with ---',
+  ),
   short: 'f',
   isRequired: true as const,
 };
-const APPLY_FLAGS = { file: FILES, dryRun: toggle('show what would change without changing it') };
+const APPLY_FLAGS = {
+  file: FILES,
+  dryRun: booleanFlag('show what would change without changing it'),
+};
 
 /**
  * `metactl kind apply -f gpu-pool.yaml` applies the declarations in the files. If one fails
  * validation, none is applied.
  */
-export const applyKinds = asking(
+export const applyKinds = requestSubcommand(
   APPLY_FLAGS,
   async (session, { file: files = [], dryRun }) => {
     const sources = sourcesIn(files);
@@ -67,7 +73,7 @@ export const applyKinds = asking(
     try {
       for (const source of sources) {
         const one = await submit(session, source, false).catch((error: unknown) => {
-          throw refused(faultsIn(error, source));
+          throw rejectionError(formatValidationErrors(error, source));
         });
         done.push(one);
       }
@@ -75,14 +81,18 @@ export const applyKinds = asking(
       if (done.length > 0) print(session.printer, done, '');
     }
   },
-  changeMsMax,
+  kindChangeTimeoutMs,
 );
 
-export const diffKinds = asking({ file: FILES }, async (session, { file: files = [] }) => {
-  const planned = await plan(session, sourcesIn(files));
-  print(session.printer, planned, 'would be ');
-  if (planned.some(({ outcome }) => outcome !== 'unchanged')) process.exitCode = EXIT.degraded;
-});
+export const diffKinds = requestSubcommand(
+  { file: FILES },
+  async (session, { file: files = [] }) => {
+    const planned = await plan(session, sourcesIn(files));
+    print(session.printer, planned, 'would be ');
+    if (planned.some(({ outcome }) => outcome !== 'unchanged'))
+      process.exitCode = EXIT_CODES.degraded;
+  },
+);
 
 /**
  * Reads the declarations from files, with parent kinds first. Throws a `UsageError` that lists
@@ -99,9 +109,11 @@ function sourcesIn(files: readonly string[]): readonly Source[] {
       return { ...found, file, kind, parent };
     });
   });
-  if (faults.length > 0) throw new UsageError(['the input is not valid YAML', ...faults].join('\n'));
-  if (sources.length === 0) throw new UsageError(`no kind declaration was found in ${files.join(', ')}`);
-  return parentsFirst(sources);
+  if (faults.length > 0)
+    throw new UsageError(['the input is not valid YAML', ...faults].join('\n'));
+  if (sources.length === 0)
+    throw new UsageError(`no kind declaration was found in ${files.join(', ')}`);
+  return sortParentsFirst(sources);
 }
 
 function textOf(path: string): string {
@@ -126,16 +138,16 @@ async function plan(session: Session, sources: readonly Source[]): Promise<reado
     if (parent === false) continue; // The errors of the parent kind must be fixed first.
     try {
       const one = await (parent === true
-        ? judgeHere(session, source, sources)
+        ? validateLocally(session, source, sources)
         : submit(session, source, true));
       planned.push(one);
       if (one.outcome === 'created') coming.set(source.kind, true);
     } catch (error) {
-      faults.push(...faultsIn(error, source));
+      faults.push(...formatValidationErrors(error, source));
       coming.set(source.kind, false);
     }
   }
-  if (faults.length > 0) throw refused(faults);
+  if (faults.length > 0) throw rejectionError(faults);
   return planned;
 }
 
@@ -146,7 +158,7 @@ const submit = async (session: Session, { written }: Source, dryRun: boolean): P
  * Validates a declaration locally if its parent kind is also new, because the cluster would not
  * find the parent.
  */
-async function judgeHere(
+async function validateLocally(
   session: Session,
   source: Source,
   sources: readonly Source[],
@@ -161,41 +173,43 @@ async function declarationOf(
   sources: readonly Source[],
 ): Promise<KindDeclaration> {
   const { readNewKind } = await import('@metad/kinds/rules');
-  if (parent === undefined) return readNewKind(written, DECLARATIONS);
+  if (parent === undefined) return readNewKind(written, BUILT_IN_DECLARATIONS);
   const above = sources.find(({ kind }) => kind === parent.kind);
   const of = above
     ? await declarationOf(session, above, sources)
     : await session.kinds.find(String(parent.kind));
-  return readNewKind(written, of === null ? DECLARATIONS : [...DECLARATIONS, of]);
+  return readNewKind(written, of === null ? BUILT_IN_DECLARATIONS : [...BUILT_IN_DECLARATIONS, of]);
 }
 
-const refused = (faults: readonly string[]): Refused =>
-  new Refused(['the kind declaration was rejected', ...faults].join('\n'));
+const rejectionError = (faults: readonly string[]): CliRejectedError =>
+  new CliRejectedError(['the kind declaration was rejected', ...faults].join('\n'));
 
 /**
  * Formats each validation error with its file, line, column and field. Rethrows errors that are not
  * about the declaration.
  */
-function faultsIn(error: unknown, source: Source): readonly string[] {
+function formatValidationErrors(error: unknown, source: Source): readonly string[] {
   const faults = error instanceof MetadError ? error.details['faults'] : undefined;
   if (!Array.isArray(faults)) throw error;
-  return (faults as readonly FieldFault[]).map(({ field, reason }) => {
+  return (faults as readonly FieldError[]).map(({ field, reason }) => {
     const path = field.replace(/^written\.?/, '');
     return [`${source.file}:${source.placeOf(path)}`, path, reason].filter(Boolean).join('  ');
   });
 }
 
-function print(printer: Printer, all: readonly Applied[], mood: string): void {
+function print(printer: Printer, all: readonly Applied[], outcomePrefix: string): void {
   if (printer.format !== 'table') {
     printer.value(all);
     return;
   }
   for (const { kind, outcome, changes, checksRecords, silent = [] } of all) {
-    printer.text(`${kind} ${outcome === 'unchanged' ? 'unchanged' : `${mood}${outcome}`}`);
+    printer.text(`${kind} ${outcome === 'unchanged' ? 'unchanged' : `${outcomePrefix}${outcome}`}`);
     // Omit the field changes of a new kind, because they would list every field.
     if (outcome !== 'created') changes.forEach((change) => printer.text(`  ${changeText(change)}`));
-    if (mood !== '' && checksRecords === true) printer.text('  provided that all existing records satisfy the new declaration');
-    if (silent.length > 0) printer.note(`these nodes have not confirmed the change yet: ${silent.join(', ')}`);
+    if (outcomePrefix !== '' && checksRecords === true)
+      printer.text('  provided that all existing records satisfy the new declaration');
+    if (silent.length > 0)
+      printer.note(`these nodes have not confirmed the change yet: ${silent.join(', ')}`);
   }
 }
 

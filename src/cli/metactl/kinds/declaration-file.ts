@@ -2,7 +2,7 @@ import { isAlias, isMap, isScalar, isSeq, LineCounter, parseAllDocuments } from 
 import type { Document, Node, Pair } from 'yaml';
 
 /** A kind declaration parsed from a file, with the source locations of its fields. */
-export interface DeclarationText {
+export interface ParsedDeclaration {
   readonly written: unknown;
   /**
    * Returns the line and column, such as `7:13`, of the field at a path such as `fields.size.min`.
@@ -11,7 +11,7 @@ export interface DeclarationText {
 }
 
 /** A YAML syntax error and its location. */
-interface SyntaxFault {
+interface YamlSyntaxError {
   readonly place: string;
   readonly reason: string;
 }
@@ -20,8 +20,8 @@ interface SyntaxFault {
  * Parses kind declarations from YAML or JSON text. Multiple declarations are separated by `---`.
  */
 export function readDeclarations(text: string): {
-  readonly found: readonly DeclarationText[];
-  readonly faults: readonly SyntaxFault[];
+  readonly found: readonly ParsedDeclaration[];
+  readonly faults: readonly YamlSyntaxError[];
 } {
   const lines = new LineCounter();
   const place = (offset: number): string => {

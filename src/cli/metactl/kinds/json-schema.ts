@@ -7,7 +7,7 @@ import { z } from 'zod';
  * kinds. They match the server's validation, except for byte limits, which JSON Schema cannot
  * express.
  */
-export function jsonSchemaOf(kinds: readonly KindDeclaration[]): object {
+export function generateJsonSchema(kinds: readonly KindDeclaration[]): object {
   const definitions = kinds.flatMap((kind): [string, JsonSchema][] => [
     // A record has the same schema as the data of its `put` command.
     [queryNames(kind).get.replace(/^Get/, ''), dataSchema(kind, 'put')],

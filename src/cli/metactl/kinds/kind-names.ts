@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DECLARATIONS } from '@metad/kinds';
+import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { Session } from '../session/session.js';
 
 /** Timeout for shell completion. It is short because the user has pressed Tab and is waiting. */
@@ -10,7 +10,7 @@ const answerMsMax = 1_000;
  * built-in kinds if the cluster does not respond in time.
  */
 export async function printKindNames(): Promise<void> {
-  let names: readonly unknown[] = DECLARATIONS.map(({ kind }) => kind);
+  let names: readonly unknown[] = BUILT_IN_DECLARATIONS.map(({ kind }) => kind);
   const asking = Session.run({}, async ({ kinds }) => {
     names = (await kinds.list()).map(({ kind }) => kind);
   }).catch(() => undefined); // Shell completion cannot display errors.

@@ -1,13 +1,13 @@
 import { Document, isPair, visit } from 'yaml';
 import { MetadError } from '@metad/contract';
-import { Refused } from '../../errors.js';
-import { asking } from '../action.js';
-import { BACKUP_FIRST, backUpFirst } from '../cluster/backup-first.js';
-import { toggle } from '../flags.js';
+import { CliRejectedError } from '../../errors.js';
+import { requestSubcommand } from '../action.js';
+import { BACKUP_FIRST_FLAGS, backUpBeforeChange } from '../cluster/backup-first.js';
+import { booleanFlag } from '../flags.js';
 import { confirm } from '../input/confirm.js';
-import { errorText } from '../output/error-text.js';
-import { field, fields, yielding, type Row } from '../output/table.js';
-import { changeMsMax } from './apply.js';
+import { formatCliError } from '../output/error-text.js';
+import { fieldColumn, fieldColumns, truncatedFirst, type Row } from '../output/table.js';
+import { kindChangeTimeoutMs } from './apply.js';
 
 /**
  * Maximum length of a YAML collection in flow style. Longer collections are written in block style.
@@ -17,13 +17,13 @@ const flowCharsMax = 90;
 const reasonOf = (refused: unknown): string | undefined =>
   (refused as { readonly reason: string } | undefined)?.reason;
 const COLUMNS = [
-  ...fields('kind', 'state', 'fields'),
+  ...fieldColumns('kind', 'state', 'fields'),
   { title: 'origin', of: ({ applied }: Row) => (applied === true ? 'applied' : 'built in') },
-  yielding(field('about')),
+  truncatedFirst(fieldColumn('about')),
   { title: 'refused change', of: ({ refused }: Row) => reasonOf(refused) },
 ];
 
-export const listKinds = asking({}, async ({ kinds, printer }) =>
+export const listKinds = requestSubcommand({}, async ({ kinds, printer }) =>
   printer.rows(await kinds.list(), COLUMNS),
 );
 
@@ -31,7 +31,7 @@ export const listKinds = asking({}, async ({ kinds, printer }) =>
  * Prints the declaration of a kind. Piping the output into `metactl kind apply -f -` changes
  * nothing.
  */
-export const showKind = asking({}, async (session, _values, kind) => {
+export const showKind = requestSubcommand({}, async (session, _values, kind) => {
   const { printer } = session;
   const shown = await session.admin('_any', 'kind', 'show', { kind });
   if (printer.format !== 'table') {
@@ -42,7 +42,8 @@ export const showKind = asking({}, async (session, _values, kind) => {
   if (shown['written'] === null)
     printer.note('this kind is built into the server; it was not created with kind apply');
   if (shown['next'] === null) printer.note('this kind is being removed');
-  if (shown['next']) printer.note('this kind is being changed: --output json shows the pending declaration');
+  if (shown['next'])
+    printer.note('this kind is being changed: --output json shows the pending declaration');
   const reason = reasonOf(shown['refused']);
   if (reason !== undefined) printer.note(`the last change to this kind was rejected: ${reason}`);
 });
@@ -61,27 +62,29 @@ function declarationText(written: unknown): string {
 }
 
 const REMOVE_FLAGS = {
-  ...BACKUP_FIRST,
-  withRecords: toggle('also permanently delete the records of the kind in all namespaces'),
-  yes: toggle('do not ask for confirmation before deleting records'),
+  ...BACKUP_FIRST_FLAGS,
+  withRecords: booleanFlag('also permanently delete the records of the kind in all namespaces'),
+  yes: booleanFlag('do not ask for confirmation before deleting records'),
 };
 
-export const removeKind = asking(
+export const removeKind = requestSubcommand(
   REMOVE_FLAGS,
   async (session, { withRecords, yes, ...first }, kind) => {
     if (withRecords === true && yes !== true) {
       await confirm(`Remove the kind ${kind} and its records in every namespace?`);
     }
-    if (withRecords === true) await backUpFirst(session, first);
+    if (withRecords === true) await backUpBeforeChange(session, first);
     const request = { kind, withRecords: withRecords === true };
     const reply = await session.admin('_any', 'kind', 'remove', request).catch((error: unknown) => {
       const { rule } = error instanceof MetadError ? error.details : {};
       if (rule !== 'records-fit') throw error;
-      throw new Refused(`${errorText(error)}\nHint: pass --with-records to delete the records of the kind as well`);
+      throw new CliRejectedError(
+        `${formatCliError(error)}\nHint: pass --with-records to delete the records of the kind as well`,
+      );
     });
     const { printer } = session;
     if (printer.format !== 'table') printer.value(reply);
     else printer.text(`${kind} ${reply['outcome'] === 'removed' ? 'removed' : 'is being removed'}`);
   },
-  changeMsMax,
+  kindChangeTimeoutMs,
 );

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { readKind } from '@metad/kinds/rules';
 import { z } from 'zod';
-import { jsonSchemaOf } from './json-schema.js';
+import { generateJsonSchema } from './json-schema.js';
 
 const pool = readKind(
   {
@@ -26,7 +26,7 @@ const key = { region: 'eu-1', pool: 'a100' };
 const whole = { ...key, size: 8, state: 'ready', slots: [1, 2], labels: { zone: 'b' } };
 
 describe('the JSON Schema of applied kinds', () => {
-  const { $defs: definitions } = jsonSchemaOf([pool]) as { $defs: Record<string, object> };
+  const { $defs: definitions } = generateJsonSchema([pool]) as { $defs: Record<string, object> };
   const takes = (name: string, data: object): boolean =>
     z.fromJSONSchema({ ...definitions[name] }).safeParse(data).success;
 

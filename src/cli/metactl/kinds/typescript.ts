@@ -10,7 +10,7 @@ const HEAD = `// Types of the kinds that were applied to a cluster. Including th
  * Generates a TypeScript module that adds the given kinds to the client library's types. The
  * library derives their types from the declarations, as it does for the built-in kinds.
  */
-export function typescriptOf(kinds: readonly KindDeclaration[]): string {
+export function generateTypeScript(kinds: readonly KindDeclaration[]): string {
   const joined = (textOf: (kind: KindDeclaration, name: string) => string): string =>
     kinds.map((kind) => textOf(kind, `typeof ${constantOf(kind)}`)).join('');
   const commands = kinds.map((kind) => `CommandsOf<typeof ${constantOf(kind)}>`).join(', ');

@@ -1,26 +1,29 @@
 import { partitionId } from '@metad/foundation';
 import { dumpLog, type DumpedRecord, type Entry } from '@metad/raft';
 import { UnreadableEntry, decodeEntry } from '@metad/state-machine';
-import { offline } from '../action.js';
-import { whole } from '../flags.js';
-import { explained } from './explained.js';
+import { offlineSubcommand } from '../action.js';
+import { integerFlag } from '../flags.js';
+import { directoryErrorToUsageError } from './explained.js';
 
-const FLAGS = { partition: whole('<n>', 'dump only this partition', 0, 1_000_000) };
+const FLAGS = { partition: integerFlag('<n>', 'dump only this partition', 0, 1_000_000) };
 
 /**
  * `metactl log dump data/n1 --partition 3` prints one JSON line per log record, in the order
  * written.
  */
-export const printLogDump = offline(FLAGS, async (printer, { partition }, directory = '') => {
-  const only = partition === undefined ? {} : { partition: partitionId(partition) };
-  try {
-    for (const record of dumpLog({ directory, ...only })) {
-      printer.text(JSON.stringify(shown(record)));
+export const printLogDump = offlineSubcommand(
+  FLAGS,
+  async (printer, { partition }, directory = '') => {
+    const only = partition === undefined ? {} : { partition: partitionId(partition) };
+    try {
+      for (const record of dumpLog({ directory, ...only })) {
+        printer.text(JSON.stringify(shown(record)));
+      }
+    } catch (fault) {
+      throw directoryErrorToUsageError(fault);
     }
-  } catch (fault) {
-    throw explained(fault);
-  }
-});
+  },
+);
 
 function shown(record: DumpedRecord): object {
   const { entries, hardState, standing, ...rest } = record;

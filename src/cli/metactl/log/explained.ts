@@ -5,7 +5,7 @@ import { UsageError } from '../../errors.js';
  * Converts an error about an unusable or locked data directory into a `UsageError`. Returns other
  * errors unchanged.
  */
-export function explained(fault: unknown): unknown {
+export function directoryErrorToUsageError(fault: unknown): unknown {
   const isTheirs = [DirectoryError, LockedError, UnknownLogFormat].some(
     (kind) => fault instanceof kind,
   );

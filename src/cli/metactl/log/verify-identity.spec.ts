@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { logIndex, logTime, nodeName, partitionId, term } from '@metad/foundation';
 import {
-  FileIdentity,
+  FileDiskIdentity,
   openNodeLog,
   openSnapshotStore,
   verifyDirectory,
@@ -13,7 +13,7 @@ import {
 } from '@metad/raft';
 import { encodeEntry, SystemMachine, type SystemCommand } from '@metad/state-machine';
 import { systemClock } from '@metad/client';
-import { withIdentity } from './verify-identity.js';
+import { addIdentityCheck } from './verify-identity.js';
 
 // Tests the comparison of a data directory's identity with the one registered in its copy of
 // partition 0.
@@ -66,12 +66,12 @@ async function compacted(entries: readonly Entry[]): Promise<void> {
   await log.close();
 }
 
-const verdict = async () => withIdentity(await verifyDirectory({ directory }), directory);
+const verdict = async () => addIdentityCheck(await verifyDirectory({ directory }), directory);
 const put = (text: string): void => writeFileSync(join(directory, 'identity'), text);
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'metad-identity-'));
-  identity = (await FileIdentity.make(directory, false)).own;
+  identity = (await FileDiskIdentity.create(directory, false)).own;
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
@@ -119,7 +119,7 @@ describe('the identity of a data directory', () => {
     expect(found).toMatchObject({ sound: false, identity: 'damaged', refused: 'IDENTITY_DAMAGED' });
     expect(found.actions.at(-1)).toMatch(/^be refused/);
     const refusal = expect.objectContaining({ code: found.refused, message: found.reason });
-    expect(() => FileIdentity.read(directory)).toThrow(refusal);
+    expect(() => FileDiskIdentity.read(directory)).toThrow(refusal);
   });
 
   it('is reported if it differs from the one registered in partition 0', async () => {

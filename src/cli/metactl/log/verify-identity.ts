@@ -1,15 +1,15 @@
 import {
   DirectoryError,
-  FileIdentity,
+  FileDiskIdentity,
   readPartition,
-  type DirectoryVerdict,
+  type DirectoryVerificationResult,
   type StoredPartition,
 } from '@metad/raft';
 import { SYSTEM_PARTITION } from '../../../consensus/system-partition.js';
 import { SystemMachine, UnreadableEntry } from '@metad/state-machine';
 
 /** Result of verifying a data directory, covering both its log and its identity file. */
-export interface WholeVerdict extends DirectoryVerdict {
+export interface DataDirectoryReport extends DirectoryVerificationResult {
   readonly identity: 'sound' | 'missing' | 'damaged' | 'mismatched';
   /**
    * Disk identity that this directory's copy of partition 0 has registered for the node, or null if
@@ -25,10 +25,10 @@ export interface WholeVerdict extends DirectoryVerdict {
  * Compares the `identity` file with the identity registered in this directory's copy of partition
  * 0.
  */
-export async function withIdentity(
-  verdict: DirectoryVerdict,
+export async function addIdentityCheck(
+  verdict: DirectoryVerificationResult,
   directory: string,
-): Promise<WholeVerdict> {
+): Promise<DataDirectoryReport> {
   const { heldBy } = verdict;
   // Do not read the log again while a running process may be writing to it.
   const registered = heldBy === null ? await registeredIn(directory, verdict.node) : null;
@@ -37,7 +37,7 @@ export async function withIdentity(
   const whole = { ...verdict, identity, registered, refused, reason: fault?.message ?? null };
   if (identity === 'sound') return whole;
   const { found, does } = CONSEQUENCES[identity];
-  const advice = restored(directory, registered);
+  const advice = identityRestoreAdvice(directory, registered);
   return {
     ...whole,
     sound: false,
@@ -62,7 +62,7 @@ const CONSEQUENCES = {
   },
 } as const;
 
-function restored(directory: string, registered: string | null): string {
+function identityRestoreAdvice(directory: string, registered: string | null): string {
   const back =
     'before a start, put the file identity back, from the disk it was on or from any copy of ' +
     'this directory: its first line never changes';
@@ -73,9 +73,9 @@ function restored(directory: string, registered: string | null): string {
 function identityIn(
   directory: string,
   registered: string | null,
-): { identity: WholeVerdict['identity']; fault: DirectoryError | null } {
+): { identity: DataDirectoryReport['identity']; fault: DirectoryError | null } {
   try {
-    const found = FileIdentity.read(directory)?.own ?? null;
+    const found = FileDiskIdentity.read(directory)?.own ?? null;
     if (found === null) return { identity: 'missing', fault: null };
     const isOther = registered !== null && registered !== found;
     return { identity: isOther ? 'mismatched' : 'sound', fault: null };

@@ -1,45 +1,51 @@
 import { DirectoryError, UnknownLogFormat, verifyDirectory } from '@metad/raft';
-import { offline } from '../action.js';
-import { Degraded, UsageError } from '../../errors.js';
-import { text } from '../flags.js';
+import { offlineSubcommand } from '../action.js';
+import { CheckFailedError, UsageError } from '../../errors.js';
+import { stringFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
-import { field } from '../output/table.js';
-import { explained } from './explained.js';
-import { withIdentity, type WholeVerdict } from './verify-identity.js';
+import { fieldColumn } from '../output/table.js';
+import { directoryErrorToUsageError } from './explained.js';
+import { addIdentityCheck, type DataDirectoryReport } from './verify-identity.js';
 
 const PARTITION_COLUMNS = [
-  field('partition'),
-  field('state'),
-  ...['first', 'last', 'snapshot'].map((name) => field(name, `${name}Index`)),
-  field('hard state', 'hardState'),
-  field('reason'),
+  fieldColumn('partition'),
+  fieldColumn('state'),
+  ...['first', 'last', 'snapshot'].map((name) => fieldColumn(name, `${name}Index`)),
+  fieldColumn('hard state', 'hardState'),
+  fieldColumn('reason'),
 ];
 
 const FLAGS = {
-  cluster: text('<name>', 'fail unless the directory belongs to this cluster'),
-  node: text('<name>', 'fail unless the directory belongs to this node'),
+  cluster: stringFlag('<name>', 'fail unless the directory belongs to this cluster'),
+  node: stringFlag('<name>', 'fail unless the directory belongs to this node'),
 };
 
 /**
  * `metactl log verify data/n1` checks a data directory. It exits with code 7 if data is damaged,
  * and with code 1 if the node would reject the directory or initialize it as new.
  */
-export const verifyLog = offline(FLAGS, async (printer, { cluster, node }, directory = '') => {
-  const owner = { ...(cluster !== undefined && { cluster }), ...(node !== undefined && { node }) };
-  const verdict = await verifyDirectory({ directory, ...owner })
-    .then((found) => withIdentity(found, directory))
-    .catch((fault: unknown) => {
-      if (printer.format !== 'table') printRefusal(printer, fault);
-      throw explained(fault);
-    });
-  if (printer.format !== 'table') printer.value(verdict);
-  else printVerdict(printer, verdict);
-  const { refused, reason, sound } = verdict;
-  if (refused !== null) throw new UsageError(reason ?? refused);
-  if (!sound) throw new Degraded(`the data in ${directory} is damaged`);
-});
+export const verifyLog = offlineSubcommand(
+  FLAGS,
+  async (printer, { cluster, node }, directory = '') => {
+    const owner = {
+      ...(cluster !== undefined && { cluster }),
+      ...(node !== undefined && { node }),
+    };
+    const verdict = await verifyDirectory({ directory, ...owner })
+      .then((found) => addIdentityCheck(found, directory))
+      .catch((fault: unknown) => {
+        if (printer.format !== 'table') printRefusal(printer, fault);
+        throw directoryErrorToUsageError(fault);
+      });
+    if (printer.format !== 'table') printer.value(verdict);
+    else printVerdict(printer, verdict);
+    const { refused, reason, sound } = verdict;
+    if (refused !== null) throw new UsageError(reason ?? refused);
+    if (!sound) throw new CheckFailedError(`the data in ${directory} is damaged`);
+  },
+);
 
-function printVerdict(printer: Printer, verdict: WholeVerdict): void {
+function printVerdict(printer: Printer, verdict: DataDirectoryReport): void {
   const { cluster, node, sound, identity, records, segments, snapshots, archive } = verdict;
   const files = { snapshots: snapshots.length, archive: archive.length };
   const about = { cluster, node, sound, identity, records, segments: segments.length };

@@ -1,8 +1,8 @@
 import { MetadError } from '@metad/contract';
-import type { ErrorCode, FieldFault } from '@metad/contract';
-import { recordText } from './record-text.js';
-import { cellText, type Row } from './table.js';
-import { CliError, EXIT, type ExitCode } from '../../errors.js';
+import type { ErrorCode, FieldError } from '@metad/contract';
+import { formatRecordSummary } from './record-text.js';
+import { formatCell, type Row } from './table.js';
+import { CliError, EXIT_CODES, type ExitCode } from '../../errors.js';
 
 /** Suggested next step for each error code. */
 const HINTS: Partial<Record<ErrorCode, string>> = {
@@ -17,19 +17,19 @@ const HINTS: Partial<Record<ErrorCode, string>> = {
  * Error details that are not printed because they are meant for programs. The message already
  * suggests the `nearest` name.
  */
-const UNSAID: ReadonlySet<string> = new Set(['nearest', 'position']);
+const HIDDEN_DETAILS: ReadonlySet<string> = new Set(['nearest', 'position']);
 
 /** Hint for an invalid data field, which is usually caused by the syntax of `--set`. */
 const DATA_HINT = 'write numbers and lists as key:=json, and nested fields with a dot (labels.a=b)';
 
 /** Prints an error to stderr and sets the matching exit code. */
-export function refuse(error: unknown): void {
-  process.stderr.write(`metactl: ${errorText(error)}\n`);
+export function printErrorAndSetExitCode(error: unknown): void {
+  process.stderr.write(`metactl: ${formatCliError(error)}\n`);
   process.exitCode = exitCodeOf(error);
 }
 
 /** Formats an error for the terminal, with its code, message, details and a hint. */
-export function errorText(error: unknown): string {
+export function formatCliError(error: unknown): string {
   if (!(error instanceof MetadError)) {
     return error instanceof Error ? error.message : String(error);
   }
@@ -37,11 +37,12 @@ export function errorText(error: unknown): string {
   const isList = Array.isArray(faults) && faults.length > 1;
   const lines = [`${error.code}: ${isList ? `${faults.length} errors` : error.message}`];
   if (isList) {
-    for (const { field, reason } of faults as FieldFault[]) lines.push(`  ${field} ${reason}`);
+    for (const { field, reason } of faults as FieldError[]) lines.push(`  ${field} ${reason}`);
   }
   for (const [key, value] of Object.entries(rest)) {
-    if (UNSAID.has(key) || value === null) continue;
-    if (key === 'records' && Array.isArray(value)) lines.push(...(value as Offending[]).map(told));
+    if (HIDDEN_DETAILS.has(key) || value === null) continue;
+    if (key === 'records' && Array.isArray(value))
+      lines.push(...(value as Offending[]).map(formatOffendingRecord));
     else lines.push(`  ${key}: ${detailText(key, value)}`);
   }
   const hint = HINTS[error.code] ?? (isAboutData(faults) ? DATA_HINT : undefined);
@@ -50,7 +51,7 @@ export function errorText(error: unknown): string {
 }
 
 const detailText = (key: string, value: unknown): string =>
-  key === 'record' ? recordText(value as Row) : cellText(value);
+  key === 'record' ? formatRecordSummary(value as Row) : formatCell(value);
 
 /** A record that prevents a change, and the reason. */
 interface Offending {
@@ -58,20 +59,21 @@ interface Offending {
   readonly id: string;
   readonly reason: string;
 }
-const told = ({ namespace, id, reason }: Offending): string => `  ${namespace}/${id}: ${reason}`;
+const formatOffendingRecord = ({ namespace, id, reason }: Offending): string =>
+  `  ${namespace}/${id}: ${reason}`;
 
 const isAboutData = (faults: unknown): boolean =>
   Array.isArray(faults) &&
-  (faults as FieldFault[]).some(
+  (faults as FieldError[]).some(
     ({ field, reason }) => field.startsWith('data.') && reason !== 'is required',
   );
 
 function exitCodeOf(error: unknown): ExitCode {
   if (error instanceof CliError) return error.exitCode;
-  if (!(error instanceof MetadError)) return EXIT.serverFault;
-  if (error.code === 'OUTCOME_UNKNOWN') return EXIT.outcomeUnknown;
-  if (error.code === 'UNAUTHENTICATED' || error.code === 'FORBIDDEN') return EXIT.notAllowed;
+  if (!(error instanceof MetadError)) return EXIT_CODES.serverFault;
+  if (error.code === 'OUTCOME_UNKNOWN') return EXIT_CODES.outcomeUnknown;
+  if (error.code === 'UNAUTHENTICATED' || error.code === 'FORBIDDEN') return EXIT_CODES.notAllowed;
   // An expired deadline is a definite rejection of the command, although its HTTP status is 504.
-  if (error.code === 'DEADLINE_EXCEEDED') return EXIT.rejected;
-  return error.status >= 500 ? EXIT.serverFault : EXIT.rejected;
+  if (error.code === 'DEADLINE_EXCEEDED') return EXIT_CODES.rejected;
+  return error.status >= 500 ? EXIT_CODES.serverFault : EXIT_CODES.rejected;
 }

@@ -1,5 +1,5 @@
 import { stringify } from 'yaml';
-import { cellText, columnsOf, renderTable, type Column, type Row } from './table.js';
+import { formatCell, inferColumns, renderTable, type Column, type Row } from './table.js';
 
 export const OUTPUT_FORMATS = ['table', 'json', 'yaml'] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
@@ -18,7 +18,7 @@ export class Printer {
   ) {}
 
   /** Prints rows as a table. JSON and YAML output include all fields, not only the columns. */
-  rows(rows: readonly Row[], columns: readonly Column[] = columnsOf(rows)): void {
+  rows(rows: readonly Row[], columns: readonly Column[] = inferColumns(rows)): void {
     if (this.format !== 'table') this.value(rows);
     else if (rows.length === 0) this.note('nothing found');
     else this.text(renderTable(rows, columns, this.width()));
@@ -32,7 +32,9 @@ export class Printer {
     }
     const entries = Object.entries(record);
     const width = Math.max(0, ...entries.map(([key]) => key.length));
-    const lines = entries.map(([key, each]) => `${key.padEnd(width)}  ${cellText(each)}`.trimEnd());
+    const lines = entries.map(([key, each]) =>
+      `${key.padEnd(width)}  ${formatCell(each)}`.trimEnd(),
+    );
     this.text(lines.join('\n'));
   }
 

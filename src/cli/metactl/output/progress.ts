@@ -6,7 +6,7 @@ const sayMs = 5_000;
  * Progress indicator for long operations. It redraws one line on a terminal, and otherwise prints a
  * line periodically.
  */
-export class Progress {
+export class ProgressBar {
   private readonly startedAt = performance.now();
   private readonly isTerminal: boolean;
   private saidAt: number;
@@ -26,7 +26,7 @@ export class Progress {
     const share = total === 0 ? 0 : Math.min(1, done / total);
     const filled = Math.floor(share * barCells);
     const bar = this.isTerminal ? `${'█'.repeat(filled)}${'░'.repeat(barCells - filled)} ` : '';
-    const pace = paceText(done, total, now - this.startedAt);
+    const pace = formatRateAndEta(done, total, now - this.startedAt);
     const percent = `${Math.floor(share * 100)}%`;
     this.last = `${this.title} ${bar}${percent} ${done}/${total} ${this.unit}, ${pace} ${note}`;
     if (now - this.saidAt < (this.isTerminal ? drawMs : sayMs)) return;
@@ -50,18 +50,18 @@ export class Progress {
 }
 
 /** Formats the rate and the remaining time, such as `1,234/s, 12 s left`. */
-export function paceText(done: number, total: number, elapsedMs: number): string {
+export function formatRateAndEta(done: number, total: number, elapsedMs: number): string {
   if (done === 0 || elapsedMs <= 0) return 'starting';
   const rate = done / (elapsedMs / 1_000);
   const left = Math.max(0, total - done) / rate;
-  return `${rateText(rate)}/s, ${durationText(left * 1_000)} left`;
+  return `${formatRate(rate)}/s, ${formatDuration(left * 1_000)} left`;
 }
 
-export function rateText(rate: number): string {
+export function formatRate(rate: number): string {
   return rate >= 100 ? Math.round(rate).toLocaleString('en-US') : rate.toFixed(1);
 }
 
-export function durationText(ms: number): string {
+export function formatDuration(ms: number): string {
   const seconds = Math.round(ms / 1_000);
   if (seconds < 60) return `${seconds} s`;
   if (seconds < 3_600) return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;

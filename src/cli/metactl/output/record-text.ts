@@ -1,15 +1,15 @@
-import { cellText, type Row } from './table.js';
+import { formatCell, type Row } from './table.js';
 
 /** Formats the non-empty fields on one line, such as `tenantId=acme node=node-a`. */
-export const fieldsText = (fields: Row): string =>
+export const formatFields = (fields: Row): string =>
   Object.entries(fields)
-    .map(([name, value]) => [name, cellText(value)] as const)
+    .map(([name, value]) => [name, formatCell(value)] as const)
     .filter(([, value]) => value !== '-')
     .map(([name, value]) => `${name}=${value}`)
     .join(' ');
 
 /** Formats a record on one line, with its id, owner and data. */
-export function recordText({ id, owner, data }: Row): string {
-  const said = fieldsText({ ...(owner === undefined ? {} : { owner }), ...(data as Row) });
+export function formatRecordSummary({ id, owner, data }: Row): string {
+  const said = formatFields({ ...(owner === undefined ? {} : { owner }), ...(data as Row) });
   return `${String(id)} (${said})`;
 }

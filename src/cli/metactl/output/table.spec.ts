@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import { durationText, paceText } from './progress.js';
-import { cellText, field, renderTable, yielding } from './table.js';
+import { formatDuration, formatRateAndEta } from './progress.js';
+import { formatCell, fieldColumn, renderTable, truncatedFirst } from './table.js';
 
 const rows = [
   { name: 'n1', lag: 7, labels: { zone: 'eu', tier: 'gold' } },
   { name: 'a-much-longer-name', lag: 12_000, labels: {} },
 ];
-const columns = [field('name'), field('lag'), field('labels')];
+const columns = [fieldColumn('name'), fieldColumn('lag'), fieldColumn('labels')];
 
 describe('a table', () => {
   it('aligns its columns', () => {
@@ -24,8 +24,8 @@ describe('a table', () => {
   });
 
   it('truncates the marked columns first, and drops empty columns', () => {
-    const reasons = field('reason');
-    const narrow = [field('name'), reasons, yielding(field('labels'))];
+    const reasons = fieldColumn('reason');
+    const narrow = [fieldColumn('name'), reasons, truncatedFirst(fieldColumn('labels'))];
     expect(renderTable(rows, narrow, 60).split('\n')[0]).toBe('NAME                REASON  LABELS');
     expect(renderTable(rows, narrow, 32).split('\n')).toEqual([
       'NAME                LABELS',
@@ -37,20 +37,24 @@ describe('a table', () => {
   it('never truncates an id', () => {
     const id = 'acme-production/database-primary-00001';
     expect(
-      renderTable([{ id, node: 'node-a-eu-west-1' }], [field('id'), field('node')], 40),
+      renderTable([{ id, node: 'node-a-eu-west-1' }], [fieldColumn('id'), fieldColumn('node')], 40),
     ).toMatch(new RegExp(`^${id}  node-…$`, 'm'));
   });
 
   it('does not pass control characters to the terminal', () => {
-    expect(cellText('a\u001b[31mb\nc')).toBe('a [31mb c');
+    expect(formatCell('a\u001b[31mb\nc')).toBe('a [31mb c');
   });
 });
 
 describe('progress', () => {
   it('shows the rate and the remaining time', () => {
-    expect(paceText(0, 100, 1_000)).toBe('starting');
-    expect(paceText(50, 100, 1_000)).toBe('50.0/s, 1 s left');
-    expect(paceText(2_500, 10_000, 1_000)).toBe('2,500/s, 3 s left');
-    expect([5_000, 65_000, 3_700_000].map(durationText)).toEqual(['5 s', '1 min 5 s', '1 h 1 min']);
+    expect(formatRateAndEta(0, 100, 1_000)).toBe('starting');
+    expect(formatRateAndEta(50, 100, 1_000)).toBe('50.0/s, 1 s left');
+    expect(formatRateAndEta(2_500, 10_000, 1_000)).toBe('2,500/s, 3 s left');
+    expect([5_000, 65_000, 3_700_000].map(formatDuration)).toEqual([
+      '5 s',
+      '1 min 5 s',
+      '1 h 1 min',
+    ]);
   });
 });

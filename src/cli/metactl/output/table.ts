@@ -19,30 +19,31 @@ export interface Column {
  * Marks a column to be truncated first. Use it for long values, which `--output json` shows in
  * full.
  */
-export const yielding = (column: Column): Column => ({ ...column, yields: true });
+export const truncatedFirst = (column: Column): Column => ({ ...column, yields: true });
 
 /** True for id fields, which are never truncated so that users can copy them into commands. */
 const isId = (name: string): boolean => /^id$|Id$/.test(name);
 
 /** A column that shows a field of the row. */
-export const field = (title: string, name = title): Column => ({
+export const fieldColumn = (title: string, name = title): Column => ({
   title,
   of: (row) => row[name],
   ...(isId(name) && { isWhole: true }),
 });
 
-export const fields = (...names: string[]): Column[] => names.map((name) => field(name));
+export const fieldColumns = (...names: string[]): Column[] =>
+  names.map((name) => fieldColumn(name));
 
 /** Defines a column that shows a timestamp without fractional seconds. */
-export const time = (title: string, name = title): Column => ({
+export const timeColumn = (title: string, name = title): Column => ({
   title,
   isWhole: true,
   of: ({ [name]: at }) => (typeof at === 'string' ? at.replace(/\.\d+Z$/, 'Z') : at),
 });
 
 /** Returns default columns: one for each field that occurs in the rows. */
-export const columnsOf = (rows: readonly Row[]): Column[] =>
-  fields(...new Set(rows.flatMap((row) => Object.keys(row))));
+export const inferColumns = (rows: readonly Row[]): Column[] =>
+  fieldColumns(...new Set(rows.flatMap((row) => Object.keys(row))));
 
 const NO_LINES = Object.fromEntries(
   ['top', 'top-mid', 'top-left', 'top-right', 'bottom', 'bottom-mid', 'bottom-left', 'mid']
@@ -58,7 +59,7 @@ const columnCharsMin = 6;
  */
 export function renderTable(rows: readonly Row[], all: readonly Column[], width: number): string {
   const columns = fitting(rows, all, width);
-  const cells = rows.map((row) => columns.map((column) => cellText(column.of(row))));
+  const cells = rows.map((row) => columns.map((column) => formatCell(column.of(row))));
   const widths = widthsOf(rows, columns);
   shrink(widths, width, (at) => columns[at]?.yields === true);
   shrink(widths, width, (at) => columns[at]?.isWhole !== true);
@@ -85,12 +86,12 @@ function fitting(
   width: number,
 ): readonly Column[] {
   if (totalOf(widthsOf(rows, columns)) <= width) return columns;
-  return columns.filter((column) => rows.some((row) => cellText(column.of(row)) !== '-'));
+  return columns.filter((column) => rows.some((row) => formatCell(column.of(row)) !== '-'));
 }
 
 const widthsOf = (rows: readonly Row[], columns: readonly Column[]): number[] =>
   columns.map(({ title, of }) =>
-    Math.max(title.length, ...rows.map((row) => cellText(of(row)).length)),
+    Math.max(title.length, ...rows.map((row) => formatCell(of(row)).length)),
   );
 
 const totalOf = (widths: readonly number[]): number =>
@@ -110,7 +111,7 @@ function shrink(widths: number[], width: number, gives: (at: number) => boolean)
   }
 }
 
-export function cellText(value: unknown): string {
+export function formatCell(value: unknown): string {
   if (value === undefined || value === null) return '-';
   if (typeof value === 'string') return value.replace(/[\u0000-\u001f\u007f]/g, ' ');
   if (Array.isArray(value) && value.every((each) => typeof each !== 'object')) {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { readKind } from '@metad/kinds/rules';
-import { lineOf } from './export.js';
+import { formatExportLine } from './export.js';
 
 const flag = {
   kind: 'flag',
@@ -14,11 +14,11 @@ const record = { kind: 'flag', namespace: 'prod', id: 'shop/cart', version: 7, d
 describe('an exported record', () => {
   it.each(['optional', 'required'])('keeps its time to live where it is %s', (ttl) => {
     const kind = readKind({ ...flag, ttl }, []);
-    expect(JSON.parse(lineOf('commands', kind, record))).toEqual({
+    expect(JSON.parse(formatExportLine('commands', kind, record))).toEqual({
       namespace: 'prod',
       command: 'PutFlag',
       data: { app: 'shop', flag: 'cart', rule: {}, ttlMs: 5_000 },
     });
-    expect(lineOf('csv', kind, record)).toBe('prod,shop,cart,,,,5000,7');
+    expect(formatExportLine('csv', kind, record)).toBe('prod,shop,cart,,,,5000,7');
   });
 });

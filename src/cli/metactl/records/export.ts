@@ -1,24 +1,29 @@
 import { createWriteStream } from 'node:fs';
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
-import { dataFieldsOf, dataToMake, DECLARATIONS, makerOf } from '@metad/kinds';
+import {
+  dataFieldsOf,
+  createCommandData,
+  BUILT_IN_DECLARATIONS,
+  createCommandName,
+} from '@metad/kinds';
 import type { KindDeclaration } from '@metad/kinds';
-import { asking } from '../action.js';
+import { requestSubcommand } from '../action.js';
 import { UsageError } from '../../errors.js';
-import { oneOf, text } from '../flags.js';
-import { Progress } from '../output/progress.js';
-import { parentsFirst } from '../kinds/parents-first.js';
-import { cellText, type Row } from '../output/table.js';
+import { enumFlag, stringFlag } from '../flags.js';
+import { ProgressBar } from '../output/progress.js';
+import { sortParentsFirst } from '../kinds/parents-first.js';
+import { formatCell, type Row } from '../output/table.js';
 import { isForbidden } from '../session/kinds.js';
 import type { Session } from '../session/session.js';
-import { flat, listOf } from './shape.js';
-import { READING_MANY, pagesOf, requestOf } from './reading.js';
+import { flattenRecord, resolveListQuery } from './shape.js';
+import { QUERY_FLAGS_ANY_NAMESPACE, fetchPages, buildQueryRequest } from './reading.js';
 
 const FORMATS = ['records', 'commands', 'csv'] as const;
 const FLAGS = {
-  as: oneOf('<format>', 'export format: records (default), commands or csv', FORMATS),
-  file: text('<path>', 'file to write (default: stdout)'),
-  ...READING_MANY,
+  as: enumFlag('<format>', 'export format: records (default), commands or csv', FORMATS),
+  file: stringFlag('<path>', 'file to write (default: stdout)'),
+  ...QUERY_FLAGS_ANY_NAMESPACE,
 };
 
 /**
@@ -28,12 +33,14 @@ const FLAGS = {
 async function allKinds({ kinds, printer }: Session): Promise<readonly KindDeclaration[]> {
   const listed = await kinds.list().catch((error: unknown) => {
     if (!isForbidden(error)) throw error;
-    printer.note(`exporting only the built-in kinds, because the others cannot be listed: ${(error as Error).message}`);
-    return DECLARATIONS;
+    printer.note(
+      `exporting only the built-in kinds, because the others cannot be listed: ${(error as Error).message}`,
+    );
+    return BUILT_IN_DECLARATIONS;
   });
   const found = await Promise.all(listed.map(({ kind }) => kinds.find(String(kind))));
-  return parentsFirst(
-    found.filter((kind) => kind !== null).filter((kind) => makerOf(kind) !== undefined),
+  return sortParentsFirst(
+    found.filter((kind) => kind !== null).filter((kind) => createCommandName(kind) !== undefined),
   );
 }
 
@@ -41,19 +48,23 @@ async function allKinds({ kinds, printer }: Session): Promise<readonly KindDecla
  * Exports records. `metactl export -n prod --as commands --file prod.ndjson` writes a file for
  * `metactl import`.
  */
-export const exportRecords = asking(FLAGS, async (session, values, ...words) => {
+export const exportRecords = requestSubcommand(FLAGS, async (session, values, ...words) => {
   const { as: format = 'records', file } = values;
   const kinds =
     words.length > 0
       ? await Promise.all(words.map((word) => session.kinds.named(word)))
       : await allKinds(session);
   const out = file === undefined ? process.stdout : createWriteStream(file);
-  const progress = new Progress('export', 'records');
+  const progress = new ProgressBar('export', 'records');
   let done = 0;
   for (const kind of kinds) {
     if (format === 'csv') await write(out, `${columnsOf(kind).join(',')}\n`);
-    for await (const { items } of pagesOf(session, listOf(kind).query, requestOf(values))) {
-      await write(out, items.map((item) => `${lineOf(format, kind, item)}\n`).join(''));
+    for await (const { items } of fetchPages(
+      session,
+      resolveListQuery(kind).query,
+      buildQueryRequest(values),
+    )) {
+      await write(out, items.map((item) => `${formatExportLine(format, kind, item)}\n`).join(''));
       done += items.length;
       progress.update(done, done);
     }
@@ -65,9 +76,13 @@ export const exportRecords = asking(FLAGS, async (session, values, ...words) => 
   session.printer.note(`${done} records written to ${file}`);
 });
 
-export function lineOf(format: (typeof FORMATS)[number], kind: KindDeclaration, item: Row): string {
+export function formatExportLine(
+  format: (typeof FORMATS)[number],
+  kind: KindDeclaration,
+  item: Row,
+): string {
   if (format === 'csv') {
-    const row = flat(item);
+    const row = flattenRecord(item);
     return columnsOf(kind)
       .map((name) => csvCell(row[name]))
       .join(',');
@@ -76,9 +91,9 @@ export function lineOf(format: (typeof FORMATS)[number], kind: KindDeclaration, 
 }
 
 function commandOf(kind: KindDeclaration, { namespace, data }: Row): object {
-  const command = makerOf(kind);
+  const command = createCommandName(kind);
   if (command === undefined) throw new UsageError(`${kind.kind} cannot be exported as commands`);
-  return { namespace, command, data: dataToMake(kind, data as Row) };
+  return { namespace, command, data: createCommandData(kind, data as Row) };
 }
 
 const columnsOf = (kind: KindDeclaration): readonly string[] => [
@@ -90,7 +105,7 @@ const columnsOf = (kind: KindDeclaration): readonly string[] => [
 
 /** Formats a CSV cell. A missing value, which tables show as `-`, becomes an empty cell. */
 function csvCell(value: unknown): string {
-  const text = cellText(value);
+  const text = formatCell(value);
   const cell = text === '-' && typeof value !== 'string' ? '' : text;
   return /[",\r\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
 }

@@ -1,77 +1,99 @@
 import { LIMITS, type QueryReply } from '@metad/contract';
 import { queryNames } from '@metad/kinds';
-import { asking } from '../action.js';
+import { requestSubcommand } from '../action.js';
 import { UsageError } from '../../errors.js';
-import { text, toggle, whole } from '../flags.js';
+import { stringFlag, booleanFlag, integerFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
-import { fieldsText } from '../output/record-text.js';
-import { cellText, type Row } from '../output/table.js';
-import { flat, keyIn, listOf } from './shape.js';
-import { READING, READING_MANY, pagesOf, requestOf } from './reading.js';
+import { formatFields } from '../output/record-text.js';
+import { formatCell, type Row } from '../output/table.js';
+import { flattenRecord, parseRecordId, resolveListQuery } from './shape.js';
+import {
+  QUERY_FLAGS_ONE_NAMESPACE,
+  QUERY_FLAGS_ANY_NAMESPACE,
+  fetchPages,
+  buildQueryRequest,
+} from './reading.js';
 
 /** Prints one record: `metactl get resource acme/db-1 -n prod`. */
-export const getRecord = asking(READING, async (session, values, word = '', id = '') => {
-  const kind = await session.kinds.named(word);
-  const request = requestOf(values, keyIn(kind, id));
-  printItem(session.printer, await session.query(queryNames(kind).get, request));
-});
+export const getRecord = requestSubcommand(
+  QUERY_FLAGS_ONE_NAMESPACE,
+  async (session, values, word = '', id = '') => {
+    const kind = await session.kinds.named(word);
+    const request = buildQueryRequest(values, parseRecordId(kind, id));
+    printItem(session.printer, await session.query(queryNames(kind).get, request));
+  },
+);
 
 const rowsDefault = 100;
 const LIST_FLAGS = {
-  limit: whole('<n>', `maximum number of rows (default: ${rowsDefault})`, 1, 1_000_000),
-  all: toggle('fetch all rows, page by page'),
-  ...READING_MANY,
+  limit: integerFlag('<n>', `maximum number of rows (default: ${rowsDefault})`, 1, 1_000_000),
+  all: booleanFlag('fetch all rows, page by page'),
+  ...QUERY_FLAGS_ANY_NAMESPACE,
 };
 
 /** Lists the records of a kind: `metactl list resources -n prod --where node=node-a`. */
-export const listRecords = asking(LIST_FLAGS, async (session, values, word = '') => {
-  const { query: name, columns } = listOf(await session.kinds.named(word), word);
+export const listRecords = requestSubcommand(LIST_FLAGS, async (session, values, word = '') => {
+  const { query: name, columns } = resolveListQuery(await session.kinds.named(word), word);
   const wanted = values.all === true ? Infinity : (values.limit ?? rowsDefault);
   const rows: Row[] = [];
   let isWhole = true;
-  for await (const { items, isLast } of pagesOf(session, name, requestOf(values), wanted)) {
+  for await (const { items, isLast } of fetchPages(
+    session,
+    name,
+    buildQueryRequest(values),
+    wanted,
+  )) {
     rows.push(...items);
     isWhole = isLast;
   }
   session.printer.rows(rows, columns ?? undefined);
   if (isWhole) return;
-  session.printer.note(`showing the first ${rows.length} rows: pass --all or a larger --limit to see more`);
+  session.printer.note(
+    `showing the first ${rows.length} rows: pass --all or a larger --limit to see more`,
+  );
 });
 
 /**
  * Looks up a shard or route: `metactl resolve shard users user-42` or `metactl resolve route web
  * --where host=example.org`.
  */
-export const resolveShardOrRoute = asking(READING, async (session, values, what = '', name, key) => {
-  if (what !== 'shard' && what !== 'route') {
-    throw new UsageError(`the first argument of resolve must be shard or route, not "${what}"`);
-  }
-  const reply =
-    what === 'shard'
-      ? session.query('ResolveShard', requestOf(values, { map: name, key }))
-      : session.query('ResolveRoute', requestOf(values, { table: name }));
-  printItem(session.printer, await reply);
-});
+export const resolveShardOrRoute = requestSubcommand(
+  QUERY_FLAGS_ONE_NAMESPACE,
+  async (session, values, what = '', name, key) => {
+    if (what !== 'shard' && what !== 'route') {
+      throw new UsageError(`the first argument of resolve must be shard or route, not "${what}"`);
+    }
+    const reply =
+      what === 'shard'
+        ? session.query('ResolveShard', buildQueryRequest(values, { map: name, key }))
+        : session.query('ResolveRoute', buildQueryRequest(values, { table: name }));
+    printItem(session.printer, await reply);
+  },
+);
 
 const HISTORY_FLAGS = {
-  from: text('<moment>', 'start of the range: an ISO 8601 time or a log position'),
-  to: text('<moment>', 'end of the range: an ISO 8601 time or a log position'),
-  ...READING_MANY,
+  from: stringFlag('<moment>', 'start of the range: an ISO 8601 time or a log position'),
+  to: stringFlag('<moment>', 'end of the range: an ISO 8601 time or a log position'),
+  ...QUERY_FLAGS_ANY_NAMESPACE,
 };
 /** Prints the changes of a record: `metactl history resource acme/db-1 -n prod`. */
-export const showRecordHistory = asking(HISTORY_FLAGS, async (session, values, word = '', id) => {
-  const { from, to } = values;
-  const { kind, key } = await session.kinds.named(word);
-  const request = requestOf(values, { kind, id, from, to });
-  const changes: Row[] = [];
-  for await (const { items } of pagesOf(session, 'GetHistory', request)) changes.push(...items);
-  const { printer } = session;
-  if (printer.format !== 'table') printer.value(changes);
-  else if (changes.length === 0) printer.note('nothing found');
-  for (const change of printer.format === 'table' ? changes : []) {
-    printer.text(changeText(change, key));
-  }
-});
+export const showRecordHistory = requestSubcommand(
+  HISTORY_FLAGS,
+  async (session, values, word = '', id) => {
+    const { from, to } = values;
+    const { kind, key } = await session.kinds.named(word);
+    const request = buildQueryRequest(values, { kind, id, from, to });
+    const changes: Row[] = [];
+    for await (const { items } of fetchPages(session, 'GetHistory', request))
+      changes.push(...items);
+    const { printer } = session;
+    if (printer.format !== 'table') printer.value(changes);
+    else if (changes.length === 0) printer.note('nothing found');
+    for (const change of printer.format === 'table' ? changes : []) {
+      printer.text(changeText(change, key));
+    }
+  },
+);
 
 /**
  * Formats a change as a line with its time, type and actor, followed by a line with its data. Key
@@ -80,57 +102,69 @@ export const showRecordHistory = asking(HISTORY_FLAGS, async (session, values, w
 function changeText(change: Row, key: readonly string[]): string {
   const { validFrom, type, actor, provedBy, reason, record } = change;
   const version = (record as Row | null | undefined)?.['version'];
-  const who = [actor, provedBy === undefined ? null : `(proved: ${cellText(provedBy)})`];
+  const who = [actor, provedBy === undefined ? null : `(proved: ${formatCell(provedBy)})`];
   const by = who.filter((word) => typeof word === 'string').join(' ');
   const first = [
-    cellText(validFrom),
-    cellText(type),
-    ...(version === undefined ? [] : [`version ${cellText(version)}`]),
+    formatCell(validFrom),
+    formatCell(type),
+    ...(version === undefined ? [] : [`version ${formatCell(version)}`]),
     ...(by === '' ? [] : [`by ${by}`]),
     ...(typeof reason === 'string' ? [`for: ${reason}`] : []),
   ].join('  ');
   const data = Object.entries((change['data'] ?? {}) as Row).filter(
     ([name]) => !key.includes(name),
   );
-  const said = fieldsText(Object.fromEntries(data));
+  const said = formatFields(Object.fromEntries(data));
   return said === '' ? first : `${first}\n    ${said}`;
 }
 
 const AS_OF_FLAGS = {
-  at: { ...text('<moment>', 'point in time to read: an ISO 8601 time or a log position'), isRequired: true as const },
-  ...READING,
+  at: {
+    ...stringFlag('<moment>', 'point in time to read: an ISO 8601 time or a log position'),
+    isRequired: true as const,
+  },
+  ...QUERY_FLAGS_ONE_NAMESPACE,
 };
 
 /**
  * Prints a record as it was at a given time: `metactl as-of resource acme/db-1 --at
  * 2026-11-22T12:00:00Z -n prod`.
  */
-export const getRecordAsOf = asking(AS_OF_FLAGS, async (session, values, word = '', id) => {
-  const { kind } = await session.kinds.named(word);
-  const request = requestOf(values, { kind, id, at: values.at });
-  printItem(session.printer, await session.query('GetAsOf', request));
-});
+export const getRecordAsOf = requestSubcommand(
+  AS_OF_FLAGS,
+  async (session, values, word = '', id) => {
+    const { kind } = await session.kinds.named(word);
+    const request = buildQueryRequest(values, { kind, id, at: values.at });
+    printItem(session.printer, await session.query('GetAsOf', request));
+  },
+);
 
 const QUERY_FLAGS = {
-  limit: whole('<n>', 'maximum number of rows; a page of large rows may have fewer', 1, LIMITS.pageItemsMax),
-  cursor: text('<cursor>', 'continue after a previous page'),
-  ...READING_MANY,
+  limit: integerFlag(
+    '<n>',
+    'maximum number of rows; a page of large rows may have fewer',
+    1,
+    LIMITS.pageItemsMax,
+  ),
+  cursor: stringFlag('<cursor>', 'continue after a previous page'),
+  ...QUERY_FLAGS_ANY_NAMESPACE,
 };
 
 /** Runs any query by name: `metactl query CountBy -n prod --where kind=resource field=node`. */
-export const runQuery = asking(QUERY_FLAGS, async (session, values, name = '') => {
+export const runQuery = requestSubcommand(QUERY_FLAGS, async (session, values, name = '') => {
   const { limit, cursor } = values;
   const { printer } = session;
-  const reply = await session.query(name, { ...requestOf(values), limit, cursor });
+  const reply = await session.query(name, { ...buildQueryRequest(values), limit, cursor });
   if (reply.items === undefined || printer.format !== 'table') printer.value(reply);
-  else printer.rows(reply.items.map(flat));
-  if (reply.cursor !== undefined) printer.note(`to see the next page, add --cursor ${reply.cursor}`);
+  else printer.rows(reply.items.map(flattenRecord));
+  if (reply.cursor !== undefined)
+    printer.note(`to see the next page, add --cursor ${reply.cursor}`);
 });
 
 function printItem(printer: Printer, reply: QueryReply): void {
   if (printer.format !== 'table') printer.value(reply);
   else {
     const { item, lagMs } = reply;
-    printer.record({ ...flat(item ?? {}), ...(lagMs > 0 && { lagMs }) });
+    printer.record({ ...flattenRecord(item ?? {}), ...(lagMs > 0 && { lagMs }) });
   }
 }

@@ -1,26 +1,32 @@
 import { LIMITS, type QueryReply } from '@metad/contract';
-import { NAMESPACE, NAMESPACES } from '../action.js';
-import { oneOf, pairs, text, whole, type ValuesOf } from '../flags.js';
+import { NAMESPACE_FLAG, NAMESPACE_OR_ALL_FLAG } from '../action.js';
+import { enumFlag, keyValueFlag, stringFlag, integerFlag, type FlagValues } from '../flags.js';
 import { parseAssignments } from '../input/assignments.js';
 import type { Session } from '../session/session.js';
 
 const CONSISTENCIES = ['linearizable', 'session', 'bounded', 'any'] as const;
 
 /** Flags that all queries share: the namespace, parameters and read consistency. */
-export const READING = {
-  namespace: NAMESPACE,
-  where: pairs('query parameters, as key=text or key:=json'),
-  consistency: oneOf('<level>', `read consistency: ${CONSISTENCIES.join(', ')}`, CONSISTENCIES),
-  position: text('<position>', 'read data that includes the write at this log position'),
-  maxLag: whole('<ms>', 'maximum staleness for --consistency bounded', 0, 86_400_000),
+export const QUERY_FLAGS_ONE_NAMESPACE = {
+  namespace: NAMESPACE_FLAG,
+  where: keyValueFlag('query parameters, as key=text or key:=json'),
+  consistency: enumFlag('<level>', `read consistency: ${CONSISTENCIES.join(', ')}`, CONSISTENCIES),
+  position: stringFlag('<position>', 'read data that includes the write at this log position'),
+  maxLag: integerFlag('<ms>', 'maximum staleness for --consistency bounded', 0, 86_400_000),
 };
-export const READING_MANY = { ...READING, namespace: NAMESPACES };
+export const QUERY_FLAGS_ANY_NAMESPACE = {
+  ...QUERY_FLAGS_ONE_NAMESPACE,
+  namespace: NAMESPACE_OR_ALL_FLAG,
+};
 
 /**
  * Builds the body of a query from the flags. Undefined properties are omitted when it is
  * serialized.
  */
-export const requestOf = (values: ValuesOf<typeof READING>, params: object = {}): object => ({
+export const buildQueryRequest = (
+  values: FlagValues<typeof QUERY_FLAGS_ONE_NAMESPACE>,
+  params: object = {},
+): object => ({
   params: { ...params, ...parseAssignments('--where', values.where ?? []) },
   consistency: values.consistency,
   position: values.position,
@@ -30,7 +36,7 @@ export const requestOf = (values: ValuesOf<typeof READING>, params: object = {})
 /**
  * Yields the pages of a list query until the last page, or until `wanted` rows have been fetched.
  */
-export async function* pagesOf(
+export async function* fetchPages(
   session: Session,
   query: string,
   request: object,

@@ -1,6 +1,6 @@
 import { queryNames, type KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
-import { field, yielding, type Column, type Row } from '../output/table.js';
+import { fieldColumn, truncatedFirst, type Column, type Row } from '../output/table.js';
 import { singular } from '../session/kinds.js';
 
 /** List queries whose items are not records, keyed by the name that the user types. */
@@ -22,7 +22,7 @@ interface Listing {
  * Returns the list query and columns for `word`, which names either the kind or items in its
  * records, such as shards.
  */
-export function listOf(kind: KindDeclaration, word = kind.kind): Listing {
+export function resolveListQuery(kind: KindDeclaration, word = kind.kind): Listing {
   const query = LISTS[singular(word)];
   if (query !== undefined) return { query, columns: null };
   return { query: queryNames(kind).list, columns: columnsOfRecords(kind) };
@@ -32,20 +32,23 @@ export function listOf(kind: KindDeclaration, word = kind.kind): Listing {
  * Flattens a record and its data into one row. Names cannot collide, because kinds may not use the
  * reserved field names.
  */
-export const flat = ({ data, ...rest }: Row): Row => ({ ...rest, ...(data as Row | undefined) });
+export const flattenRecord = ({ data, ...rest }: Row): Row => ({
+  ...rest,
+  ...(data as Row | undefined),
+});
 
 /** Derives table columns from a kind declaration, with the long fields last. */
 function columnsOfRecords({ fields, owner }: KindDeclaration): Column[] {
   const isLong = (name: string): boolean => ['labels', 'json'].includes(fields[name]?.type ?? '');
-  const column = (name: string): Column => ({ title: name, of: (row) => flat(row)[name] });
+  const column = (name: string): Column => ({ title: name, of: (row) => flattenRecord(row)[name] });
   const names = Object.keys(fields);
   return [
-    field('namespace'),
-    field('id'),
+    fieldColumn('namespace'),
+    fieldColumn('id'),
     ...names.filter((name) => !isLong(name)).map(column),
-    ...(owner === true ? [field('owner')] : []),
-    field('version'),
-    ...names.filter(isLong).map(column).map(yielding),
+    ...(owner === true ? [fieldColumn('owner')] : []),
+    fieldColumn('version'),
+    ...names.filter(isLong).map(column).map(truncatedFirst),
   ];
 }
 
@@ -53,7 +56,7 @@ function columnsOfRecords({ fields, owner }: KindDeclaration): Column[] {
  * Splits a record id into its key fields: `acme/db-1` becomes `{tenantId: 'acme', resourceId:
  * 'db-1'}`.
  */
-export function keyIn({ kind, key }: KindDeclaration, id: string): Record<string, string> {
+export function parseRecordId({ kind, key }: KindDeclaration, id: string): Record<string, string> {
   const parts = id.split('/');
   if (parts.length === key.length) {
     return Object.fromEntries(key.map((name, at) => [name, parts[at] ?? '']));

@@ -1,41 +1,44 @@
 import type { Watch, WatchFilter, WatchMessage } from '@metad/client';
 import { stringify } from 'yaml';
-import { NAMESPACE, connected, untilInterrupted } from '../action.js';
-import { pairs, text } from '../flags.js';
+import { NAMESPACE_FLAG, connectedSubcommand, createInterruptSignal } from '../action.js';
+import { keyValueFlag, stringFlag } from '../flags.js';
 import { parseAssignments } from '../input/assignments.js';
 import type { OutputFormat, Printer } from '../output/printer.js';
-import { cellText, type Row } from '../output/table.js';
-import { fieldsText } from '../output/record-text.js';
-import { flat } from './shape.js';
+import { formatCell, type Row } from '../output/table.js';
+import { formatFields } from '../output/record-text.js';
+import { flattenRecord } from './shape.js';
 
 const patienceMs = 3_000;
 
 const FLAGS = {
-  namespace: NAMESPACE,
-  kind: text('<kind>', 'watch only records of this kind'),
-  id: text('<id>', 'watch only the record with this id'),
-  where: pairs('watch only records with these field values'),
-  from: text('<start>', 'where to start: now (default), snapshot, or a log position'),
+  namespace: NAMESPACE_FLAG,
+  kind: stringFlag('<kind>', 'watch only records of this kind'),
+  id: stringFlag('<id>', 'watch only the record with this id'),
+  where: keyValueFlag('watch only records with these field values'),
+  from: stringFlag('<start>', 'where to start: now (default), snapshot, or a log position'),
 };
 
 /** `metactl watch -n prod --kind resource --from snapshot` prints changes until Ctrl-C. */
-export const watchChanges = connected(FLAGS, async (session, { kind, id, where = [], from = 'now' }) => {
-  const { printer } = session;
-  const filter = {
-    ...(kind !== undefined && { kind: (await session.kinds.named(kind)).kind }),
-    ...(id !== undefined && { id }),
-    ...(parseAssignments('--where', where) as WatchFilter),
-  };
-  const progress = printer.format !== 'table';
-  const client = await session.client();
-  const watching = client.watch(filter, { from, progress, signal: untilInterrupted() });
-  const impatience = setTimeout(() => sayIfNotLive(watching, printer), patienceMs);
-  try {
-    for await (const message of watching) print(message, printer);
-  } finally {
-    clearTimeout(impatience);
-  }
-});
+export const watchChanges = connectedSubcommand(
+  FLAGS,
+  async (session, { kind, id, where = [], from = 'now' }) => {
+    const { printer } = session;
+    const filter = {
+      ...(kind !== undefined && { kind: (await session.kinds.named(kind)).kind }),
+      ...(id !== undefined && { id }),
+      ...(parseAssignments('--where', where) as WatchFilter),
+    };
+    const progress = printer.format !== 'table';
+    const client = await session.client();
+    const watching = client.watch(filter, { from, progress, signal: createInterruptSignal() });
+    const impatience = setTimeout(() => sayIfNotLive(watching, printer), patienceMs);
+    try {
+      for await (const message of watching) print(message, printer);
+    } finally {
+      clearTimeout(impatience);
+    }
+  },
+);
 
 /** Tells the user if the watch is not open yet, because the client library retries silently. */
 function sayIfNotLive(watching: Watch, printer: Printer): void {
@@ -62,14 +65,16 @@ function lineOf(message: WatchMessage, format: OutputFormat): string | null {
   if (message.event !== 'change') return null;
   const { type, kind, id, record, position, time, actor, provedBy } = message;
   const what = record === null ? `${kind} ${id} is gone` : recordText(record);
-  const by = actor === null ? '' : `  by ${cellText(actor)}`;
-  const proof = provedBy === undefined ? '' : `  proved ${cellText(provedBy)}`;
+  const by = actor === null ? '' : `  by ${formatCell(actor)}`;
+  const proof = provedBy === undefined ? '' : `  proved ${formatCell(provedBy)}`;
   return `${time}  ${type}  ${what}  ${position}${by}${proof}`;
 }
 
 /** Formats a record on one line, such as `resource prod/acme/db-1 v3 tenantId=acme node=node-a`. */
 function recordText(record: object): string {
-  const { kind, namespace, id, version, createdAt, updatedAt, ...rest } = flat(record as Row);
-  const where = `${cellText(namespace)}/${cellText(id)}`;
-  return `${cellText(kind)} ${where} v${cellText(version)}  ${fieldsText(rest)}`;
+  const { kind, namespace, id, version, createdAt, updatedAt, ...rest } = flattenRecord(
+    record as Row,
+  );
+  const where = `${formatCell(namespace)}/${formatCell(id)}`;
+  return `${formatCell(kind)} ${where} v${formatCell(version)}  ${formatFields(rest)}`;
 }

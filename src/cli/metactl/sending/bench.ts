@@ -1,16 +1,16 @@
 import { MetadError, type MetadClient } from '@metad/client';
-import { connected, timeout } from '../action.js';
-import { oneOf, text, whole, type ValuesOf } from '../flags.js';
+import { connectedSubcommand, timeoutFlag } from '../action.js';
+import { enumFlag, stringFlag, integerFlag, type FlagValues } from '../flags.js';
 import type { Row } from '../output/table.js';
 
 const MODES = ['write', 'read', 'mixed'] as const;
 const FLAGS = {
-  namespace: text('<name>', 'namespace to use (default: bench)', 'n'),
-  mode: oneOf('<mode>', 'workload: write (default), read, or mixed (10% writes)', MODES),
-  outstanding: whole('<n>', 'number of requests in flight (default: 64)', 1, 10_000),
-  seconds: whole('<n>', 'duration of the run in seconds (default: 10)', 1, 86_400),
-  resources: whole('<n>', 'number of distinct resources (default: 10000)', 1, 100_000_000),
-  timeout: timeout('timeout of each request, including retries (default: 10000)'),
+  namespace: stringFlag('<name>', 'namespace to use (default: bench)', 'n'),
+  mode: enumFlag('<mode>', 'workload: write (default), read, or mixed (10% writes)', MODES),
+  outstanding: integerFlag('<n>', 'number of requests in flight (default: 64)', 1, 10_000),
+  seconds: integerFlag('<n>', 'duration of the run in seconds (default: 10)', 1, 86_400),
+  resources: integerFlag('<n>', 'number of distinct resources (default: 10000)', 1, 100_000_000),
+  timeout: timeoutFlag('timeout of each request, including retries (default: 10000)'),
 };
 
 /** Results of a run: latencies in milliseconds, failures by code. */
@@ -25,7 +25,7 @@ interface Tally {
  * leaders. The result depends on this machine and client as much as on the cluster, so use
  * `benchmark/` for comparisons.
  */
-export const runBenchmark = connected(FLAGS, async (session, values) => {
+export const runBenchmark = connectedSubcommand(FLAGS, async (session, values) => {
   const { outstanding = 64, seconds = 10, namespace = 'bench' } = values;
   const client = await session.client({ namespace, routing: 'leader' });
   const tally: Tally = { latencies: [], failures: {} };
@@ -45,7 +45,11 @@ export const runBenchmark = connected(FLAGS, async (session, values) => {
 const tenants = 100;
 const readsPerWrite = 10;
 
-function act(client: MetadClient, values: ValuesOf<typeof FLAGS>, turn: number): Promise<unknown> {
+function act(
+  client: MetadClient,
+  values: FlagValues<typeof FLAGS>,
+  turn: number,
+): Promise<unknown> {
   const { mode = 'write', resources = 10_000, timeout: timeoutMs = 10_000 } = values;
   const number = turn % resources;
   const record = { tenantId: `tenant-${number % tenants}`, resourceId: `resource-${number}` };

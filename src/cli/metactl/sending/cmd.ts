@@ -1,46 +1,54 @@
 import { readFileSync } from 'node:fs';
 import { uuidV7, type CommandReply } from '@metad/client';
-import { parseExactly, type CommandRequest } from '@metad/contract';
+import { parseJsonLosslessly, type CommandRequest } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import { fieldsText } from '../output/record-text.js';
-import { NAMESPACE, connected, timeout } from '../action.js';
+import { formatFields } from '../output/record-text.js';
+import { NAMESPACE_FLAG, connectedSubcommand, timeoutFlag } from '../action.js';
 import { UsageError } from '../../errors.js';
-import { pairs, text, toggle, type ValuesOf } from '../flags.js';
+import { keyValueFlag, stringFlag, booleanFlag, type FlagValues } from '../flags.js';
 import { parseAssignments, parseExpectation } from '../input/assignments.js';
-import { typedFor } from '../input/typed.js';
+import { coerceFieldTypes } from '../input/typed.js';
 import type { KindDeclaration } from '@metad/kinds';
-import { patienceMsDefault, send } from './send.js';
+import { defaultCommandTimeoutMs, sendCommand } from './send.js';
 
 const FLAGS = {
-  namespace: NAMESPACE,
-  set: pairs('data fields of the command, as key=value, labels.zone=eu or key:=json'),
-  file: text('<path>', 'read the data from a JSON file, or - for stdin', 'f'),
-  expect: pairs('preconditions, such as version=7, absent, exists or node=node-a'),
-  dryRun: toggle('show the outcome without applying the command'),
-  timeout: timeout(`timeout of the command, including retries (default: ${patienceMsDefault})`),
-  commandId: text('<uuid>', 'command id; reuse it to safely resend a command whose outcome is unknown'),
-  deadline: text('<time>', 'reject the command if it would be applied after this ISO 8601 time'),
-  actor: text('<name>', 'actor to record in the history'),
-  reason: text('<text>', 'reason to record in the history'),
+  namespace: NAMESPACE_FLAG,
+  set: keyValueFlag('data fields of the command, as key=value, labels.zone=eu or key:=json'),
+  file: stringFlag('<path>', 'read the data from a JSON file, or - for stdin', 'f'),
+  expect: keyValueFlag('preconditions, such as version=7, absent, exists or node=node-a'),
+  dryRun: booleanFlag('show the outcome without applying the command'),
+  timeout: timeoutFlag(
+    `timeout of the command, including retries (default: ${defaultCommandTimeoutMs})`,
+  ),
+  commandId: stringFlag(
+    '<uuid>',
+    'command id; reuse it to safely resend a command whose outcome is unknown',
+  ),
+  deadline: stringFlag(
+    '<time>',
+    'reject the command if it would be applied after this ISO 8601 time',
+  ),
+  actor: stringFlag('<name>', 'actor to record in the history'),
+  reason: stringFlag('<text>', 'reason to record in the history'),
 };
 
 /**
  * Sends one command: `metactl cmd AssignResource -n prod --set tenantId=acme resourceId=db-1
  * node=node-a`.
  */
-export const runCommand = connected(FLAGS, async (session, values, command = '') => {
+export const runCommand = connectedSubcommand(FLAGS, async (session, values, command = '') => {
   const { printer } = session;
-  let told = '';
+  let lastMessage = '';
   const client = await session.client({
     onRetry: ({ error }) => {
-      if (error.message !== told) printer.note(`${error.message}; trying again …`);
-      told = error.message;
+      if (error.message !== lastMessage) printer.note(`${error.message}; trying again …`);
+      lastMessage = error.message;
     },
   });
   const isTyped = values.set !== undefined || values.expect !== undefined;
   const kind = isTyped ? await session.kinds.ofCommand(command) : null;
   const request = requestOf(values, kind);
-  const reply = await send(client, command, request, values.timeout);
+  const reply = await sendCommand(client, command, request, values.timeout);
   if (printer.format === 'table') printer.text(summaryOf(reply));
   else printer.value(reply);
 });
@@ -49,9 +57,10 @@ export const runCommand = connected(FLAGS, async (session, values, command = '')
  * Builds a command request from the flags. If `kind` is known, values are converted to the types of
  * its fields.
  */
-function requestOf(values: ValuesOf<typeof FLAGS>, kind: KindDeclaration | null): CommandRequest {
+function requestOf(values: FlagValues<typeof FLAGS>, kind: KindDeclaration | null): CommandRequest {
   const { file, set = [], expect, deadline, actor, reason, dryRun } = values;
-  const typed = (said: CommandRequest['data']) => (kind === null ? said : typedFor(kind, said));
+  const typed = (said: CommandRequest['data']) =>
+    kind === null ? said : coerceFieldTypes(kind, said);
   if (deadline !== undefined && Number.isNaN(Date.parse(deadline))) {
     throw new UsageError(`--deadline ${deadline}: expected a time such as 2026-11-22T12:00:05Z`);
   }
@@ -70,12 +79,14 @@ function requestOf(values: ValuesOf<typeof FLAGS>, kind: KindDeclaration | null)
 function readData(file: string): Record<string, unknown> {
   let data: unknown;
   try {
-    data = parseExactly(readFileSync(file === '-' ? 0 : file, 'utf8'));
+    data = parseJsonLosslessly(readFileSync(file === '-' ? 0 : file, 'utf8'));
   } catch (error) {
     throw new UsageError(`--file ${file}: ${(error as Error).message}`);
   }
   if (isObject(data)) return data;
-  throw new UsageError(`--file ${file}: the file must contain one JSON object with the command's data`);
+  throw new UsageError(
+    `--file ${file}: the file must contain one JSON object with the command's data`,
+  );
 }
 
 /**
@@ -98,4 +109,4 @@ function summaryOf({ outcome, version, fence, brief, events, record }: CommandRe
   return `${outcome}: ${facts.filter((fact) => fact !== '').join(', ')}`;
 }
 
-const said = (data: Readonly<Record<string, unknown>>): string => `(${fieldsText(data)})`;
+const said = (data: Readonly<Record<string, unknown>>): string => `(${formatFields(data)})`;

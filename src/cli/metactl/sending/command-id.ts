@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
  * Derives a deterministic command id from a string: a version 8 UUID of its SHA-256 hash. For
  * random ids, use `uuidV7` from the client library.
  */
-export function commandIdOf(text: string): string {
+export function deriveCommandId(text: string): string {
   const bytes = createHash('sha256').update(text).digest().subarray(0, 16);
   bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x80;
   bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;

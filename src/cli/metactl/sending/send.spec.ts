@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError, type CommandOptions, type MetadClient } from '@metad/client';
 import type { CommandReply } from '@metad/contract';
-import { NobodyAnswers, NotPermitted, OutcomeUnknown, UsageError } from '../../errors.js';
-import { commandIdOf } from './command-id.js';
-import { send } from './send.js';
+import { NoRespondersError, NotPermitted, OutcomeUnknown, UsageError } from '../../errors.js';
+import { deriveCommandId } from './command-id.js';
+import { sendCommand } from './send.js';
 
 const applied = { outcome: 'applied', version: 1 } as CommandReply;
 const request = { commandId: 'id', data: { a: 1 }, deadline: '2026-11-22T12:00:05Z' };
@@ -17,7 +17,7 @@ function meeting(answer: Error | CommandReply) {
     return answer;
   };
   const client = { command } as unknown as MetadClient;
-  return { send: (name = 'Assign') => send(client, name, request, 5_000), asked };
+  return { send: (name = 'Assign') => sendCommand(client, name, request, 5_000), asked };
 }
 
 describe('sending a command', () => {
@@ -40,7 +40,7 @@ describe('sending a command', () => {
   });
 
   it.each([
-    ['nobody answers', 'NO_LEADER', { reason: 'nobody' }, NobodyAnswers],
+    ['nobody answers', 'NO_LEADER', { reason: 'nobody' }, NoRespondersError],
     ['the broker refuses', 'FORBIDDEN', { reason: 'forbidden' }, NotPermitted],
     ['a node says that nobody leads', 'NO_LEADER', { partition: 1 }, MetadError],
     ['a node says that it is forbidden', 'FORBIDDEN', {}, MetadError],
@@ -58,8 +58,8 @@ describe('sending a command', () => {
 describe('a command id', () => {
   it('is derived deterministically from a string', () => {
     const uuid = /^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/;
-    expect(commandIdOf('a')).toMatch(uuid);
-    expect(commandIdOf('a')).toBe(commandIdOf('a'));
-    expect(commandIdOf('a')).not.toBe(commandIdOf('b'));
+    expect(deriveCommandId('a')).toMatch(uuid);
+    expect(deriveCommandId('a')).toBe(deriveCommandId('a'));
+    expect(deriveCommandId('a')).not.toBe(deriveCommandId('b'));
   });
 });

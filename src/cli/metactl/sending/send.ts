@@ -1,12 +1,12 @@
 import { MetadError, type CommandReply, type MetadClient } from '@metad/client';
 import type { CommandRequest } from '@metad/contract';
-import { NobodyAnswers, NotPermitted, OutcomeUnknown } from '../../errors.js';
-import { subjectNameOf } from '../session/session.js';
+import { NoRespondersError, NotPermitted, OutcomeUnknown } from '../../errors.js';
+import { validateSubjectToken } from '../session/session.js';
 
 /**
  * Default timeout of a command, including all retries. It is longer than a leader election takes.
  */
-export const patienceMsDefault = 30_000;
+export const defaultCommandTimeoutMs = 30_000;
 
 /**
  * Sends a command through the client library, which retries with the same `commandId` until the
@@ -16,19 +16,19 @@ export const patienceMsDefault = 30_000;
  * rejected, `OutcomeUnknown` if it may have taken effect, and `NoRespondersError` or `NotPermitted`
  * if it was certainly not received.
  */
-export async function send(
+export async function sendCommand(
   client: MetadClient,
   command: string,
   request: CommandRequest,
-  timeoutMs = patienceMsDefault,
+  timeoutMs = defaultCommandTimeoutMs,
 ): Promise<CommandReply> {
   const { data, deadline, ...rest } = request;
-  const name = subjectNameOf('command', command);
+  const name = validateSubjectToken('command', command);
   const until = deadline === undefined ? {} : { deadline: new Date(deadline) };
   try {
     return await client.command(name, data, { ...rest, ...until, timeoutMs });
   } catch (error) {
-    throw error instanceof MetadError ? inOwnWords(error, request.commandId) : error;
+    throw error instanceof MetadError ? toCliError(error, request.commandId) : error;
   }
 }
 
@@ -36,7 +36,7 @@ export async function send(
  * Converts errors of the client library into CLI errors. Only the library's own errors, not a
  * node's replies, have `details.reason`.
  */
-function inOwnWords(error: MetadError, commandId: string): Error {
+function toCliError(error: MetadError, commandId: string): Error {
   if (error.code === 'OUTCOME_UNKNOWN') {
     return new OutcomeUnknown(
       `the outcome of command ${commandId} is unknown (${error.message}); sending it again with ` +
@@ -46,7 +46,7 @@ function inOwnWords(error: MetadError, commandId: string): Error {
   const { reason } = error.details;
   if (error.code === 'FORBIDDEN' && reason === 'forbidden') return new NotPermitted(error.message);
   if (error.code === 'NO_LEADER' && typeof reason === 'string') {
-    return new NobodyAnswers(`${error.message}: is a node running there?`);
+    return new NoRespondersError(`${error.message}: is a node running there?`);
   }
   return error;
 }

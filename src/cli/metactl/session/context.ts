@@ -1,14 +1,18 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { NAME_TOKEN } from '@metad/contract';
-import { brokerAt, brokerOf, type BrokerAddress } from '../../broker-address.js';
+import { NAME_PATTERN } from '@metad/contract';
+import {
+  createBrokerAddress,
+  brokerAddressFromEnv,
+  type BrokerAddress,
+} from '../../broker-address.js';
 import { readSecret } from '../../../config/secrets.js';
 import { UsageError } from '../../errors.js';
 
 const defaultServer = 'nats://127.0.0.1:4222';
 
-interface Standing {
+interface ConnectionSettings {
   readonly broker: BrokerAddress;
   /** Default namespace, from METAD_NAMESPACE or else from the NATS context. */
   readonly namespace?: string | undefined;
@@ -26,11 +30,14 @@ interface Standing {
  * Contexts are those of the `nats` CLI, in ~/.config/nats/context. Their `namespace` field is
  * specific to metactl.
  */
-export function standingOf(context: string | undefined, env: NodeJS.ProcessEnv): Standing {
+export function resolveConnectionSettings(
+  context: string | undefined,
+  env: NodeJS.ProcessEnv,
+): ConnectionSettings {
   const url = urlIn(env);
   const name = context ?? (url === '' ? selectedContext(env) : null);
   const said = name === null ? null : readContext(name, env);
-  const broker = said?.broker ?? brokerOf(url === '' ? defaultServer : url, env);
+  const broker = said?.broker ?? brokerAddressFromEnv(url === '' ? defaultServer : url, env);
   return { broker, namespace: env['METAD_NAMESPACE'] || said?.namespace };
 }
 
@@ -50,18 +57,22 @@ function folderOf(env: NodeJS.ProcessEnv): string {
 function selectedContext(env: NodeJS.ProcessEnv): string | null {
   const file = join(folderOf(env), 'context.txt');
   const name = existsSync(file) ? readFileSync(file, 'utf8').trim() : '';
-  return NAME_TOKEN.test(name) ? name : null;
+  return NAME_PATTERN.test(name) ? name : null;
 }
 
-function readContext(name: string, env: NodeJS.ProcessEnv): Standing {
+function readContext(name: string, env: NodeJS.ProcessEnv): ConnectionSettings {
   const file = join(folderOf(env), 'context', `${name}.json`);
-  if (!existsSync(file)) throw new UsageError(`unknown NATS context "${name}": ${file} does not exist`);
+  if (!existsSync(file))
+    throw new UsageError(`unknown NATS context "${name}": ${file} does not exist`);
   const fields = parse(file);
   const { url = defaultServer, ca, cert, key, inbox_prefix, namespace } = fields;
   const { creds, nkey, user, password, token } = fields;
   const tls = { tlsCa: ca, tlsCert: cert, tlsKey: key };
   const login = { creds, nkey, user, password, token };
-  return { broker: brokerAt(url, { ...login, ...tls, inboxPrefix: inbox_prefix }), namespace };
+  return {
+    broker: createBrokerAddress(url, { ...login, ...tls, inboxPrefix: inbox_prefix }),
+    namespace,
+  };
 }
 
 /** Reads the non-empty string fields of a NATS context file. */

@@ -1,10 +1,10 @@
 import { didYouMean, MetadError } from '@metad/contract';
-import { nearest } from '@metad/foundation';
-import { DECLARATIONS, type KindDeclaration } from '@metad/kinds';
+import { findClosestName } from '@metad/foundation';
+import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import { NotPermitted, UsageError } from '../../errors.js';
 import type { Row } from '../output/table.js';
 
-const BUILT_IN: readonly KindDeclaration[] = DECLARATIONS;
+const BUILT_IN: readonly KindDeclaration[] = BUILT_IN_DECLARATIONS;
 
 /** Aliases of built-in kinds. For example, `shard` refers to the kind `shard-map`. */
 const KINDS_BY_PART: Readonly<Record<string, string>> = {
@@ -29,7 +29,7 @@ const kindIn = (name: string): string =>
  * Resolves kind names to declarations. Built-in kinds are known locally; other kinds are fetched
  * from the cluster on first use and cached.
  */
-export class Kinds {
+export class KindResolver {
   private readonly asked = new Map<string, Promise<KindDeclaration | null>>();
 
   /** `ask` sends a `kind` admin request to any node. */
@@ -46,7 +46,7 @@ export class Kinds {
     const meant = one === word ? null : await this.applied(one);
     if (meant !== null) return meant;
     const names = (await this.list()).map(({ kind }) => String(kind));
-    const near = nearest(word, names);
+    const near = findClosestName(word, names);
     const hint = near === null ? `; known: ${names.join(', ')}` : didYouMean(near);
     throw new UsageError(`UNKNOWN_KIND: there is no kind ${word}${hint}`);
   }

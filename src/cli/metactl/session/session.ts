@@ -1,11 +1,11 @@
 import { MetadError, type ClientOptions, type MetadClient } from '@metad/client';
-import { NAME_TOKEN, subjectsUnder, type QueryReply } from '@metad/contract';
-import { NoAnswer, NobodyAnswers, UsageError } from '../../errors.js';
+import { NAME_PATTERN, createSubjects, type QueryReply } from '@metad/contract';
+import { CliTimeoutError, NoRespondersError, UsageError } from '../../errors.js';
 import { ServiceRequester } from '../../service-requester.js';
 import { Printer, type OutputFormat } from '../output/printer.js';
 import type { Row } from '../output/table.js';
-import { standingOf } from './context.js';
-import { Kinds } from './kinds.js';
+import { resolveConnectionSettings } from './context.js';
+import { KindResolver } from './kinds.js';
 
 /** Flag values shared by all subcommands that connect to the cluster. */
 interface SessionValues {
@@ -29,7 +29,7 @@ interface NodeAnswer {
 const OF_SCHEMA: ReadonlySet<string> = new Set(['job', 'dead-letter']);
 
 /** Default timeout of one request, in milliseconds. */
-export const timeoutMsDefault = 10_000;
+export const defaultRequestTimeoutMs = 10_000;
 
 /**
  * Holds the broker connection and the printer for one run of metactl. Queries and admin requests
@@ -38,9 +38,9 @@ export const timeoutMsDefault = 10_000;
  */
 export class Session {
   readonly printer: Printer;
-  readonly kinds = new Kinds((verb, body) => this.admin('_any', 'kind', verb, body));
+  readonly kinds = new KindResolver((verb, body) => this.admin('_any', 'kind', verb, body));
   private readonly prefix = process.env['METAD_SUBJECT_PREFIX'] || 'metad.v1';
-  private readonly subjects = subjectsUnder(this.prefix);
+  private readonly subjects = createSubjects(this.prefix);
 
   private constructor(
     private readonly requester: ServiceRequester,
@@ -56,7 +56,7 @@ export class Session {
     values: SessionValues,
     body: (session: Session) => Promise<void>,
   ): Promise<void> {
-    const { broker, namespace } = standingOf(values.context, process.env);
+    const { broker, namespace } = resolveConnectionSettings(values.context, process.env);
     const requester = await ServiceRequester.open(broker, 'metactl');
     try {
       await body(new Session(requester, values, values.namespace ?? namespace ?? null));
@@ -66,30 +66,36 @@ export class Session {
   }
 
   get namespace(): string {
-    if (this.namespaceOrNull !== null) return subjectNameOf('namespace', this.namespaceOrNull);
+    if (this.namespaceOrNull !== null)
+      return validateSubjectToken('namespace', this.namespaceOrNull);
     throw new UsageError('no namespace was given: pass -n <name> or set METAD_NAMESPACE');
   }
 
   client(options: Partial<ClientOptions> = {}): Promise<MetadClient> {
     const { namespace = this.namespace, ...rest } = options;
     const user = process.env['METAD_USER'] || undefined;
-    const proof = user === undefined ? {} : { user: subjectNameOf('user', user) };
+    const proof = user === undefined ? {} : { user: validateSubjectToken('user', user) };
     return this.requester.client(namespace, this.prefix, { ...proof, ...rest });
   }
 
   async query(name: string, request: object): Promise<QueryReply> {
     const { namespace } = this;
-    const subject = this.subjects.query(namespace, subjectNameOf('query', name));
+    const subject = this.subjects.query(namespace, validateSubjectToken('query', name));
     return (await this.request(subject, request, namespace)) as unknown as QueryReply;
   }
 
   /** Sends an admin request to the named node, or to any node if `node` is `_any`. */
   async admin(node: string, noun: string, verb: string, body: object = {}): Promise<Row> {
     try {
-      return await this.request(this.subjects.admin(subjectNameOf('node', node), noun, verb), body);
+      return await this.request(
+        this.subjects.admin(validateSubjectToken('node', node), noun, verb),
+        body,
+      );
     } catch (error) {
-      if (node === '_any' || !(error instanceof NobodyAnswers)) throw error;
-      throw new NobodyAnswers(`node ${node} does not respond; metactl node list shows which nodes are up`);
+      if (node === '_any' || !(error instanceof NoRespondersError)) throw error;
+      throw new NoRespondersError(
+        `node ${node} does not respond; metactl node list shows which nodes are up`,
+      );
     }
   }
 
@@ -100,7 +106,7 @@ export class Session {
     try {
       return await this.admin(...question);
     } catch (error) {
-      if (error instanceof NobodyAnswers || error instanceof NoAnswer) return null;
+      if (error instanceof NoRespondersError || error instanceof CliTimeoutError) return null;
       throw error;
     }
   }
@@ -110,7 +116,7 @@ export class Session {
    * them.
    */
   async nodes(by = '_any'): Promise<string[]> {
-    const [system] = rowsOf(await this.admin(by, 'partition', 'describe', { partition: 0 }));
+    const [system] = replyRows(await this.admin(by, 'partition', 'describe', { partition: 0 }));
     const { voters = [], learners = [] } = (system ?? {}) as Readonly<Record<string, string[]>>;
     return [...new Set([...voters, ...learners])].sort();
   }
@@ -163,19 +169,19 @@ export class Session {
       if (answer.status === 'fulfilled') return [{ node: of, reply: answer.value, error: null }];
       const reason = answer.reason as Error;
       if (reason instanceof MetadError && reason.status === 404) return [];
-      const error = reason instanceof NobodyAnswers ? 'not reachable' : reason.message;
+      const error = reason instanceof NoRespondersError ? 'not reachable' : reason.message;
       return [{ node: of, reply: {}, error }];
     });
   }
 
   private async request(subject: string, body: object, namespace?: string): Promise<Row> {
-    const { timeout = timeoutMsDefault } = this.values;
+    const { timeout = defaultRequestTimeoutMs } = this.values;
     return (await this.requester.request(subject, body, timeout, namespace)) as Row;
   }
 }
 
 /** Returns the `items` of a reply as table rows. */
-export const rowsOf = ({ items }: Row): readonly Row[] =>
+export const replyRows = ({ items }: Row): readonly Row[] =>
   Array.isArray(items) ? (items as readonly Row[]) : [];
 
 /**
@@ -185,7 +191,7 @@ export const rowsOf = ({ items }: Row): readonly Row[] =>
 export const rowsByNode = (answers: readonly NodeAnswer[]): readonly Row[] =>
   answers.flatMap(({ node, reply, error }): readonly Row[] => {
     if (error !== null) return [{ node, error }];
-    const rows = Array.isArray(reply['items']) ? rowsOf(reply) : [reply];
+    const rows = Array.isArray(reply['items']) ? replyRows(reply) : [reply];
     return rows.map((row) => ({ node, ...row }));
   });
 
@@ -193,7 +199,9 @@ export const rowsByNode = (answers: readonly NodeAnswer[]): readonly Row[] =>
  * Checks that a name is a single NATS subject token. Otherwise the request would go to a different
  * subject.
  */
-export function subjectNameOf(what: string, text: string): string {
-  if (NAME_TOKEN.test(text)) return text;
-  throw new UsageError(`"${text}" is not a valid ${what} name: use at most 64 letters, digits, _ and -`);
+export function validateSubjectToken(what: string, text: string): string {
+  if (NAME_PATTERN.test(text)) return text;
+  throw new UsageError(
+    `"${text}" is not a valid ${what} name: use at most 64 letters, digits, _ and -`,
+  );
 }

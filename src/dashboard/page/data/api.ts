@@ -1,7 +1,7 @@
-import { nameInToken } from '../../../auth/browser/person-name.js';
+import { readUserNameFromToken } from '../../../auth/browser/person-name.js';
 
 /** A validation error for one request field, such as `data.node` with the reason `is required`. */
-export interface Fault {
+export interface RequestFieldError {
   readonly field: string;
   readonly reason: string;
 }
@@ -12,7 +12,7 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
-    readonly faults: readonly Fault[] = [],
+    readonly faults: readonly RequestFieldError[] = [],
   ) {
     super(message);
   }
@@ -32,12 +32,12 @@ export const token = {
 let onRefused = (_error: ApiError): void => undefined;
 
 /** Sets the listener that is called when a request fails with status 401 or 403. */
-export function whenRefused(listener: typeof onRefused): void {
+export function setAccessDeniedListener(listener: typeof onRefused): void {
   onRefused = listener;
 }
 
 /** Sends a request with the bearer token. Throws a TypeError if the node is unreachable. */
-export function ask(path: string, init: RequestInit = {}): Promise<Response> {
+export function fetchWithToken(path: string, init: RequestInit = {}): Promise<Response> {
   const headers = new Headers(init.headers);
   const held = token.get();
   if (held !== '') headers.set('Authorization', `Bearer ${held}`);
@@ -45,8 +45,8 @@ export function ask(path: string, init: RequestInit = {}): Promise<Response> {
 }
 
 /** Sends a request with the bearer token, and throws an ApiError if the response is an error. */
-export async function call(path: string, init: RequestInit = {}): Promise<Response> {
-  const response = await ask(path, init);
+export async function fetchOrThrow(path: string, init: RequestInit = {}): Promise<Response> {
+  const response = await fetchWithToken(path, init);
   if (response.ok) return response;
   const error = await errorOf(response);
   if (error.status === 401 || error.status === 403) onRefused(error);
@@ -54,7 +54,7 @@ export async function call(path: string, init: RequestInit = {}): Promise<Respon
 }
 
 async function post<Reply>(path: string, body: object): Promise<Reply> {
-  const response = await call(path, {
+  const response = await fetchOrThrow(path, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
     body: JSON.stringify(body),
@@ -63,13 +63,13 @@ async function post<Reply>(path: string, body: object): Promise<Reply> {
 }
 
 /** The log position of this page's latest command, kept until a query has reflected it. */
-let written: string | undefined;
+let lastWritePosition: string | undefined;
 
 export async function query<Reply>(namespace: string, name: string, body: object): Promise<Reply> {
-  const position = written;
+  const position = lastWritePosition;
   const path = `/api/v1/queries/${encodeURIComponent(namespace)}/${name}`;
   const reply = await post<Reply>(path, { position, ...body });
-  if (written === position) written = undefined;
+  if (lastWritePosition === position) lastWritePosition = undefined;
   return reply;
 }
 
@@ -80,14 +80,14 @@ export interface CommandReply {
 }
 
 /** Sends a command. The next query reflects its effect, and `commandId` makes a retry safe. */
-export async function send(
+export async function sendCommand(
   namespace: string,
   command: string,
   body: { readonly commandId: string; readonly data: object; readonly expect?: object },
 ): Promise<CommandReply> {
   const path = `/api/v1/commands/${encodeURIComponent(namespace)}/${command}`;
   const reply = await post<CommandReply>(path, body);
-  written = reply.position;
+  lastWritePosition = reply.position;
   return reply;
 }
 
@@ -100,12 +100,12 @@ export function newCommandId(): string {
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }
 
-export const act = <Reply>(node: string, noun: string, verb: string, body: object) =>
+export const runAdminOperation = <Reply>(node: string, noun: string, verb: string, body: object) =>
   post<Reply>(`/api/v1/admin/${encodeURIComponent(node)}/${noun}/${verb}`, body);
 
 interface ErrorReply {
   readonly message: string;
-  readonly details?: { readonly faults?: readonly Fault[] };
+  readonly details?: { readonly faults?: readonly RequestFieldError[] };
 }
 
 async function errorOf(response: Response): Promise<ApiError> {
@@ -125,7 +125,7 @@ async function errorOf(response: Response): Promise<ApiError> {
 function wordsFor(status: number): string | null {
   if (status !== 401) return null;
   if (token.get() === '') return 'this node requires authentication';
-  if (nameInToken(token.get()) === null) return null;
+  if (readUserNameFromToken(token.get()) === null) return null;
   token.set('');
   return 'your session has expired';
 }

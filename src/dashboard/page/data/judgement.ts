@@ -1,16 +1,16 @@
 import type {
-  Comer,
+  JoiningNodeView,
   NodeView,
   PartitionView,
-  Problem,
+  PartitionProblem,
   ProjectionView,
 } from '../../cluster/snapshot.js';
-import { plural } from '../parts/format.js';
-import type { Standing } from '../parts/parts.js';
-import type { Seen } from './store.js';
+import { pluralize } from '../parts/format.js';
+import type { StatusLabel } from '../parts/parts.js';
+import type { DashboardState } from './store.js';
 
 /** The severity, label and explanation of each partition problem. */
-export const PROBLEM_WORDS = {
+export const PARTITION_PROBLEM_LABELS = {
   diverged: ['bad', 'Diverged', 'two replicas hold different state at the same index'],
   'no-leader': ['bad', 'No leader', 'commands wait until one is elected'],
   'replica-stopped': ['bad', 'Replica stopped', 'a replica has stopped and no longer votes'],
@@ -18,58 +18,58 @@ export const PROBLEM_WORDS = {
   'replica-away': ['warn', 'Replica unreachable', 'the node of a replica does not respond'],
   'replica-installing': ['warn', 'Restoring', 'a replica is installing a snapshot'],
   lagging: ['warn', 'Lagging', 'a replica is far behind the commit index'],
-} as const satisfies Record<Problem, Standing>;
+} as const satisfies Record<PartitionProblem, StatusLabel>;
 
-type Found = 'ok' | 'warn' | 'bad';
+type Severity = 'ok' | 'warn' | 'bad';
 
-const worstOf = (tones: readonly Found[]): Found =>
+const worstOf = (tones: readonly Severity[]): Severity =>
   (['bad', 'warn'] as const).find((tone) => tones.includes(tone)) ?? 'ok';
 
-export const partitionTone = ({ problems }: PartitionView): Found =>
-  worstOf(problems.map((problem) => PROBLEM_WORDS[problem][0]));
+export const partitionSeverity = ({ problems }: PartitionView): Severity =>
+  worstOf(problems.map((problem) => PARTITION_PROBLEM_LABELS[problem][0]));
 
-export const nodeTone = (view: NodeView): Found =>
-  worstOf(nodeTroubles(view).map(({ tone }) => tone));
+export const nodeSeverity = (view: NodeView): Severity =>
+  worstOf(nodeProblems(view).map(({ tone }) => tone));
 
-export const projectionTone = (state: ProjectionView['tables'][number]['state']): Found =>
+export const projectionSeverity = (state: ProjectionView['tables'][number]['state']): Severity =>
   state === 'live' ? 'ok' : state === 'fenced' || state === 'halted' ? 'bad' : 'warn';
 
-interface Trouble {
+interface ClusterProblem {
   readonly tone: 'bad' | 'warn';
   readonly text: string;
   readonly href: string;
 }
 
 /** Returns all problems in the cluster that need attention, most severe first. */
-export const troubles = ({ nodes, comers, partitions, projections }: Seen): Trouble[] =>
+export const findClusterProblems = ({ nodes, comers, partitions, projections }: DashboardState): ClusterProblem[] =>
   [
-    ...comers.map(comerTrouble),
-    ...partitionTroubles(partitions),
-    ...nodes.flatMap(nodeTroubles),
-    ...projections.flatMap(projectionTroubles),
+    ...comers.map(joiningNodeProblem),
+    ...partitionProblems(partitions),
+    ...nodes.flatMap(nodeProblems),
+    ...projections.flatMap(projectionProblems),
   ].sort((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'));
 
-function partitionTroubles(partitions: readonly PartitionView[]): Trouble[] {
-  return (Object.keys(PROBLEM_WORDS) as Problem[]).flatMap((problem) => {
+function partitionProblems(partitions: readonly PartitionView[]): ClusterProblem[] {
+  return (Object.keys(PARTITION_PROBLEM_LABELS) as PartitionProblem[]).flatMap((problem) => {
     const hit = partitions.filter(({ problems }) => problems.includes(problem));
     if (hit.length === 0) return [];
-    const [tone, word, why] = PROBLEM_WORDS[problem];
+    const [tone, word, why] = PARTITION_PROBLEM_LABELS[problem];
     const names = hit.slice(0, 6).map(({ partition }) => String(partition));
     const which = hit.length > 6 ? `${names.join(', ')} and more` : names.join(', ');
-    const text = `${word} in ${plural(hit.length, 'partition')} (${which}): ${why}.`;
+    const text = `${word} in ${pluralize(hit.length, 'partition')} (${which}): ${why}.`;
     return [{ tone, text, href: '#/partitions' }];
   });
 }
 
-function comerTrouble({ node, asks }: Comer): Trouble {
+function joiningNodeProblem({ node, asks }: JoiningNodeView): ClusterProblem {
   const text = asks
     ? `${node} asks to join the cluster.`
     : `${node} is expected: start it with an empty data directory.`;
   return { tone: 'warn', text, href: '#/overview' };
 }
 
-function nodeTroubles({ node, leaving, state, figures }: NodeView): Trouble[] {
-  const say = (tone: Trouble['tone'], text: string): Trouble[] => [
+function nodeProblems({ node, leaving, state, figures }: NodeView): ClusterProblem[] {
+  const say = (tone: ClusterProblem['tone'], text: string): ClusterProblem[] => [
     { tone, text: `${node} ${text}`, href: '#/overview' },
   ];
   if (leaving) return say('warn', 'is leaving the cluster.');
@@ -83,13 +83,13 @@ function nodeTroubles({ node, leaving, state, figures }: NodeView): Trouble[] {
   return cleaningFault === null ? [] : say('warn', `cannot clean its log: ${cleaningFault}`);
 }
 
-function projectionTroubles({ name, differs, tables }: ProjectionView): Trouble[] {
-  const say = (tone: Trouble['tone'], text: string): Trouble[] => [
+function projectionProblems({ name, differs, tables }: ProjectionView): ClusterProblem[] {
+  const say = (tone: ClusterProblem['tone'], text: string): ClusterProblem[] => [
     { tone, text: `Projection ${name} ${text}.`, href: '#/projections' },
   ];
   const onNodes = tables.flatMap(({ node, state, reason, verified }) => {
     if (verified?.equal === false) return say('bad', `on ${node} differs from the state machine`);
-    const tone = projectionTone(state);
+    const tone = projectionSeverity(state);
     const why = reason === null ? '' : `: ${reason}`;
     return tone === 'ok' ? [] : say(tone, `on ${node} is ${state}${why}`);
   });
@@ -97,12 +97,12 @@ function projectionTroubles({ name, differs, tables }: ProjectionView): Trouble[
 }
 
 /** Summarizes the health of the cluster in one sentence. */
-export function headline(seen: Seen): string {
+export function clusterHealthHeadline(seen: DashboardState): string {
   const leaderless = seen.partitions.filter(({ leader }) => leader === null).length;
   const down = seen.nodes.filter(({ state }) => state !== 'up').map(({ node }) => node);
   const away = `${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} down`;
   if (leaderless > 0) {
-    const what = plural(leaderless, 'partition has', 'partitions have');
+    const what = pluralize(leaderless, 'partition has', 'partitions have');
     return `${what} no leader${down.length > 0 ? `; ${away}` : ''}`;
   }
   if (down.length > 0) return `${away}; every partition still has a leader`;
@@ -111,5 +111,5 @@ export function headline(seen: Seen): string {
     warn: 'Serving, with warnings',
     ok: 'Everything is in order',
   };
-  return words[worstOf(troubles(seen).map(({ tone }) => tone))];
+  return words[worstOf(findClusterProblems(seen).map(({ tone }) => tone))];
 }

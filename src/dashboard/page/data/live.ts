@@ -1,9 +1,9 @@
-import { ApiError, call } from './api.js';
-import { learnRights } from './rights.js';
+import { ApiError, fetchOrThrow } from './api.js';
+import { loadPermissions } from './rights.js';
 import { EventParser, type StreamEvent } from './event-parser.js';
 
 /** The state of the dashboard's connection to its node. */
-export type Link =
+export type ConnectionState =
   | { readonly kind: 'connecting' | 'live' }
   | {
       readonly kind: 'lost';
@@ -24,8 +24,8 @@ const backOffMsMax = 10_000;
  * Keeps the dashboard's event stream open, reconnecting with exponential backoff. It uses `fetch`,
  * because an `EventSource` cannot send the bearer token.
  */
-export class Live {
-  link: Link = { kind: 'connecting' };
+export class DashboardConnection {
+  link: ConnectionState = { kind: 'connecting' };
   private failures = 0;
   private attempt = new AbortController();
   private wake: () => void = () => undefined;
@@ -45,7 +45,7 @@ export class Live {
       const needsToken = fault instanceof ApiError && [401, 403].includes(fault.status);
       const delay = needsToken ? Infinity : this.nextDelay();
       const since = this.link.kind === 'lost' ? this.link.since : Date.now();
-      this.link = { kind: 'lost', since, retryAt: Date.now() + delay, reason: inWords(fault) };
+      this.link = { kind: 'lost', since, retryAt: Date.now() + delay, reason: describeError(fault) };
       this.onChange();
       await new Promise<void>((resolve) => {
         this.wake = resolve;
@@ -66,8 +66,8 @@ export class Live {
     this.attempt = new AbortController();
     this.listenForSilence();
     const parser = new EventParser();
-    await learnRights();
-    const response = await call(this.path, { signal: this.attempt.signal });
+    await loadPermissions();
+    const response = await fetchOrThrow(this.path, { signal: this.attempt.signal });
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     for (;;) {
       const part = await reader?.read();
@@ -103,5 +103,5 @@ export class Live {
   }
 }
 
-const inWords = (fault: unknown): string =>
+const describeError = (fault: unknown): string =>
   fault instanceof TypeError ? 'the node does not answer' : (fault as Error).message;

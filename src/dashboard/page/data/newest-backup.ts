@@ -1,10 +1,10 @@
-import type { NodeFigures } from '../../node/node-report.js';
+import type { NodeMetricsReport } from '../../node/node-report.js';
 
 /**
  * Returns the latest backup time that any node reports: 0 if there is no backup, null if unknown.
  */
 export const newestBackupOf = (
-  nodes: readonly (Pick<NodeFigures, 'backedUpUntil'> | null)[],
+  nodes: readonly (Pick<NodeMetricsReport, 'backedUpUntil'> | null)[],
 ): number | null =>
   nodes
     .map((figures) => figures?.backedUpUntil ?? null)

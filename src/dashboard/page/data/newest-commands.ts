@@ -1,15 +1,15 @@
-import type { CommandFact } from '../../node/node-report.js';
+import type { CommandSummary } from '../../node/node-report.js';
 
 /**
  * Deduplicates the commands that nodes report, preferring a copy with an error message, and sorts
  * them newest first. Rejections have a separate limit, so that other commands cannot push them out.
  */
 export function newestCommands(
-  told: readonly CommandFact[],
+  told: readonly CommandSummary[],
   othersMax: number,
   refusalsMax: number,
-): CommandFact[] {
-  const facts = new Map<string, CommandFact>();
+): CommandSummary[] {
+  const facts = new Map<string, CommandSummary>();
   for (const fact of told) {
     if (!facts.get(fact.key)?.message) facts.set(fact.key, fact);
   }

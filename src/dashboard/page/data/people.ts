@@ -1,17 +1,17 @@
-import { arrive, leave, type SignInOffer } from '../../../auth/browser/sign-in.js';
-import { nameInToken } from '../../../auth/browser/person-name.js';
+import { completeSignIn, beginSignIn, type SignInOptions } from '../../../auth/browser/sign-in.js';
+import { readUserNameFromToken } from '../../../auth/browser/person-name.js';
 import { token } from './api.js';
 
-let offered: SignInOffer = { signIn: null, isAway: false };
+let offered: SignInOptions = { signIn: null, isAway: false };
 
 /** Returns the sign-in options that the node offered when the page was loaded. */
-export const offer = (): SignInOffer => offered;
+export const signInOptions = (): SignInOptions => offered;
 
 /** Returns the label of the sign-in button: the user's name, or a prompt to authenticate. */
-export function whoIsThere(): string {
+export function signInButtonLabel(): string {
   const held = token.get();
   if (held === '') return offered.signIn === null ? 'Token' : 'Sign in';
-  return nameInToken(held) ?? 'Token held';
+  return readUserNameFromToken(held) ?? 'Token held';
 }
 
 /** Redirects to the OpenID provider, which later redirects back and so reloads the page. */
@@ -19,20 +19,20 @@ export async function signIn(): Promise<void> {
   if (offered.signIn === null) return;
   const { origin, search, pathname, hash } = location;
   const place = { origin, search, hash: `${pathname.slice(1)}${hash}` };
-  location.assign(await leave(offered.signIn, place, sessionStorage));
+  location.assign(await beginSignIn(offered.signIn, place, sessionStorage));
 }
 
 /**
  * Loads the sign-in options and completes a pending sign-in. Runs before the first render, and
  * rejects if the sign-in fails.
  */
-export async function welcome(): Promise<void> {
-  offered = (await (await fetch('/dashboard/sign-in.json')).json()) as SignInOffer;
+export async function initializeSignIn(): Promise<void> {
+  offered = (await (await fetch('/dashboard/sign-in.json')).json()) as SignInOptions;
   if (offered.signIn === null || !location.search.includes('state=')) return;
   const { origin, search, hash } = location;
   // Remove the single-use authorization code from the address bar and the history.
   history.replaceState(null, '', `/${hash}`);
-  const back = await arrive(offered.signIn, { origin, search, hash }, sessionStorage);
+  const back = await completeSignIn(offered.signIn, { origin, search, hash }, sessionStorage);
   history.replaceState(null, '', `/${back.hash}`);
   token.set(back.token);
   // The sign-in was started from another page, such as /docs.

@@ -1,4 +1,4 @@
-import { call } from './api.js';
+import { fetchOrThrow } from './api.js';
 
 /** The permissions of the dashboard's current user. */
 interface Rights {
@@ -16,19 +16,19 @@ let held: Rights = { mayOperate: true, writesIn: null };
 /**
  * Fetches the user's permissions. Called on every reconnect, because the token may have changed.
  */
-export async function learnRights(): Promise<void> {
-  held = (await (await call('/api/v1/access')).json()) as Rights;
+export async function loadPermissions(): Promise<void> {
+  held = (await (await fetchOrThrow('/api/v1/access')).json()) as Rights;
 }
 
 /** Returns the reason why the user may not run admin operations, or null if they may. */
-export const whyNotOperate = (): string | null =>
+export const adminDeniedReason = (): string | null =>
   held.mayOperate ? null : 'This action requires an operator’s token.';
 
 /**
  * Returns the reason why the user may not send commands, or null if they may. An empty `namespace`
  * means any namespace.
  */
-export function whyNotWrite(namespace: string): string | null {
+export function writeDeniedReason(namespace: string): string | null {
   const { writesIn } = held;
   if (writesIn === null || writesIn.includes(namespace)) return null;
   if (namespace === '' && writesIn.length > 0) return null;

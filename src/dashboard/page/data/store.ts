@@ -6,15 +6,15 @@ import { newestCommands } from './newest-commands.js';
 const commandsMax = 400;
 const refusalsMax = 200;
 /** Number of commit rate samples (one per second) kept for the sparkline. */
-export const ratesMax = 90;
+export const rateSamplesMax = 90;
 
 /** The current cluster state that the views render, assembled from the stream's events. */
-export interface Seen extends ClusterSnapshot {
+export interface DashboardState extends ClusterSnapshot {
   readonly rates: readonly number[];
 }
 
 /** Applies a `snapshot` or `delta` event to the cluster state, and returns the new state. */
-export function withNews(seen: Seen | null, { event, data }: StreamEvent): Seen {
+export function applyStreamEvent(seen: DashboardState | null, { event, data }: StreamEvent): DashboardState {
   const news = JSON.parse(data) as ClusterSnapshot;
   const { partitions = [], commands = [], rates = [] } = seen ?? {};
   const known = event === 'delta' ? partitions : [];
@@ -24,6 +24,6 @@ export function withNews(seen: Seen | null, { event, data }: StreamEvent): Seen 
     ...news,
     partitions: [...views.values()].sort((a, b) => a.partition - b.partition),
     commands: newestCommands([...commands, ...news.commands], commandsMax, refusalsMax),
-    rates: [...rates, news.committedRate].filter((rate) => rate !== null).slice(-ratesMax),
+    rates: [...rates, news.committedRate].filter((rate) => rate !== null).slice(-rateSamplesMax),
   };
 }

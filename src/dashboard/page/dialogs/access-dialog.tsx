@@ -1,11 +1,12 @@
-import { nameInToken } from '../../../auth/browser/person-name.js';
+import { readUserNameFromToken } from '../../../auth/browser/person-name.js';
 import { token } from '../data/api.js';
-import type { Live as LiveStream } from '../data/live.js';
-import { offer, signIn } from '../data/people.js';
+import type { DashboardConnection as LiveStream } from '../data/live.js';
+import { signInOptions, signIn } from '../data/people.js';
 import { Button, Field } from '../parts/parts.js';
-import { openDialog, type DialogParts } from './dialog.js';
+import { openDialog, type DialogOptions } from './dialog.js';
 
-const WHY = 'Enter a token if this node requires one. Administrative actions need an operator’s token.';
+const WHY =
+  'Enter a token if this node requires one. Administrative actions need an operator’s token.';
 /** The connection to retry after the token changes. */
 type Live = Pick<LiveStream, 'retry'>;
 let open: HTMLDialogElement | null = null;
@@ -20,13 +21,14 @@ function use(value: string, live: Live): void {
  */
 export function openAccessDialog(live: Live, why?: string): void {
   if (open?.isConnected) return;
-  const person = nameInToken(token.get());
+  const person = readUserNameFromToken(token.get());
   if (person !== null) open = openDialog(signedIn(person, live, why));
-  else if (offer().signIn !== null && token.get() === '') open = openDialog(signedOut(live, why));
+  else if (signInOptions().signIn !== null && token.get() === '')
+    open = openDialog(signedOut(live, why));
   else open = openDialog(withToken(live, why));
 }
 
-const signedIn = (person: string, live: Live, why?: string): DialogParts => ({
+const signedIn = (person: string, live: Live, why?: string): DialogOptions => ({
   title: `Signed in as ${person}`,
   lead: why ?? 'Your permissions are those of your groups.',
   cancel: 'Close',
@@ -34,7 +36,10 @@ const signedIn = (person: string, live: Live, why?: string): DialogParts => ({
   onSubmit: () => use('', live),
 });
 
-const signedOut = (live: Live, why = 'Sign in to get the permissions of your groups.'): DialogParts => ({
+const signedOut = (
+  live: Live,
+  why = 'Sign in to get the permissions of your groups.',
+): DialogOptions => ({
   title: 'Sign in',
   lead: why,
   content: (
@@ -51,7 +56,7 @@ const signedOut = (live: Live, why = 'Sign in to get the permissions of your gro
   onSubmit: signIn,
 });
 
-function withToken(live: Live, why = WHY): DialogParts {
+function withToken(live: Live, why = WHY): DialogOptions {
   const isHeld = token.get() !== '';
   return {
     title: 'Access token',
@@ -66,9 +71,7 @@ function withToken(live: Live, why = WHY): DialogParts {
             ? 'This tab already has a token. Enter a new one to replace it, or leave the field empty to remove it.'
             : 'The token is sent only to this node, and is deleted when you close this tab.'}
         </p>
-        {offer().isAway && (
-          <p class="muted small">The sign-in provider is unreachable.</p>
-        )}
+        {signInOptions().isAway && <p class="muted small">The sign-in provider is unreachable.</p>}
       </>
     ),
     submit: isHeld ? 'Replace token' : 'Use token',

@@ -1,8 +1,8 @@
 import type { NodeView, PartitionView } from '../../cluster/snapshot.js';
-import { act } from '../data/api.js';
-import { whyNotOperate } from '../data/rights.js';
+import { runAdminOperation } from '../data/api.js';
+import { adminDeniedReason } from '../data/rights.js';
 import { Field } from '../parts/parts.js';
-import { openChoices, openDialog, tell } from './dialog.js';
+import { openActionsDialog, openDialog, notifyWhenAccepted } from './dialog.js';
 
 interface NodeAct {
   readonly title: string;
@@ -54,11 +54,15 @@ export function openNodeDialog(view: NodeView): void {
     isPossible: one.isPossible(view),
     open: () => confirm(node, one),
   }));
-  openChoices({ title: node, lead: 'Choose an action for this node.' }, whyNotOperate(), choices);
+  openActionsDialog(
+    { title: node, lead: 'Choose an action for this node.' },
+    adminDeniedReason(),
+    choices,
+  );
 }
 
 /** Asks for confirmation, then adds a joining node to the cluster. */
-export const confirmAccept = (node: string): void =>
+export const confirmAcceptNode = (node: string): void =>
   confirm(node, {
     title: 'Accept',
     noun: 'member',
@@ -76,9 +80,10 @@ function confirm(node: string, one: Omit<NodeAct, 'isPossible'>): void {
     lead: does,
     look,
     submit: title,
-    whyNot: whyNotOperate(),
+    whyNot: adminDeniedReason(),
     line: () => `metactl ${noun} ${verb} ${node}`,
-    onSubmit: () => tell(`${title} ${node}`, act(asked, noun, verb, body)),
+    onSubmit: () =>
+      notifyWhenAccepted(`${title} ${node}`, runAdminOperation(asked, noun, verb, body)),
   });
 }
 
@@ -101,13 +106,13 @@ export function openLeaderDialog({ partition, leader, voters }: PartitionView): 
       </Field>
     ),
     submit: 'Move',
-    whyNot: others.length === 0 ? 'This partition has no other voter.' : whyNotOperate(),
+    whyNot: others.length === 0 ? 'This partition has no other voter.' : adminDeniedReason(),
     line: (form) => `metactl partition transfer ${partition} ${to(form)}`,
     onSubmit: (form) => {
       const body = { partition, to: to(form) };
-      return tell(
+      return notifyWhenAccepted(
         `Partition ${partition} to ${to(form)}`,
-        act('_any', 'partition', 'transfer', body),
+        runAdminOperation('_any', 'partition', 'transfer', body),
       );
     },
   });

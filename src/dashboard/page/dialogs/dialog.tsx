@@ -1,15 +1,15 @@
 import { render, type ComponentChildren, type TargetedSubmitEvent } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { ApiError } from '../data/api.js';
-import { ByHand } from '../parts/by-hand.js';
+import { CopyableCommand } from '../parts/by-hand.js';
 
 /** Validation error messages by form field name. */
-export type FieldFaults = Readonly<Record<string, string>>;
+export type FieldErrors = Readonly<Record<string, string>>;
 
-export interface DialogParts {
+export interface DialogOptions {
   readonly title: string;
   readonly lead: string;
-  readonly content?: ComponentChildren | ((faults: FieldFaults) => ComponentChildren);
+  readonly content?: ComponentChildren | ((faults: FieldErrors) => ComponentChildren);
   readonly cancel?: string;
   /** The label of the submit button. Without it, the dialog has no submit button. */
   readonly submit?: string;
@@ -31,7 +31,7 @@ const FIRST = 'input:not([type=hidden]), select, textarea, .choice:enabled, .act
  * Opens a modal dialog with a form. The browser keeps the focus inside and gives it back
  * afterwards; Escape closes it.
  */
-export function openDialog(parts: DialogParts): HTMLDialogElement {
+export function openDialog(parts: DialogOptions): HTMLDialogElement {
   const dialog = document.createElement('dialog');
   dialog.ariaLabel = parts.title;
   dialog.addEventListener('close', () => dialog.remove());
@@ -42,7 +42,7 @@ export function openDialog(parts: DialogParts): HTMLDialogElement {
   return dialog;
 }
 
-function Form({ close, ...parts }: DialogParts & { readonly close: () => void }) {
+function Form({ close, ...parts }: DialogOptions & { readonly close: () => void }) {
   const { title, lead, content, cancel = 'Cancel', submit, look = 'primary', onSubmit } = parts;
   const { whyNot = null, line } = parts;
   const element = useRef<HTMLFormElement>(null);
@@ -63,13 +63,13 @@ function Form({ close, ...parts }: DialogParts & { readonly close: () => void })
       setBusy(false);
     }
   };
-  const { atFields, others } = told(fault, element.current);
+  const { atFields, others } = splitFormErrors(fault, element.current);
   return (
     <form ref={element} onSubmit={(event) => void send(event)} onInput={follow}>
       <h2>{title}</h2>
       <p class="lead">{lead}</p>
       {typeof content === 'function' ? content(atFields) : content}
-      {said !== '' && <ByHand line={said} />}
+      {said !== '' && <CopyableCommand line={said} />}
       {whyNot !== null && <p class="muted small">{whyNot}</p>}
       {others !== '' && (
         <p class="fault" role="alert">
@@ -91,7 +91,7 @@ function Form({ close, ...parts }: DialogParts & { readonly close: () => void })
 }
 
 /** Splits an error into messages shown at their form fields and a message shown below the form. */
-function told(fault: unknown, form: HTMLFormElement | null) {
+function splitFormErrors(fault: unknown, form: HTMLFormElement | null) {
   if (fault === null) return { atFields: {}, others: '' };
   const faults = fault instanceof ApiError ? fault.faults : [];
   const named = faults.map(({ field, reason }) => {
@@ -115,8 +115,8 @@ interface Choice {
 }
 
 /** Opens a dialog with a list of actions to choose from. */
-export function openChoices(
-  { title, lead }: Pick<DialogParts, 'title' | 'lead'>,
+export function openActionsDialog(
+  { title, lead }: Pick<DialogOptions, 'title' | 'lead'>,
   whyNot: string | null,
   choices: readonly Choice[],
 ): void {
@@ -152,7 +152,7 @@ const noticeMs = 6_000;
 /**
  * Shows the result of an action as a temporary notification, which screen readers also announce.
  */
-export function notice(text: string, tone: 'ok' | 'bad' = 'ok'): void {
+export function showNotification(text: string, tone: 'ok' | 'bad' = 'ok'): void {
   const element = document.createElement('div');
   element.className = `notice ${tone}`;
   element.textContent = text;
@@ -163,7 +163,7 @@ export function notice(text: string, tone: 'ok' | 'bad' = 'ok'): void {
 /**
  * Waits for an action and shows a notification once it is accepted. Rejects if the action fails.
  */
-export async function tell(what: string, work: Promise<unknown>): Promise<void> {
+export async function notifyWhenAccepted(what: string, work: Promise<unknown>): Promise<void> {
   await work;
-  notice(`${what} – accepted`);
+  showNotification(`${what} – accepted`);
 }

@@ -1,8 +1,8 @@
-import type { JobFigures, ProjectionView } from '../../cluster/snapshot.js';
-import { act } from '../data/api.js';
-import { whyNotOperate } from '../data/rights.js';
+import type { JobSummary, ProjectionView } from '../../cluster/snapshot.js';
+import { runAdminOperation } from '../data/api.js';
+import { adminDeniedReason } from '../data/rights.js';
 import { Field } from '../parts/parts.js';
-import { openChoices, openDialog, tell } from './dialog.js';
+import { openActionsDialog, openDialog, notifyWhenAccepted } from './dialog.js';
 
 interface ActedProjection {
   readonly name: string;
@@ -54,7 +54,7 @@ export function openProjectionDialog(target: ActedProjection): void {
     const [, title, isAllowed, does] = one;
     return { title, does, isPossible: isAllowed(target), open: () => confirm(one, target) };
   });
-  openChoices({ title: titleOf(target), lead }, whyNotOperate(), choices);
+  openActionsDialog({ title: titleOf(target), lead }, adminDeniedReason(), choices);
 }
 
 function confirm([verb, title, , does]: Act, target: ActedProjection): void {
@@ -64,14 +64,17 @@ function confirm([verb, title, , does]: Act, target: ActedProjection): void {
     title: `${title} ${titleOf(target)}?`,
     lead: does,
     content: isRebuild && REBUILD_OPTIONS,
-    whyNot: whyNotOperate(),
+    whyNot: adminDeniedReason(),
     line: (form) =>
       `metactl projection ${verb} ${name} --node ${node}${isRebuild ? rebuildFlags(form) : ''}`,
     submit: title,
     look: DANGEROUS.has(verb) ? 'danger' : 'primary',
     onSubmit: (form) => {
       const body = { name, ...(isRebuild ? rebuildBody(form) : {}) };
-      return tell(`${title}: ${titleOf(target)}`, act(node, 'projection', verb, body));
+      return notifyWhenAccepted(
+        `${title}: ${titleOf(target)}`,
+        runAdminOperation(node, 'projection', verb, body),
+      );
     },
   });
 }
@@ -116,11 +119,15 @@ const JOB_ACTS = {
   activate: ['Activate', 'Switches queries to the rebuilt version.', 'primary'],
   cancel: ['Cancel', 'Discards the job’s work. The active version is not affected.', 'danger'],
 } as const;
-export type JobVerb = keyof typeof JOB_ACTS;
-export const jobWord = (verb: JobVerb): string => JOB_ACTS[verb][0];
+export type JobAction = keyof typeof JOB_ACTS;
+export const jobActionLabel = (verb: JobAction): string => JOB_ACTS[verb][0];
 
 /** Asks for confirmation, then pauses, resumes, activates or cancels a job. */
-export function confirmJob(verb: JobVerb, { jobId, projection, node }: JobFigures, title: string) {
+export function confirmJobAction(
+  verb: JobAction,
+  { jobId, projection, node }: JobSummary,
+  title: string,
+) {
   const [word, lead, look] = JOB_ACTS[verb];
   const [noun, named, body] =
     verb === 'activate'
@@ -132,8 +139,9 @@ export function confirmJob(verb: JobVerb, { jobId, projection, node }: JobFigure
     look,
     cancel: 'Leave it',
     submit: `${word} the job`,
-    whyNot: whyNotOperate(),
+    whyNot: adminDeniedReason(),
     line: () => `metactl ${noun} ${verb} ${named} --node ${node}`,
-    onSubmit: () => tell(`${word}: ${title}`, act(node, noun, verb, body)),
+    onSubmit: () =>
+      notifyWhenAccepted(`${word}: ${title}`, runAdminOperation(node, noun, verb, body)),
   });
 }

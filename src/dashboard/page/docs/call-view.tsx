@@ -1,10 +1,10 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { ask, newCommandId, token } from '../data/api.js';
-import { messageOf, notice } from '../dialogs/dialog.js';
-import { ByHand } from '../parts/by-hand.js';
-import { Block, Button, Field, Heading, State } from '../parts/parts.js';
-import { tableOf } from '../parts/table.js';
-import type { Call, Field as FieldFacts, Interface } from './openapi/interface.js';
+import { fetchWithToken, newCommandId, token } from '../data/api.js';
+import { messageOf, showNotification } from '../dialogs/dialog.js';
+import { CopyableCommand } from '../parts/by-hand.js';
+import { PageSection, Button, Field, Heading, StatusBadge } from '../parts/parts.js';
+import { createTableComponent } from '../parts/table.js';
+import type { ApiOperation, Field as FieldFacts, OpenApiReader } from './openapi/interface.js';
 
 /** Maximum number of characters shown of a response, because a watch never ends. */
 const charsMax = 200_000;
@@ -17,7 +17,7 @@ const USUAL: Readonly<Record<string, string>> = {
   from: 'snapshot',
 };
 
-const Fields = tableOf<FieldFacts>('Fields', ({ name }) => name, [
+const Fields = createTableComponent<FieldFacts>('Fields', ({ name }) => name, [
   ['Field', ({ name }) => <code>{name}</code>],
   ['Type', ({ type }) => type],
   ['Required', ({ isRequired }) => (isRequired ? 'yes' : '')],
@@ -25,11 +25,11 @@ const Fields = tableOf<FieldFacts>('Fields', ({ name }) => name, [
 ]);
 
 interface CallParts {
-  readonly call: Call;
-  readonly described: Interface;
+  readonly call: ApiOperation;
+  readonly described: OpenApiReader;
 }
 
-export function CallView({ call, described }: CallParts) {
+export function ApiOperationView({ call, described }: CallParts) {
   const { name, method, path, body, reply } = call;
   return (
     <div class="view">
@@ -38,18 +38,18 @@ export function CallView({ call, described }: CallParts) {
           {method} {path}
         </code>
       </Heading>
-      <Block title="Try it">
-        <Trial {...{ call, described }} />
-      </Block>
+      <PageSection title="Try it">
+        <RequestForm {...{ call, described }} />
+      </PageSection>
       {body && (
-        <Block title="Request">
+        <PageSection title="Request">
           <Fields rows={described.fieldsOf(body)} />
-        </Block>
+        </PageSection>
       )}
       {reply && (
-        <Block title="Response">
+        <PageSection title="Response">
           <Fields rows={described.fieldsOf(reply)} />
-        </Block>
+        </PageSection>
       )}
     </div>
   );
@@ -60,7 +60,7 @@ interface Answer {
   readonly text: string;
 }
 
-function Trial({ call, described }: CallParts) {
+function RequestForm({ call, described }: CallParts) {
   const [values, setValues] = useState(USUAL);
   const [body, setBody] = useState(() => call.body && pretty(described.exampleOf(call.body)));
   const [answer, setAnswer] = useState<Answer | null>(null);
@@ -75,12 +75,17 @@ function Trial({ call, described }: CallParts) {
     const { signal } = asked.current;
     const headers = { 'Content-Type': 'application/json' };
     try {
-      const response = await ask(address, { method: call.method, headers, body, signal });
+      const response = await fetchWithToken(address, {
+        method: call.method,
+        headers,
+        body,
+        signal,
+      });
       await read(response, setAnswer);
       // Use a new command id, or the next command would be treated as a duplicate.
       setBody(body && body.replace(/("commandId": ")[^"]*/, `$1${newCommandId()}`));
     } catch (error) {
-      if (!signal.aborted) notice(messageOf(error), 'bad');
+      if (!signal.aborted) showNotification(messageOf(error), 'bad');
     }
     setBusy(false);
   };
@@ -111,11 +116,11 @@ function Trial({ call, described }: CallParts) {
           {isBusy ? 'Stop' : 'Send'}
         </Button>
       </div>
-      <ByHand line={curlOf(call, address, body)} />
+      <CopyableCommand line={curlOf(call, address, body)} />
       <div role="status">
         {answer && (
           <>
-            <State is={[answer.status < 400 ? 'ok' : 'bad', `${answer.status}`]} />
+            <StatusBadge is={[answer.status < 400 ? 'ok' : 'bad', `${answer.status}`]} />
             <pre class="answer" tabIndex={0}>
               {answer.text}
             </pre>
@@ -142,7 +147,7 @@ async function read(response: Response, show: (answer: Answer) => void): Promise
 
 const pretty = (value: unknown): string => JSON.stringify(value, null, 2);
 
-function addressOf({ path, parameters }: Call, values: typeof USUAL): string {
+function addressOf({ path, parameters }: ApiOperation, values: typeof USUAL): string {
   const segment = (_all: string, name: string) => encodeURIComponent(values[name] ?? '');
   const asked = parameters.filter((one) => one.in === 'query' && values[one.name]);
   const query = new URLSearchParams(asked.map(({ name }) => [name, values[name] ?? '']));
@@ -152,7 +157,7 @@ function addressOf({ path, parameters }: Call, values: typeof USUAL): string {
 const quoted = (text: string): string => `'${text.replaceAll("'", String.raw`'\''`)}'`;
 
 /** Returns the equivalent curl command. It omits the token, which would end up in shell history. */
-function curlOf({ method }: Call, address: string, body: string | null): string {
+function curlOf({ method }: ApiOperation, address: string, body: string | null): string {
   const to = quoted(`${location.origin}${address}`);
   const proof = token.get() === '' ? '' : ' -H "authorization: Bearer $METAD_TOKEN"';
   if (body === null) return `curl -N ${to}${proof}`;

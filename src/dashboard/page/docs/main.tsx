@@ -1,19 +1,19 @@
 import { render } from 'preact';
 import { useState } from 'preact/hooks';
-import { call, newCommandId } from '../data/api.js';
-import { welcome } from '../data/people.js';
-import { Empty, Filter, Heading } from '../parts/parts.js';
-import { Top } from '../parts/top.js';
+import { fetchOrThrow, newCommandId } from '../data/api.js';
+import { initializeSignIn } from '../data/people.js';
+import { EmptyState, Filter, Heading } from '../parts/parts.js';
+import { TopBar } from '../parts/top.js';
 import { applyTheme } from '../theme.js';
-import { CallView } from './call-view.js';
-import { Interface, type Call, type Description } from './openapi/interface.js';
+import { ApiOperationView } from './call-view.js';
+import { OpenApiReader, type ApiOperation, type OpenApiDescription } from './openapi/interface.js';
 
-const description = (await (await call('/openapi.json')).json()) as Description;
-const described = new Interface(description, newCommandId);
-await welcome();
+const description = (await (await fetchOrThrow('/openapi.json')).json()) as OpenApiDescription;
+const described = new OpenApiReader(description, newCommandId);
+await initializeSignIn();
 
 /** Returns the API operation that the URL fragment names. */
-const chosen = (): Call | undefined =>
+const chosen = (): ApiOperation | undefined =>
   described.calls.find(({ name }) => location.hash === `#/${name}`);
 
 function draw(): void {
@@ -23,26 +23,26 @@ function draw(): void {
   render(<Docs shown={shown} />, document.querySelector('#page') as HTMLElement);
 }
 
-function Docs({ shown }: { readonly shown: Call | undefined }) {
+function Docs({ shown }: { readonly shown: ApiOperation | undefined }) {
   return (
     <>
-      <Top home="/" access={{ retry: draw }}>
+      <TopBar home="/" access={{ retry: draw }}>
         <a class="link" href="#/">
           All calls
         </a>
-      </Top>
+      </TopBar>
       <Calls shown={shown} />
       <main id="main" tabIndex={-1}>
         {shown ? (
-          <CallView key={shown.name} call={shown} described={described} />
+          <ApiOperationView key={shown.name} call={shown} described={described} />
         ) : (
           <div class="view">
             <Heading title="HTTP interface">
               Choose a call to see its fields and to send it to this node.
             </Heading>
-            <Empty title="Generate a client">
+            <EmptyState title="Generate a client">
               <a href="/openapi.json">/openapi.json</a> describes this API for client generators.
-            </Empty>
+            </EmptyState>
           </div>
         )}
       </main>
@@ -51,7 +51,7 @@ function Docs({ shown }: { readonly shown: Call | undefined }) {
 }
 
 /** Lists all API operations by kind, with a substring filter. Enter opens the first match. */
-function Calls({ shown }: { readonly shown: Call | undefined }) {
+function Calls({ shown }: { readonly shown: ApiOperation | undefined }) {
   const [wanted, want] = useState('');
   const found = described.calls.filter(({ name, group }) =>
     `${group} ${name}`.toLowerCase().includes(wanted),

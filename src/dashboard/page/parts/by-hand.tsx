@@ -2,7 +2,7 @@ import { useRef, useState } from 'preact/hooks';
 import { Button } from './parts.js';
 
 /** Shows the equivalent shell command for an action, with a button to copy it. */
-export function ByHand({ line }: { readonly line: string }) {
+export function CopyableCommand({ line }: { readonly line: string }) {
   const [copied, setCopied] = useState('');
   const text = useRef<HTMLElement>(null);
   const copy = async (): Promise<void> => {

@@ -11,26 +11,26 @@ const dateTime = new Intl.DateTimeFormat('en', {
   hourCycle: 'h23',
 });
 
-export const NOT_KNOWN = '–';
+export const UNKNOWN_VALUE_TEXT = '–';
 
-export const count = (value: number): string => grouped.format(value);
+export const formatCount = (value: number): string => grouped.format(value);
 
 /** Formats a rate with one decimal below 10 and none above: `0.4`, `12`, `1,204`. */
-export function rate(perSecond: number | null): string {
-  if (perSecond === null) return NOT_KNOWN;
+export function formatRate(perSecond: number | null): string {
+  if (perSecond === null) return UNKNOWN_VALUE_TEXT;
   return perSecond > 0 && perSecond < 10 ? perSecond.toFixed(1) : grouped.format(perSecond);
 }
 
-export function ms(value: number): string {
+export function formatMs(value: number): string {
   if (value === 0) return '0 ms';
   if (value < 10) return `${value.toFixed(value < 0.995 ? 2 : 1)} ms`;
   if (value < 10_000) return `${grouped.format(value)} ms`;
-  return duration(value);
+  return formatDuration(value);
 }
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 
-export function bytes(value: number): string {
+export function formatBytes(value: number): string {
   let unit = 0;
   let left = value;
   for (; left >= 1024 && unit < UNITS.length - 1; unit += 1) left /= 1024;
@@ -38,7 +38,7 @@ export function bytes(value: number): string {
 }
 
 /** Formats a duration with at most two units: `9 s`, `4 min 10 s`, `3 h 5 min`, `2 d 4 h`. */
-export function duration(milliseconds: number): string {
+export function formatDuration(milliseconds: number): string {
   const seconds = Math.max(0, Math.round(milliseconds / 1_000));
   if (seconds < 60) return `${seconds} s`;
   const minutes = Math.floor(seconds / 60);
@@ -51,13 +51,13 @@ export function duration(milliseconds: number): string {
 const join = (big: number, bigUnit: string, small: number, smallUnit: string): string =>
   small === 0 ? `${big} ${bigUnit}` : `${big} ${bigUnit} ${small} ${smallUnit}`;
 
-export const clock = (at: number): string => time.format(at);
+export const formatTime = (at: number): string => time.format(at);
 
-export const moment = (iso: string | number): string => dateTime.format(new Date(iso));
+export const formatDateTime = (iso: string | number): string => dateTime.format(new Date(iso));
 
-export const plural = (many: number, one: string, more = `${one}s`): string =>
-  `${count(many)} ${many === 1 ? one : more}`;
+export const pluralize = (many: number, one: string, more = `${one}s`): string =>
+  `${formatCount(many)} ${many === 1 ? one : more}`;
 
 /** Turns a server message into a sentence by capitalizing it and adding a period. */
-export const sentence = (text: string): string =>
+export const toSentence = (text: string): string =>
   `${text.charAt(0).toUpperCase()}${text.slice(1).replace(/\.$/, '')}.`;

@@ -6,25 +6,27 @@ interface Parts {
   readonly children?: ComponentChildren;
 }
 
-export const Dot = ({ tone }: { readonly tone: Tone }) => (
+export const StatusDot = ({ tone }: { readonly tone: Tone }) => (
   <span class={`dot ${tone}`} aria-hidden="true" />
 );
 
 /** Renders text that only screen readers present. */
-export const Hidden = ({ children }: Parts) => <span class="hidden-text">{children}</span>;
+export const ScreenReaderOnly = ({ children }: Parts) => (
+  <span class="hidden-text">{children}</span>
+);
 
 /** A status to display: its severity, a label and an optional explanation. */
-export type Standing = readonly [tone: Tone, word: string, why?: string];
+export type StatusLabel = readonly [tone: Tone, word: string, why?: string];
 
 /** Renders a status. A healthy status is plain text, and any other is a colored badge. */
-export const State = ({ is: [tone, word, why] }: { readonly is: Standing }) => (
+export const StatusBadge = ({ is: [tone, word, why] }: { readonly is: StatusLabel }) => (
   <span class={tone === 'ok' ? 'calm' : `pill ${tone}`} title={why}>
-    {tone === 'ok' && <Dot tone="ok" />}
+    {tone === 'ok' && <StatusDot tone="ok" />}
     {word}
   </span>
 );
 
-export const Empty = ({ title, children }: Parts & { readonly title: string }) => (
+export const EmptyState = ({ title, children }: Parts & { readonly title: string }) => (
   <div class="empty">
     <strong>{title}</strong>
     <span>{children}</span>
@@ -32,7 +34,7 @@ export const Empty = ({ title, children }: Parts & { readonly title: string }) =
 );
 
 /** Renders the error message of a failed request. */
-export const Fault = ({ children }: Parts) => (
+export const ErrorBanner = ({ children }: Parts) => (
   <p class="banner" role="alert">
     <strong>Request failed.</strong>
     {children}
@@ -46,7 +48,7 @@ const tailChars = 8;
 const shortChars = 24;
 
 /** Renders text on one line, shortened in the middle if necessary. Copying yields the full text. */
-export const Long = ({ text }: { readonly text: string }) =>
+export const TruncatedText = ({ text }: { readonly text: string }) =>
   text.length <= shortChars ? (
     <span class="short">{text}</span>
   ) : (
@@ -56,9 +58,9 @@ export const Long = ({ text }: { readonly text: string }) =>
     </span>
   );
 
-export const Waiting = ({ what }: { readonly what: string }) => (
+export const LoadingIndicator = ({ what }: { readonly what: string }) => (
   <div class="waiting" aria-busy="true">
-    <Hidden>Waiting for {what}</Hidden>
+    <ScreenReaderOnly>Waiting for {what}</ScreenReaderOnly>
   </div>
 );
 
@@ -70,7 +72,7 @@ export const Heading = ({ title, children }: Parts & { readonly title: string })
 );
 
 /** Renders a section with a heading. `aside` appears at the right of the heading. */
-export function Block({
+export function PageSection({
   title,
   aside,
   children,

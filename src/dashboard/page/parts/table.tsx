@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { Hidden } from './parts.js';
+import { ScreenReaderOnly } from './parts.js';
 
 /**
  * A table column: its name, a function that renders a cell, and a style. If the function returns a
@@ -30,13 +30,13 @@ const ARROWS = { ascending: ' ↑', descending: ' ↓', none: '' };
 /**
  * Creates a table component whose rows become cards on a phone. The first column is the row header.
  */
-export const tableOf =
+export const createTableComponent =
   <Row,>(caption: string, keyOf: (row: Row) => string, columns: readonly Column<Row>[]) =>
   ({ rows, look: whole, orderOf = () => null }: TableParts<Row>) => (
     <div class="table-frame">
       <table class={`cards ${whole ?? ''}`}>
         <caption>
-          <Hidden>{caption}</Hidden>
+          <ScreenReaderOnly>{caption}</ScreenReaderOnly>
         </caption>
         <thead>
           <tr>
@@ -44,7 +44,7 @@ export const tableOf =
               const order = orderOf(name);
               return (
                 <th scope="col" class={look} aria-sort={order?.now}>
-                  {look === 'quiet' ? <Hidden>{name}</Hidden> : !order && name}
+                  {look === 'quiet' ? <ScreenReaderOnly>{name}</ScreenReaderOnly> : !order && name}
                   {order && <a href={order.href}>{`${name}${ARROWS[order.now]}`}</a>}
                 </th>
               );

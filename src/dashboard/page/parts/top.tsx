@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { whoIsThere } from '../data/people.js';
+import { signInButtonLabel } from '../data/people.js';
 import { openAccessDialog } from '../dialogs/access-dialog.js';
 import { Icon } from './parts.js';
 import { nextTheme, theme } from '../theme.js';
@@ -13,7 +13,7 @@ interface TopParts {
 }
 
 /** Renders the top bar of every page: the logo, the sign-in button and the theme switch. */
-export function Top({ home, access, children }: TopParts) {
+export function TopBar({ home, access, children }: TopParts) {
   const [chosen, choose] = useState(theme());
   return (
     <header class="top">
@@ -25,7 +25,7 @@ export function Top({ home, access, children }: TopParts) {
       <div class="top-tools">
         <button class="tool" type="button" onClick={() => openAccessDialog(access)}>
           <Icon name="key" />
-          <span class="tool-name">{whoIsThere()}</span>
+          <span class="tool-name">{signInButtonLabel()}</span>
         </button>
         <button class="tool" type="button" onClick={() => choose(nextTheme())}>
           <Icon name={chosen} />

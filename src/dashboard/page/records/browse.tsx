@@ -1,23 +1,30 @@
-import { filterNameOf, orderedFields, type KindDeclaration } from '@metad/kinds';
+import { filterNameOf, sortableFields, type KindDeclaration } from '@metad/kinds';
 import { useMemo, useState } from 'preact/hooks';
-import { count, duration, moment } from '../parts/format.js';
-import { Button, Empty, Fault, Hidden, Long, Waiting } from '../parts/parts.js';
-import { tableOf, type Column, type Ordering } from '../parts/table.js';
+import { formatCount, formatDuration, formatDateTime } from '../parts/format.js';
+import {
+  Button,
+  EmptyState,
+  ErrorBanner,
+  ScreenReaderOnly,
+  TruncatedText,
+  LoadingIndicator,
+} from '../parts/parts.js';
+import { createTableComponent, type Column, type Ordering } from '../parts/table.js';
 import type { RecordBody } from './diff.js';
-import { Age } from './age.js';
-import { browse, facetsOf, pageRows, type Facet } from './lookup.js';
-import { recordAddress, type Search } from './record-address.js';
-import { useAnswer } from './use-answer.js';
+import { StalenessNote } from './age.js';
+import { browseRecords, facetsOf, pageRows, type Facet } from './lookup.js';
+import { recordAddress, type RecordSearch } from './record-address.js';
+import { useAsyncResult } from './use-answer.js';
 
 interface BrowseParts {
   readonly kind: KindDeclaration;
-  readonly search: Search;
+  readonly search: RecordSearch;
   /** The current location. The records are fetched again whenever this value changes. */
   readonly place: unknown;
 }
 
 /** Lists the records of a kind page by page, with facet counts for filtering. */
-export function Browse({ kind, search, place }: BrowseParts) {
+export function RecordBrowser({ kind, search, place }: BrowseParts) {
   /** The start cursors of all pages up to the current one. */
   const [cursors, turnTo] = useState<readonly (string | undefined)[]>([undefined]);
   const [asked, setAsked] = useState(place);
@@ -25,32 +32,32 @@ export function Browse({ kind, search, place }: BrowseParts) {
     setAsked(place);
     turnTo([undefined]);
   }
-  const page = useAnswer(() => browse(search, cursors.at(-1)), [place, cursors.at(-1)]);
-  const facets = useAnswer(() => facetsOf(search), [place]);
-  if (page.fault !== undefined) return <Fault>{page.fault}</Fault>;
-  if (page.answer === undefined) return <Waiting what="the records" />;
+  const page = useAsyncResult(() => browseRecords(search, cursors.at(-1)), [place, cursors.at(-1)]);
+  const facets = useAsyncResult(() => facetsOf(search), [place]);
+  if (page.fault !== undefined) return <ErrorBanner>{page.fault}</ErrorBanner>;
+  if (page.answer === undefined) return <LoadingIndicator what="the records" />;
   const { items, lagMs, cursor } = page.answer;
   const total = facets.answer?.find(({ field }) => field === null);
   const first = (cursors.length - 1) * pageRows;
   return (
     <div class="browse" aria-busy={page.isWaiting}>
-      <Narrowing {...{ kind, search }} facets={facets.answer ?? []} />
+      <FacetList {...{ kind, search }} facets={facets.answer ?? []} />
       <div class="block">
-        <Chosen {...search} />
+        <ActiveFilters {...search} />
         {items.length === 0 ? (
-          <Empty title={`No ${kind.kind} here`}>
+          <EmptyState title={`No ${kind.kind} here`}>
             Try removing filters or searching all namespaces.
-          </Empty>
+          </EmptyState>
         ) : (
           <RecordTable {...{ kind, search, items }} />
         )}
         <nav class="pager" aria-label="Pages of records">
           <span class="muted num">
-            {items.length > 0 && `${count(first + 1)}–${count(first + items.length)}`}
-            {total && ` of ${count(total.count)}${total.orMore ? ' or more' : ''}`}
+            {items.length > 0 && `${formatCount(first + 1)}–${formatCount(first + items.length)}`}
+            {total && ` of ${formatCount(total.count)}${total.orMore ? ' or more' : ''}`}
             {search.order && `, without those that lack ${search.order.replace('-', '')}`}
             {' · '}
-            <Age lagMs={lagMs} />
+            <StalenessNote lagMs={lagMs} />
           </span>
           <div>
             <Button disabled={cursors.length === 1} onClick={() => turnTo(cursors.slice(0, -1))}>
@@ -67,7 +74,7 @@ export function Browse({ kind, search, place }: BrowseParts) {
 }
 
 /** Lists the active filters, each as a link that removes it. */
-const Chosen = (search: Search) => {
+const ActiveFilters = (search: RecordSearch) => {
   const { where = {}, beginning = '' } = search;
   const without = (name: string) => recordAddress({ ...search, where: { ...where, [name]: '' } });
   const chosen = Object.entries(where).map(
@@ -85,8 +92,8 @@ const Chosen = (search: Search) => {
         {all.map(([name, value, href]) => (
           <li key={name}>
             <a href={href} title={`${name} ${value}`}>
-              <Hidden>Without </Hidden>
-              <span class="muted">{name}</span> <Long text={value} /> ×
+              <ScreenReaderOnly>Without </ScreenReaderOnly>
+              <span class="muted">{name}</span> <TruncatedText text={value} /> ×
             </a>
           </li>
         ))}
@@ -98,7 +105,7 @@ const Chosen = (search: Search) => {
 const valuesShown = 6;
 
 /** Shows the number of records for each field value. Clicking a value filters by it. */
-function Narrowing({
+function FacetList({
   kind,
   search,
   facets,
@@ -111,18 +118,18 @@ function Narrowing({
     const next = where[name] === value ? '' : value;
     return recordAddress({ ...search, where: { ...where, [name]: next } });
   };
-  const isTold = (field: string): boolean => {
+  const isShown = (field: string): boolean => {
     if (field === 'namespace') return namespace === '';
     const own = facets.filter((facet) => facet.field === field);
     // Hide a field whose value differs in every record, because it is useless as a facet.
     return own.some((facet) => facet.value !== null && (facet.count > 1 || facet.values < 4));
   };
-  const told = fields.filter(isTold);
-  if (told.length === 0) return <div />;
+  const shownFields = fields.filter(isShown);
+  if (shownFields.length === 0) return <div />;
   return (
     <details class="facets" open={matchMedia('(min-width: 861px)').matches}>
       <summary>Counts</summary>
-      {told.map((field) => {
+      {shownFields.map((field) => {
         const own = facets.filter((facet) => facet.field === field);
         const more = (own[0]?.values ?? 0) - valuesShown;
         return (
@@ -138,14 +145,14 @@ function Narrowing({
                       href={addressOf(field, value)}
                       aria-current={where[filterNameOf(kind, field)] === value ? 'true' : undefined}
                     >
-                      <Long text={value} />
+                      <TruncatedText text={value} />
                     </a>
                   )}
-                  <span class="num muted">{count(many)}</span>
+                  <span class="num muted">{formatCount(many)}</span>
                 </li>
               ))}
             </ul>
-            {more > 0 && <p class="muted small">{count(more)} more</p>}
+            {more > 0 && <p class="muted small">{formatCount(more)} more</p>}
           </section>
         );
       })}
@@ -164,10 +171,15 @@ function RecordTable({
   const names = Object.keys(kind.fields).length === 0 ? partsOf(kind, items[0]) : fieldsOf(kind);
   // Reuse the component while the columns are unchanged, so that a sort link keeps the focus.
   const Table = useMemo(
-    () => tableOf('Records found', (item) => JSON.stringify(item), columnsOf(kind, names, isOfAll)),
+    () =>
+      createTableComponent(
+        'Records found',
+        (item) => JSON.stringify(item),
+        columnsOf(kind, names, isOfAll),
+      ),
     [kind, names.join(), isOfAll],
   );
-  const ordered = orderedFields(kind);
+  const ordered = sortableFields(kind);
   const orderOf = (name: string): Ordering | null => {
     if (!ordered.includes(name)) return null;
     const next = search.order === name ? `-${name}` : search.order === `-${name}` ? '' : name;
@@ -208,7 +220,7 @@ function columnsOf(
     const [id, namespace] = [idOf(item), String(item['namespace'])];
     return (
       <a href={recordAddress({ kind: kind.kind, namespace, id })} title={id}>
-        <Long text={id} />
+        <TruncatedText text={id} />
       </a>
     );
   };
@@ -218,8 +230,8 @@ function columnsOf(
   };
   const changed = ({ updatedAt }: RecordBody) =>
     updatedAt !== undefined && (
-      <time title={moment(updatedAt as string)}>
-        {duration(now - Date.parse(updatedAt as string)).replace(/^(\d+ \w+).*/, '$1')} ago
+      <time title={formatDateTime(updatedAt as string)}>
+        {formatDuration(now - Date.parse(updatedAt as string)).replace(/^(\d+ \w+).*/, '$1')} ago
       </time>
     );
   return [

@@ -1,4 +1,9 @@
-import { formOf, type FormField, type JsonSchema, type KindDeclaration } from '@metad/kinds';
+import {
+  formFieldsFromSchema,
+  type FormField,
+  type JsonSchema,
+  type KindDeclaration,
+} from '@metad/kinds';
 import type { CommandVerb } from '@metad/kinds';
 import type { RecordBody } from './diff.js';
 
@@ -14,11 +19,11 @@ interface OpenApi {
 }
 
 /** Builds the forms for a kind's commands from the node's OpenAPI document. */
-export async function commandsOf(kind: KindDeclaration): Promise<readonly CommandForm[]> {
+export async function loadCommandForms(kind: KindDeclaration): Promise<readonly CommandForm[]> {
   const answer = await fetch('/openapi.json', { cache: 'no-cache' });
   const { components } = (await answer.json()) as OpenApi;
   return Object.entries(kind.commands).flatMap(([command, verb]) => {
-    const fields = formOf(components.schemas[`${command}Data`] ?? {});
+    const fields = formFieldsFromSchema(components.schemas[`${command}Data`] ?? {});
     // Commands without the key fields affect many records and get no form.
     const isAboutOne = kind.key.every((name) => fields.some((field) => field.name === name));
     return isAboutOne ? [{ command, verb, fields }] : [];
@@ -28,7 +33,7 @@ export async function commandsOf(kind: KindDeclaration): Promise<readonly Comman
 /**
  * Returns the commands that apply to a record's current state, or that create one if it is null.
  */
-export function fitting(
+export function applicableCommandForms(
   forms: readonly CommandForm[],
   record: RecordBody | null,
 ): readonly CommandForm[] {

@@ -15,8 +15,8 @@ const fieldsMax = 500;
 const NOTHING = 'none';
 
 /** Returns the leaf fields that differ between two records, sorted by path (`labels.zone`). */
-export function differences(before: RecordBody | null, after: RecordBody | null): FieldChange[] {
-  const [old, fresh] = [leavesOf(before), leavesOf(after)];
+export function diffRecords(before: RecordBody | null, after: RecordBody | null): FieldChange[] {
+  const [old, fresh] = [flattenRecord(before), flattenRecord(after)];
   const fields = [...new Set([...old.keys(), ...fresh.keys()])].sort();
   return fields
     .map((field) => ({ field, before: old.get(field), after: fresh.get(field) }))
@@ -27,7 +27,7 @@ export function differences(before: RecordBody | null, after: RecordBody | null)
 const said = (text: string | undefined): string => (text === NOTHING ? '' : (text ?? ''));
 
 /** Flattens a record into a map from path to value, so that each label is compared separately. */
-export function leavesOf(record: RecordBody | null, keptOut = KEPT_OUT): Map<string, string> {
+export function flattenRecord(record: RecordBody | null, keptOut = KEPT_OUT): Map<string, string> {
   const leaves = new Map<string, string>();
   const { data, ...rest } = record ?? {};
   // Data fields cannot have reserved names, so merging both objects is safe.

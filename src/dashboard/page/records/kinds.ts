@@ -1,8 +1,8 @@
-import { DECLARATIONS, type KindDeclaration } from '@metad/kinds';
-import { act } from '../data/api.js';
+import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
+import { runAdminOperation } from '../data/api.js';
 
 /** One entry of the reply to `kind.list`. */
-export interface KindFacts {
+export interface KindSummary {
   readonly kind: string;
   readonly about: string;
   /** True for a kind that an application has applied, and false for a built-in kind. */
@@ -13,18 +13,19 @@ export interface KindFacts {
   readonly refused?: { readonly reason: string };
 }
 
-export const builtIn = (name: string): KindDeclaration | null =>
-  DECLARATIONS.find(({ kind }) => kind === name) ?? null;
+export const findBuiltInKind = (name: string): KindDeclaration | null =>
+  BUILT_IN_DECLARATIONS.find(({ kind }) => kind === name) ?? null;
 
-export const allKinds = async (): Promise<readonly KindFacts[]> =>
-  (await act<{ items: readonly KindFacts[] }>('_any', 'kind', 'list', {})).items;
+export const allKinds = async (): Promise<readonly KindSummary[]> =>
+  (await runAdminOperation<{ items: readonly KindSummary[] }>('_any', 'kind', 'list', {})).items;
 
 /**
  * Returns a kind's declaration, fetching it unless it is built in. Throws an ApiError if unknown.
  */
-export async function kindNamed(name: string): Promise<KindDeclaration> {
-  const known = builtIn(name);
+export async function loadKindDeclaration(name: string): Promise<KindDeclaration> {
+  const known = findBuiltInKind(name);
   if (known !== null) return known;
   const body = { kind: name };
-  return (await act<{ declaration: KindDeclaration }>('_any', 'kind', 'show', body)).declaration;
+  return (await runAdminOperation<{ declaration: KindDeclaration }>('_any', 'kind', 'show', body))
+    .declaration;
 }

@@ -1,8 +1,8 @@
 import { keyFieldsOf, queryNames } from '@metad/kinds';
 import { ApiError, query } from '../data/api.js';
 import type { RecordBody } from './diff.js';
-import { kindNamed } from './kinds.js';
-import type { Search } from './record-address.js';
+import { loadKindDeclaration } from './kinds.js';
+import type { RecordSearch } from './record-address.js';
 
 /** One change of a record, as returned by `GetHistory`. */
 export interface Change {
@@ -19,22 +19,22 @@ export interface Change {
   readonly reason?: string;
 }
 
-export interface Answer {
+export interface RecordLookupResult {
   /** The records found. For a deleted record, only its kind, namespace and id are present. */
   readonly items: readonly RecordBody[];
   /** The history of the requested record, newest first. */
   readonly changes: readonly Change[];
   /** The reason why the history is unavailable, or an empty string if it is available. */
   readonly withoutHistory: string;
-  readonly lagMs: Lag;
+  readonly lagMs: StalenessMs;
   /** The cursor for the next page, if there is one. */
   readonly cursor?: string;
 }
 
 /** Maximum staleness of a reply in milliseconds. Null if the node has no contact with a leader. */
-export type Lag = number | null;
+export type StalenessMs = number | null;
 
-type Reply<Item> = Pick<Answer, 'lagMs' | 'cursor'> & {
+type Reply<Item> = Pick<RecordLookupResult, 'lagMs' | 'cursor'> & {
   readonly items: readonly Item[];
   readonly item: Item | null;
 };
@@ -61,23 +61,23 @@ export interface Facet {
   readonly orMore?: true;
 }
 
-const selected = ({ kind, beginning: id, where }: Search): object => ({ kind, id, where });
+const selected = ({ kind, beginning: id, where }: RecordSearch): object => ({ kind, id, where });
 
-export const browse = (search: Search, cursor: string | undefined) => {
+export const browseRecords = (search: RecordSearch, cursor: string | undefined) => {
   const params = { ...selected(search), order: search.order };
   return ask<RecordBody>(search.namespace, 'Browse', params, { limit: pageRows, cursor });
 };
 
-export const facetsOf = async (search: Search): Promise<readonly Facet[]> =>
+export const facetsOf = async (search: RecordSearch): Promise<readonly Facet[]> =>
   (await ask<Facet>(search.namespace, 'Facets', selected(search))).items;
 
 /**
  * Looks up one record and its history with consistency `any`, so that the dashboard also works when
  * a partition has no quorum. The result includes its maximum staleness.
  */
-export async function find(search: Search): Promise<Answer> {
+export async function findRecord(search: RecordSearch): Promise<RecordLookupResult> {
   const { namespace, id } = search;
-  const kind = await kindNamed(search.kind);
+  const kind = await loadKindDeclaration(search.kind);
   let withoutHistory = 'No history is stored for this record.';
   try {
     const named = { kind: kind.kind, id, newestFirst: true };

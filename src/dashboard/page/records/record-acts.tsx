@@ -1,8 +1,8 @@
-import { inWords, type KindDeclaration } from '@metad/kinds';
+import { commandLabel, type KindDeclaration } from '@metad/kinds';
 import { useEffect, useState } from 'preact/hooks';
-import { whyNotWrite } from '../data/rights.js';
+import { writeDeniedReason } from '../data/rights.js';
 import { Button } from '../parts/parts.js';
-import { commandsOf, fitting, type CommandForm } from './commands-of.js';
+import { loadCommandForms, applicableCommandForms, type CommandForm } from './commands-of.js';
 import type { RecordBody } from './diff.js';
 import { openRecordDialog } from './record-dialog.js';
 
@@ -14,26 +14,26 @@ interface ActsParts {
 }
 
 /** Shows a button for each command that applies to a record, or why the user may not write. */
-export function RecordActs({ kind, namespace, record }: ActsParts) {
+export function RecordActions({ kind, namespace, record }: ActsParts) {
   const [forms, setForms] = useState<readonly CommandForm[]>([]);
   useEffect(() => {
     let isWanted = true;
-    commandsOf(kind).then(
+    loadCommandForms(kind).then(
       (found) => void (isWanted && setForms(found)),
       () => undefined, // If loading fails, the record is shown without buttons.
     );
     return () => void (isWanted = false);
   }, [kind]);
-  const whyNot = whyNotWrite(namespace);
+  const whyNot = writeDeniedReason(namespace);
   if (whyNot !== null) return <p class="muted small">{whyNot}</p>;
   return (
     <div class="record-acts" role="group" aria-label="What can be done">
-      {fitting(forms, record).map((form) => (
+      {applicableCommandForms(forms, record).map((form) => (
         <Button
           key={form.command}
           onClick={() => openRecordDialog(form, { kind, namespace, record })}
         >
-          {inWords(form.command)}…
+          {commandLabel(form.command)}…
         </Button>
       ))}
     </div>

@@ -1,5 +1,5 @@
 /** A record search: a lookup if `id` is set, and otherwise an optionally filtered list. */
-export interface Search {
+export interface RecordSearch {
   readonly kind: string;
   /** The namespace to search. An empty string means all namespaces. */
   readonly namespace: string;
@@ -19,7 +19,7 @@ const [BEGINNING, ORDER] = ['_id', '_order'] as const;
  * Returns the URL fragment for a search: `#/records/resource/prod/acme%2Fdb-1` for a record, or
  * `#/records/resource/prod//node/node-1` for a list.
  */
-export function recordAddress(search: Search): string {
+export function recordAddress(search: RecordSearch): string {
   const { kind, namespace, id, beginning = '', order = '', where = {} } = search;
   const said = { ...where, [BEGINNING]: beginning, [ORDER]: order };
   const pairs = id === '' ? Object.entries(said).filter(([, value]) => value !== '') : [];
@@ -29,7 +29,7 @@ export function recordAddress(search: Search): string {
 }
 
 /** Parses a search from the segments of the URL fragment. Returns null if no kind is given. */
-export function searchIn(place: readonly string[]): Search | null {
+export function parseRecordSearch(place: readonly string[]): RecordSearch | null {
   const [, , kind = '', namespace = '', id = '', ...rest] = place.map(decoded);
   if (kind === '') return null;
   const pairs = rest.flatMap((name, at) => (at % 2 === 0 ? [[name, rest[at + 1] ?? '']] : []));

@@ -1,9 +1,16 @@
-import { commandLine, inWords, recordKeyOf, saidOf, textOf, type FormField } from '@metad/kinds';
+import {
+  formatMetactlCommand,
+  commandLabel,
+  recordKeyOf,
+  fieldValueToSend,
+  formatFieldValue,
+  type FormField,
+} from '@metad/kinds';
 import type { KindDeclaration } from '@metad/kinds';
-import { ApiError, newCommandId, send, type Fault } from '../data/api.js';
-import { whyNotWrite } from '../data/rights.js';
-import { messageOf, notice, openDialog, type FieldFaults } from '../dialogs/dialog.js';
-import { Field, Long } from '../parts/parts.js';
+import { ApiError, newCommandId, sendCommand, type RequestFieldError } from '../data/api.js';
+import { writeDeniedReason } from '../data/rights.js';
+import { messageOf, showNotification, openDialog, type FieldErrors } from '../dialogs/dialog.js';
+import { Field, TruncatedText } from '../parts/parts.js';
 import type { CommandForm } from './commands-of.js';
 import type { RecordBody } from './diff.js';
 import { recordAddress } from './record-address.js';
@@ -34,16 +41,19 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
   const { owner, version } = record ?? {};
   const values = { ...(record?.['data'] as object | undefined), owner, from: owner };
   const shown = new Map(
-    fields.map((field) => [field.name, textOf(field, values[field.name as keyof typeof values])]),
+    fields.map((field) => [
+      field.name,
+      formatFieldValue(field, values[field.name as keyof typeof values]),
+    ]),
   );
   const requestOf = (form: FormData) => {
-    const faults: Fault[] = [];
+    const faults: RequestFieldError[] = [];
     const data: Record<string, unknown> = {};
     for (const field of fields) {
       const { name } = field;
       const text = ((form.get(name) as string | null) ?? '').replaceAll('\r\n', '\n');
       try {
-        const value = saidOf(field, verb, shown.get(name) ?? '', text);
+        const value = fieldValueToSend(field, verb, shown.get(name) ?? '', text);
         if (value !== undefined) data[name] = value;
       } catch (error) {
         faults.push({ field: `data.${name}`, reason: messageOf(error) });
@@ -58,7 +68,7 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
   };
   let attempt = { text: '', commandId: '' };
   openDialog({
-    title: inWords(command),
+    title: commandLabel(command),
     lead: DOES[verb],
     content: (faults) => (
       <>
@@ -71,12 +81,12 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
         )}
       </>
     ),
-    submit: inWords(command),
+    submit: commandLabel(command),
     look: verb === 'delete' ? 'danger' : 'primary',
-    whyNot: whyNotWrite(target.namespace),
+    whyNot: writeDeniedReason(target.namespace),
     line: (form) => {
       const { faults, ...said } = requestOf(form);
-      return faults.length > 0 ? '' : commandLine(said);
+      return faults.length > 0 ? '' : formatMetactlCommand(said);
     },
     async onSubmit(form) {
       const { faults, namespace, data, expect } = requestOf(form);
@@ -87,12 +97,14 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
       const { commandId } = attempt;
       const isBound = Object.keys(expect).length > 0;
       const body = { commandId, data, ...(isBound && { expect }) };
-      const reply = await send(namespace, command, body).catch((error: unknown) => {
+      const reply = await sendCommand(namespace, command, body).catch((error: unknown) => {
         // A rejection is final for its command id, so the next attempt needs a new id.
         if (error instanceof ApiError && error.status < 500) attempt = { text: '', commandId: '' };
         throw error;
       });
-      notice(`${inWords(command)} – ${reply.outcome === 'noop' ? 'nothing to change' : 'done'}`);
+      showNotification(
+        `${commandLabel(command)} – ${reply.outcome === 'noop' ? 'nothing to change' : 'done'}`,
+      );
       const id = recordKeyOf(kind, data);
       const address = recordAddress({ kind: kind.kind, namespace, id });
       if (location.hash === address) window.dispatchEvent(new Event('hashchange'));
@@ -109,7 +121,7 @@ const GUARDED: ReadonlySet<CommandForm['verb']> = new Set(['merge', 'patch', 'pu
 interface InputsParts extends Target {
   readonly fields: readonly FormField[];
   readonly shown: ReadonlyMap<string, string>;
-  readonly faults: FieldFaults;
+  readonly faults: FieldErrors;
 }
 
 function Inputs({ kind, namespace, record, fields, shown, faults }: InputsParts) {
@@ -121,7 +133,7 @@ function Inputs({ kind, namespace, record, fields, shown, faults }: InputsParts)
         </Field>
       ) : (
         <b>
-          <Long text={String(record['id'])} />
+          <TruncatedText text={String(record['id'])} />
         </b>
       )}
       {fields.map((field) => {

@@ -1,13 +1,13 @@
 import type { KindDeclaration } from '@metad/kinds';
 import { useState } from 'preact/hooks';
-import { moment, plural } from '../parts/format.js';
-import { Block, Empty, State } from '../parts/parts.js';
-import { differences, leavesOf, type FieldChange, type RecordBody } from './diff.js';
-import type { Answer, Change } from './lookup.js';
-import { RecordActs } from './record-acts.js';
+import { formatDateTime, pluralize } from '../parts/format.js';
+import { PageSection, EmptyState, StatusBadge } from '../parts/parts.js';
+import { diffRecords, flattenRecord, type FieldChange, type RecordBody } from './diff.js';
+import type { RecordLookupResult, Change } from './lookup.js';
+import { RecordActions } from './record-acts.js';
 import { recordAddress } from './record-address.js';
 
-type RecordPageParts = Omit<Answer, 'items'> & {
+type RecordPageParts = Omit<RecordLookupResult, 'items'> & {
   readonly kind: KindDeclaration;
   readonly record: RecordBody;
 };
@@ -42,17 +42,19 @@ export function RecordPage(parts: RecordPageParts) {
   return (
     <>
       <div class="record-name">
-        <Place {...{ kind, namespace }} id={String(record['id'])} />
+        <Breadcrumbs {...{ kind, namespace }} id={String(record['id'])} />
         <h2>{String(record['id'])}</h2>
-        {isRemoved && <State is={['bad', 'Removed']} />}
-        <RecordActs {...{ kind, namespace }} record={isRemoved ? null : record} />
+        {isRemoved && <StatusBadge is={['bad', 'Removed']} />}
+        <RecordActions {...{ kind, namespace }} record={isRemoved ? null : record} />
       </div>
       <div class="record">
-        <Block title="Record">
-          {isRemoved ? <Empty title="This record was removed" /> : <Facts {...record} />}
-        </Block>
-        <Block title="History" aside={changes.length > 1 && form}>
-          {withoutHistory !== '' && <Empty title="No history here">{withoutHistory}</Empty>}
+        <PageSection title="Record">
+          {isRemoved ? <EmptyState title="This record was removed" /> : <Facts {...record} />}
+        </PageSection>
+        <PageSection title="History" aside={changes.length > 1 && form}>
+          {withoutHistory !== '' && (
+            <EmptyState title="No history here">{withoutHistory}</EmptyState>
+          )}
           {compared && (
             <div class="panel padded block">
               <h3>{title}</h3>
@@ -61,18 +63,18 @@ export function RecordPage(parts: RecordPageParts) {
           )}
           <ol class="timeline">
             {changes.map((change, at) => (
-              <Moment before={changes[at + 1]} after={change} />
+              <HistoryEntry before={changes[at + 1]} after={change} />
             ))}
           </ol>
           {cursor !== undefined && <p class="muted small">Earlier changes are left out.</p>}
-        </Block>
+        </PageSection>
       </div>
     </>
   );
 }
 
 /** Renders breadcrumb links to the record's kind, its namespace and each prefix of its id. */
-function Place({ kind, namespace, id }: Pick<RecordPageParts, 'kind'> & Named) {
+function Breadcrumbs({ kind, namespace, id }: Pick<RecordPageParts, 'kind'> & Named) {
   const parts = id.split('/').slice(0, -1);
   const steps = parts.map((_part, at) => `${parts.slice(0, at + 1).join('/')}/`);
   const all = { kind: kind.kind, id: '', namespace };
@@ -108,10 +110,10 @@ function Facts(record: RecordBody) {
     /(At|Until)$/.test(field) && !Number.isNaN(Date.parse(value));
   return (
     <dl class="panel facts">
-      {[...leavesOf(record, IN_HEADING)].map(([field, value]) => (
+      {[...flattenRecord(record, IN_HEADING)].map(([field, value]) => (
         <div key={field}>
           <dt>{breakable(field)}</dt>
-          <dd>{isTime(field, value) ? moment(value) : value}</dd>
+          <dd>{isTime(field, value) ? formatDateTime(value) : value}</dd>
         </div>
       ))}
     </dl>
@@ -124,7 +126,7 @@ interface Two {
   readonly after: Change | undefined;
 }
 
-function Moment({ before, after }: Two & { readonly after: Change }) {
+function HistoryEntry({ before, after }: Two & { readonly after: Change }) {
   const { type, validFrom, command = 'Expiry', partition, index, record } = after;
   const { actor, provedBy, reason } = after;
   return (
@@ -136,7 +138,7 @@ function Moment({ before, after }: Two & { readonly after: Change }) {
       <div class="moment-body">
         <header>
           <h3>{type}</h3>
-          <time class="muted small num">{moment(validFrom)}</time>
+          <time class="muted small num">{formatDateTime(validFrom)}</time>
         </header>
         <p class="muted small">
           {command} at index {index} of partition {partition}
@@ -154,7 +156,7 @@ function Moment({ before, after }: Two & { readonly after: Change }) {
 const changesShown = 12;
 
 function Differences({ before, after }: Two) {
-  const found = differences(before?.record ?? null, after?.record ?? null);
+  const found = diffRecords(before?.record ?? null, after?.record ?? null);
   if (found.length === 0) return <p class="muted small">No difference.</p>;
   const rest = found.slice(changesShown);
   return (
@@ -162,7 +164,7 @@ function Differences({ before, after }: Two) {
       <Changes found={found.slice(0, changesShown)} />
       {rest.length > 0 && (
         <details class="small">
-          <summary>{plural(rest.length, 'more field')}</summary>
+          <summary>{pluralize(rest.length, 'more field')}</summary>
           <Changes found={rest} />
         </details>
       )}

@@ -1,13 +1,13 @@
-import { filteredFields, filterNameOf, keyFieldsOf, type KindDeclaration } from '@metad/kinds';
+import { filterableFields, filterNameOf, keyFieldsOf, type KindDeclaration } from '@metad/kinds';
 import type { TargetedSubmitEvent } from 'preact';
 import { Field } from '../parts/parts.js';
-import type { KindFacts } from './kinds.js';
-import { recordAddress, type Search } from './record-address.js';
+import type { KindSummary } from './kinds.js';
+import { recordAddress, type RecordSearch } from './record-address.js';
 
 interface SearchFormParts {
-  readonly search: Search;
+  readonly search: RecordSearch;
   readonly kind: KindDeclaration;
-  readonly kinds: readonly Pick<KindFacts, 'kind'>[];
+  readonly kinds: readonly Pick<KindSummary, 'kind'>[];
 }
 
 /** The filter fields of kinds that are listed by their parts (shards, routes). */
@@ -18,7 +18,7 @@ const PARTS: Readonly<Record<string, readonly string[]>> = {
 
 /** The record search form. Submitting it changes the URL fragment, which runs the search. */
 export function SearchForm({ search, kind, kinds }: SearchFormParts) {
-  const go = (next: Search): void => {
+  const go = (next: RecordSearch): void => {
     const address = recordAddress(next);
     // Submitting the same search again reloads the results.
     if (location.hash === address) window.dispatchEvent(new Event('hashchange'));
@@ -40,7 +40,7 @@ export function SearchForm({ search, kind, kinds }: SearchFormParts) {
   );
   const example = kind.key.map((field) => field.replace(/Id$/, '')).join('/');
   const filters =
-    PARTS[kind.kind] ?? filteredFields(kind).map((field) => filterNameOf(kind, field));
+    PARTS[kind.kind] ?? filterableFields(kind).map((field) => filterNameOf(kind, field));
   const names = new Set([...kinds.map((each) => each.kind), kind.kind]);
   // The key resets the form for each search, so that earlier input does not filter the next one.
   return (

@@ -2,18 +2,18 @@ import { useEffect, useState } from 'preact/hooks';
 import { messageOf } from '../dialogs/dialog.js';
 
 /** The state of an asynchronous request. The previous result is kept while a new one loads. */
-export interface Asked<Answer> {
+export interface AsyncResult<Answer> {
   readonly answer?: Answer;
   readonly fault?: string;
   readonly isWaiting: boolean;
 }
 
 /** A hook that runs `ask` whenever `about` changes, and ignores results of superseded requests. */
-export function useAnswer<Answer>(
+export function useAsyncResult<Answer>(
   ask: () => Promise<Answer>,
   about: readonly unknown[],
-): Asked<Answer> {
-  const [asked, set] = useState<Asked<Answer>>({ isWaiting: true });
+): AsyncResult<Answer> {
+  const [asked, set] = useState<AsyncResult<Answer>>({ isWaiting: true });
   useEffect(() => {
     let isWanted = true;
     set((before) => ({ ...before, isWaiting: true }));

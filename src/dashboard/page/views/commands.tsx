@@ -1,23 +1,31 @@
 import { useState } from 'preact/hooks';
-import type { CommandFact } from '../../cluster/snapshot.js';
-import type { Seen } from '../data/store.js';
-import { clock, count, moment } from '../parts/format.js';
-import { Empty, Field, Filter, Heading, Long, State, type Standing } from '../parts/parts.js';
-import { tableOf } from '../parts/table.js';
+import type { CommandSummary } from '../../cluster/snapshot.js';
+import type { DashboardState } from '../data/store.js';
+import { formatTime, formatCount, formatDateTime } from '../parts/format.js';
+import {
+  EmptyState,
+  Field,
+  Filter,
+  Heading,
+  TruncatedText,
+  StatusBadge,
+  type StatusLabel,
+} from '../parts/parts.js';
+import { createTableComponent } from '../parts/table.js';
 import { recordAddress } from '../records/record-address.js';
 
 const shownMax = 100;
-const OUTCOMES: Readonly<Record<CommandFact['outcome'], Standing>> = {
+const OUTCOMES: Readonly<Record<CommandSummary['outcome'], StatusLabel>> = {
   applied: ['ok', 'Applied'],
   unchanged: ['', 'Unchanged'],
   refused: ['bad', 'Refused'],
 };
 
 /** The view of recently applied and rejected commands from all nodes. */
-export function Commands({ commands }: Seen) {
+export function Commands({ commands }: DashboardState) {
   const [outcome, setOutcome] = useState('all');
   const [text, setText] = useState('');
-  const [held, setHeld] = useState<readonly CommandFact[] | null>(null);
+  const [held, setHeld] = useState<readonly CommandSummary[] | null>(null);
   const found = (held ?? commands).filter(
     (fact) => (outcome === 'all' || fact.outcome === outcome) && mentions(fact, text),
   );
@@ -55,41 +63,41 @@ export function Commands({ commands }: Seen) {
   );
 }
 
-function mentions(fact: CommandFact, text: string): boolean {
+function mentions(fact: CommandSummary, text: string): boolean {
   const { command, namespace, record, actor, code } = fact;
   const words = [command, namespace, record?.kind, record?.id, actor, code];
   return text === '' || words.some((word) => word?.toLowerCase().includes(text));
 }
 
 /** Renders a table of commands. The overview uses it too. */
-export const CommandTable = ({ facts }: { readonly facts: readonly CommandFact[] }) =>
+export const CommandTable = ({ facts }: { readonly facts: readonly CommandSummary[] }) =>
   facts.length === 0 ? (
-    <Empty title="No command">Commands appear here as they are applied or refused.</Empty>
+    <EmptyState title="No command">Commands appear here as they are applied or refused.</EmptyState>
   ) : (
     <Table rows={facts} />
   );
 
-const Table = tableOf<CommandFact>('Commands, newest first', ({ key }) => key, [
+const Table = createTableComponent<CommandSummary>('Commands, newest first', ({ key }) => key, [
   ['Command', ({ command, ...fact }) => [command || 'Unreadable', reasonOf(fact)]],
-  ['Outcome', ({ outcome }) => <State is={OUTCOMES[outcome]} />],
+  ['Outcome', ({ outcome }) => <StatusBadge is={OUTCOMES[outcome]} />],
   ['Record', recordLink],
   ['Partition', ({ partition }) => partition, 'r'],
-  ['Index', ({ index }) => index && count(index), 'r'],
-  ['Time', ({ at }) => <time title={moment(at)}>{clock(at)}</time>, 'r'],
+  ['Index', ({ index }) => index && formatCount(index), 'r'],
+  ['Time', ({ at }) => <time title={formatDateTime(at)}>{formatTime(at)}</time>, 'r'],
 ]);
 
-function reasonOf({ code, message, actor }: Omit<CommandFact, 'command'>): string {
+function reasonOf({ code, message, actor }: Omit<CommandSummary, 'command'>): string {
   const why = [code, message].filter(Boolean).join(' – ');
   return [why, actor && `by ${actor}`].filter(Boolean).join(', ');
 }
 
-function recordLink({ record, namespace, changes }: CommandFact) {
+function recordLink({ record, namespace, changes }: CommandSummary) {
   if (record === null) return namespace;
   const { kind, id } = record;
   const more = changes > 1 ? ` and ${changes - 1} more` : '';
   return [
     <a href={recordAddress({ kind, namespace, id })}>
-      <Long text={id} />
+      <TruncatedText text={id} />
     </a>,
     `${kind} in ${namespace}${more}`,
   ];

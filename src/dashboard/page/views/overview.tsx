@@ -1,12 +1,26 @@
 import type { ComponentChildren } from 'preact';
-import type { NodeFigures, NodeView } from '../../cluster/snapshot.js';
-import { headline, nodeTone, partitionTone, troubles } from '../data/judgement.js';
+import type { NodeMetricsReport, NodeView } from '../../cluster/snapshot.js';
+import {
+  clusterHealthHeadline,
+  nodeSeverity,
+  partitionSeverity,
+  findClusterProblems,
+} from '../data/judgement.js';
 import { newestBackupOf } from '../data/newest-backup.js';
-import { ratesMax, type Seen } from '../data/store.js';
-import { bytes, count, duration, moment, ms, NOT_KNOWN, plural, rate } from '../parts/format.js';
-import { confirmAccept, openBackupDialog, openNodeDialog } from '../dialogs/cluster-dialog.js';
-import { Block, Button, Dot, Heading, Sparkline } from '../parts/parts.js';
-import { tableOf } from '../parts/table.js';
+import { rateSamplesMax, type DashboardState } from '../data/store.js';
+import {
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatDateTime,
+  formatMs,
+  UNKNOWN_VALUE_TEXT,
+  pluralize,
+  formatRate,
+} from '../parts/format.js';
+import { confirmAcceptNode, openBackupDialog, openNodeDialog } from '../dialogs/cluster-dialog.js';
+import { PageSection, Button, StatusDot, Heading, Sparkline } from '../parts/parts.js';
+import { createTableComponent } from '../parts/table.js';
 import { CommandTable } from './commands.js';
 
 const recentMax = 6;
@@ -15,14 +29,15 @@ const troublesMax = 8;
 const fewMax = 64;
 
 /** The overview of the cluster, with any problems listed first. */
-export function Overview(seen: Seen) {
+export function Overview(seen: DashboardState) {
   const { at, by, partitions, commands } = seen;
   const nodes = seen.nodes.map((view) => ({ ...view, at }));
-  const found = troubles(seen);
+  const found = findClusterProblems(seen);
   return (
     <>
-      <Heading title={headline(seen)}>
-        {plural(partitions.length, 'partition')} on {plural(nodes.length, 'node')}, seen from {by}.
+      <Heading title={clusterHealthHeadline(seen)}>
+        {pluralize(partitions.length, 'partition')} on {pluralize(nodes.length, 'node')}, seen from{' '}
+        {by}.
       </Heading>
       {found.length > 0 && (
         <ul class="problems" aria-label="What needs attention">
@@ -40,30 +55,38 @@ export function Overview(seen: Seen) {
         </ul>
       )}
       <Tiles {...seen} />
-      <Block title="Nodes">
+      <PageSection title="Nodes">
         <NodeTable rows={nodes} />
-        <Comers {...seen} />
-      </Block>
-      <Block title="Partitions" aside={<a href="#/partitions">All partitions</a>}>
+        <JoiningNodes {...seen} />
+      </PageSection>
+      <PageSection title="Partitions" aside={<a href="#/partitions">All partitions</a>}>
         <PartitionMap {...seen} />
-      </Block>
-      <Block title="Latest commands" aside={<a href="#/commands">All commands</a>}>
+      </PageSection>
+      <PageSection title="Latest commands" aside={<a href="#/commands">All commands</a>}>
         <CommandTable facts={commands.slice(0, recentMax)} />
-      </Block>
+      </PageSection>
     </>
   );
 }
 
-function Tiles({ at, cluster, nodes, projections, committedRate, partitions, rates }: Seen) {
+function Tiles({
+  at,
+  cluster,
+  nodes,
+  projections,
+  committedRate,
+  partitions,
+  rates,
+}: DashboardState) {
   const worst = (values: readonly number[]): number => Math.max(0, ...values);
   const away = nodes.filter(({ state }) => state !== 'up').map(({ node }) => node);
   const led = partitions.filter(({ leader }) => leader !== null).length;
   const leads = nodes.map(
-    (view) => `${view.node} ${ofNode(({ leaders }) => count(leaders))(view)}`,
+    (view) => `${view.node} ${ofNode(({ leaders }) => formatCount(leaders))(view)}`,
   );
   const lag = worst(partitions.flatMap(({ replicas }) => replicas.map((replica) => replica.lag)));
   const tables = projections.flatMap((projection) => projection.tables);
-  const late = ms(worst(tables.map(({ lagMs }) => lagMs)));
+  const late = formatMs(worst(tables.map(({ lagMs }) => lagMs)));
   const behind = worst(tables.map(({ lagEntries }) => lagEntries));
   const tiles: readonly Tile[] = [
     [
@@ -71,16 +94,20 @@ function Tiles({ at, cluster, nodes, projections, committedRate, partitions, rat
       `${nodes.length - away.length} of ${nodes.length}`,
       away.length === 0 ? 'all responding' : `down: ${away.join(', ')}`,
     ],
-    ['With a leader', `${count(led)} of ${count(partitions.length)}`, leads.join(' · ')],
+    [
+      'With a leader',
+      `${formatCount(led)} of ${formatCount(partitions.length)}`,
+      leads.join(' · '),
+    ],
     [
       'Committed',
-      `${rate(committedRate)} entries/s`,
-      <Sparkline values={rates} slots={ratesMax} />,
+      `${formatRate(committedRate)} entries/s`,
+      <Sparkline values={rates} slots={rateSamplesMax} />,
     ],
-    ['Replica lag', plural(lag, 'entry', 'entries'), 'of the slowest replica'],
+    ['Replica lag', pluralize(lag, 'entry', 'entries'), 'of the slowest replica'],
     tables.length === 0
-      ? ['Table lag', NOT_KNOWN, 'no projection database']
-      : ['Table lag', late, `${plural(behind, 'entry', 'entries')} behind`],
+      ? ['Table lag', UNKNOWN_VALUE_TEXT, 'no projection database']
+      : ['Table lag', late, `${pluralize(behind, 'entry', 'entries')} behind`],
     backupTile(cluster, nodes, at),
   ];
   return (
@@ -109,10 +136,13 @@ function backupTile(cluster: string, nodes: readonly NodeView[], at: number): Ti
   const until = newestBackupOf(nodes.map(({ figures }) => figures));
   const [value, words] =
     until === null
-      ? [NOT_KNOWN, 'Backup times are recorded only at feature level 2 or higher.']
+      ? [UNKNOWN_VALUE_TEXT, 'Backup times are recorded only at feature level 2 or higher.']
       : until === 0
         ? ['none', 'There is no backup yet.']
-        : [`${duration(at - until)} old`, `The newest backup contains all changes up to ${moment(until)}.`];
+        : [
+            `${formatDuration(at - until)} old`,
+            `The newest backup contains all changes up to ${formatDateTime(until)}.`,
+          ];
   const open = (): void => openBackupDialog(cluster, words);
   return [
     'Backup',
@@ -125,44 +155,60 @@ function backupTile(cluster: string, nodes: readonly NodeView[], at: number): Ti
 
 /** Creates a cell renderer for a node metric. It shows a dash if the node did not respond. */
 const ofNode =
-  <Said,>(say: (figures: NodeFigures) => Said) =>
+  <Said,>(say: (figures: NodeMetricsReport) => Said) =>
   ({ figures }: NodeView): Said | string =>
-    figures === null ? NOT_KNOWN : say(figures);
+    figures === null ? UNKNOWN_VALUE_TEXT : say(figures);
 
-const NodeTable = tableOf<NodeView & { at: number }>('Nodes of the cluster', ({ node }) => node, [
-  ['Node', (view) => [nodeName(view), standing(view)]],
-  ['Leads', ofNode(({ leaders }) => count(leaders)), 'r'],
-  ['Replicas', ofNode((its) => [its.partitions, `${count(its.quietPartitions)} at rest`]), 'r'],
-  ['Applied/s', ({ appliedRate }) => rate(appliedRate), 'r'],
-  ['Loop delay', ofNode((its) => [ms(its.loopDelayMs), `worst ${ms(its.loopDelayMsMax)}`]), 'r'],
+const NodeTable = createTableComponent<NodeView & { at: number }>(
+  'Nodes of the cluster',
+  ({ node }) => node,
   [
-    'fsync',
-    ofNode((its) => [ms(its.syncMsLast), `write ${ms(Math.max(its.writeMs, its.writeMsMax))}`]),
-    'r',
+    ['Node', (view) => [nodeName(view), nodeStatusText(view)]],
+    ['Leads', ofNode(({ leaders }) => formatCount(leaders)), 'r'],
+    [
+      'Replicas',
+      ofNode((its) => [its.partitions, `${formatCount(its.quietPartitions)} at rest`]),
+      'r',
+    ],
+    ['Applied/s', ({ appliedRate }) => formatRate(appliedRate), 'r'],
+    [
+      'Loop delay',
+      ofNode((its) => [formatMs(its.loopDelayMs), `worst ${formatMs(its.loopDelayMsMax)}`]),
+      'r',
+    ],
+    [
+      'fsync',
+      ofNode((its) => [
+        formatMs(its.syncMsLast),
+        `write ${formatMs(Math.max(its.writeMs, its.writeMsMax))}`,
+      ]),
+      'r',
+    ],
+    ['Memory', ofNode(({ memoryBytes }) => formatBytes(memoryBytes)), 'r'],
+    ['Disk', ofNode(disk)],
+    [
+      'What can be done',
+      (view) => (
+        <Button label={`Actions for ${view.node}`} onClick={() => openNodeDialog(view)}>
+          Actions
+        </Button>
+      ),
+      'quiet',
+    ],
   ],
-  ['Memory', ofNode(({ memoryBytes }) => bytes(memoryBytes)), 'r'],
-  ['Disk', ofNode(disk)],
-  [
-    'What can be done',
-    (view) => (
-      <Button label={`Actions for ${view.node}`} onClick={() => openNodeDialog(view)}>
-        Actions
-      </Button>
-    ),
-    'quiet',
-  ],
-]);
+);
 
 /** Lists the nodes that are joining, with a button to accept each one that asks. */
-const Comers = ({ comers }: Seen) => (
+const JoiningNodes = ({ comers }: DashboardState) => (
   <>
     {comers.map(({ node, asks }) => (
       <div class="panel padded toolbar comer" key={node}>
         <span class="grow">
-          <b>{node}</b> {asks ? 'asks to join, with an empty disk.' : 'is accepted but has not joined yet.'}
+          <b>{node}</b>{' '}
+          {asks ? 'asks to join, with an empty disk.' : 'is accepted but has not joined yet.'}
         </span>
         {asks && (
-          <Button look="primary" label={`Accept ${node}`} onClick={() => confirmAccept(node)}>
+          <Button look="primary" label={`Accept ${node}`} onClick={() => confirmAcceptNode(node)}>
             Accept…
           </Button>
         )}
@@ -173,33 +219,34 @@ const Comers = ({ comers }: Seen) => (
 
 const nodeName = (view: NodeView) => (
   <span class="node-name">
-    <Dot tone={nodeTone(view)} />
+    <StatusDot tone={nodeSeverity(view)} />
     {view.node}
   </span>
 );
 
 const AWAY = { up: 'Up', silent: 'Silent', absent: 'Down' };
 
-function standing({
+function nodeStatusText({
   state,
   leaving,
   figures,
   since,
   at,
 }: NodeView & { readonly at: number }): string {
-  if (figures === null) return `${AWAY[state]} for ${duration(at - since)}`;
+  if (figures === null) return `${AWAY[state]} for ${formatDuration(at - since)}`;
   if (leaving) return `Leaving · ${figures.version}`;
-  const up = `Up ${duration(at - Date.parse(figures.startedAt))}`;
+  const up = `Up ${formatDuration(at - Date.parse(figures.startedAt))}`;
   return `${figures.state === 'serving' ? up : figures.state} · ${figures.version}`;
 }
 
-function disk({ disk: space, bytesOnDisk }: NodeFigures) {
-  if (space === null) return [bytes(bytesOnDisk), 'log'];
+function disk({ disk: space, bytesOnDisk }: NodeMetricsReport) {
+  if (space === null) return [formatBytes(bytesOnDisk), 'log'];
   const used = 1 - space.freeBytes / Math.max(1, space.totalBytes);
   return (
     <span class="disk">
       <span class="nowrap">
-        {bytes(space.freeBytes)} free <span class="muted small">· log {bytes(bytesOnDisk)}</span>
+        {formatBytes(space.freeBytes)} free{' '}
+        <span class="muted small">· log {formatBytes(bytesOnDisk)}</span>
       </span>
       <meter aria-label="Disk used" value={used} low={0.85} high={0.95} optimum={0} />
     </span>
@@ -208,12 +255,12 @@ function disk({ disk: space, bytesOnDisk }: NodeFigures) {
 
 const LEGEND = { ok: 'in order', warn: 'to look at', bad: 'in trouble' };
 
-function PartitionMap({ partitions }: Seen) {
+function PartitionMap({ partitions }: DashboardState) {
   const isFew = partitions.length <= fewMax;
-  const tones = partitions.map(partitionTone);
+  const tones = partitions.map(partitionSeverity);
   const legend = Object.entries(LEGEND).map(([tone, words]) => {
     const many = tones.filter((each) => each === tone).length;
-    return { tone, says: `${count(many)} ${words}` };
+    return { tone, says: `${formatCount(many)} ${words}` };
   });
   const label = legend.map(({ says }) => says).join(', ');
   return (

@@ -1,26 +1,26 @@
 import { useState } from 'preact/hooks';
 import type { PartitionView, ReplicaView } from '../../cluster/snapshot.js';
-import { partitionTone, PROBLEM_WORDS } from '../data/judgement.js';
-import type { Seen } from '../data/store.js';
+import { partitionSeverity, PARTITION_PROBLEM_LABELS } from '../data/judgement.js';
+import type { DashboardState } from '../data/store.js';
 import { openLeaderDialog } from '../dialogs/cluster-dialog.js';
-import { count, NOT_KNOWN, plural } from '../parts/format.js';
-import { Button, Empty, Filter, Heading, State } from '../parts/parts.js';
-import { tableOf } from '../parts/table.js';
+import { formatCount, UNKNOWN_VALUE_TEXT, pluralize } from '../parts/format.js';
+import { Button, EmptyState, Filter, Heading, StatusBadge } from '../parts/parts.js';
+import { createTableComponent } from '../parts/table.js';
 
 const pageRows = 50;
 const replicasMax = 8_192;
 const TONE_ORDER = { bad: 0, warn: 1, ok: 2 };
 
 /** The paginated list of all partitions, with unhealthy partitions first. */
-export function Partitions({ by, nodes, partitions }: Seen) {
+export function Partitions({ by, nodes, partitions }: DashboardState) {
   const [text, setText] = useState('');
   const [onlyTroubled, setOnlyTroubled] = useState(false);
   const [wantedPage, turnTo] = useState(0);
-  const all = count(partitions.length);
+  const all = formatCount(partitions.length);
   const troubled = partitions.filter(({ problems }) => problems.length > 0);
   const found = (onlyTroubled ? troubled : partitions)
     .filter((view) => matches(view, text))
-    .sort((a, b) => TONE_ORDER[partitionTone(a)] - TONE_ORDER[partitionTone(b)]);
+    .sort((a, b) => TONE_ORDER[partitionSeverity(a)] - TONE_ORDER[partitionSeverity(b)]);
   const pages = Math.max(1, Math.ceil(found.length / pageRows));
   const page = Math.min(wantedPage, pages - 1);
   const first = page * pageRows;
@@ -30,9 +30,9 @@ export function Partitions({ by, nodes, partitions }: Seen) {
       <Heading title="Partitions">
         {troubled.length === 0
           ? `All ${all} are in order.`
-          : `${count(troubled.length)} of ${all} need attention and are listed first.`}
+          : `${formatCount(troubled.length)} of ${all} need attention and are listed first.`}
         {nodes.some(({ figures }) => (figures?.partitions ?? 0) > replicasMax) &&
-          ` Only the first ${count(replicasMax)} replicas of each node are shown.`}
+          ` Only the first ${formatCount(replicasMax)} replicas of each node are shown.`}
       </Heading>
       <div class="toolbar">
         <Filter placeholder={`Number, leader (${by}) or problem`} onText={setText} />
@@ -45,14 +45,15 @@ export function Partitions({ by, nodes, partitions }: Seen) {
         </label>
       </div>
       {found.length === 0 ? (
-        <Empty title="No matching partition">Clear the filter to see all of them.</Empty>
+        <EmptyState title="No matching partition">Clear the filter to see all of them.</EmptyState>
       ) : (
         <PartitionTable rows={shown} />
       )}
       {pages > 1 && (
         <nav class="pager" aria-label="Pages of partitions">
           <span class="muted num">
-            {count(first + 1)}–{count(first + shown.length)} of {count(found.length)}
+            {formatCount(first + 1)}–{formatCount(first + shown.length)} of{' '}
+            {formatCount(found.length)}
           </span>
           <div>
             <Button disabled={page === 0} onClick={() => turnTo(page - 1)}>
@@ -70,48 +71,57 @@ export function Partitions({ by, nodes, partitions }: Seen) {
 
 function matches({ partition, leader, problems }: PartitionView, text: string): boolean {
   if (/^\d*$/.test(text)) return String(partition).startsWith(text);
-  const words = problems.map((problem) => PROBLEM_WORDS[problem][1].toLowerCase());
+  const words = problems.map((problem) => PARTITION_PROBLEM_LABELS[problem][1].toLowerCase());
   return leader?.toLowerCase() === text || words.some((word) => word.includes(text));
 }
 
 const lagOf = ({ replicas }: PartitionView): number =>
   Math.max(0, ...replicas.map(({ lag }) => lag));
 
-const PartitionTable = tableOf<PartitionView>('Partitions', ({ partition }) => `${partition}`, [
-  ['Partition', ({ partition }) => [partition, partition === 0 && 'system']],
-  ['State', (view) => [problemsOf(view), reasonsOf(view)]],
-  ['Leader', ({ leader }) => leader ?? 'none'],
-  ['Term', ({ term }) => count(term), 'r'],
-  ['Commit', ({ commit }) => count(commit), 'r'],
-  ['Applied', (view) => count(view.commit - lagOf(view)), 'r'],
-  ['Lag', (view) => count(lagOf(view)), 'r'],
-  ['Replicas', (view) => <ul class="replicas">{view.replicas.map(chipIn(view))}</ul>, 'wide'],
+const PartitionTable = createTableComponent<PartitionView>(
+  'Partitions',
+  ({ partition }) => `${partition}`,
   [
-    'What can be done',
-    (view) => (
-      <Button
-        label={`Move the leader of partition ${view.partition}`}
-        onClick={() => openLeaderDialog(view)}
-      >
-        Move…
-      </Button>
-    ),
-    'quiet',
+    ['Partition', ({ partition }) => [partition, partition === 0 && 'system']],
+    ['State', (view) => [problemsOf(view), reasonsOf(view)]],
+    ['Leader', ({ leader }) => leader ?? 'none'],
+    ['Term', ({ term }) => formatCount(term), 'r'],
+    ['Commit', ({ commit }) => formatCount(commit), 'r'],
+    ['Applied', (view) => formatCount(view.commit - lagOf(view)), 'r'],
+    ['Lag', (view) => formatCount(lagOf(view)), 'r'],
+    ['Replicas', (view) => <ul class="replicas">{view.replicas.map(chipIn(view))}</ul>, 'wide'],
+    [
+      'What can be done',
+      (view) => (
+        <Button
+          label={`Move the leader of partition ${view.partition}`}
+          onClick={() => openLeaderDialog(view)}
+        >
+          Move…
+        </Button>
+      ),
+      'quiet',
+    ],
   ],
-]);
+);
 
 const problemsOf = ({ problems }: PartitionView) =>
   problems.length === 0 ? (
-    <State is={['ok', 'In order']} />
+    <StatusBadge is={['ok', 'In order']} />
   ) : (
-    problems.map((problem) => <State is={PROBLEM_WORDS[problem]} />)
+    problems.map((problem) => <StatusBadge is={PARTITION_PROBLEM_LABELS[problem]} />)
   );
 
 /** Lists the replicas' problems as text, because not every user can hover over a tooltip. */
 const reasonsOf = ({ replicas }: PartitionView): string =>
   replicas.flatMap(({ node, reason }) => (reason === null ? [] : `${node}: ${reason}`)).join('; ');
 
-const ROLES = { leader: 'leads', follower: 'follows', candidate: 'campaigns', preCandidate: 'campaigns' };
+const ROLES = {
+  leader: 'leads',
+  follower: 'follows',
+  candidate: 'campaigns',
+  preCandidate: 'campaigns',
+};
 
 const chipIn =
   ({ leader, learners }: PartitionView) =>
@@ -120,12 +130,12 @@ const chipIn =
     const isWell = state === 'running' || state === 'quiet';
     const isFilling = state === 'installing' || state === 'joining';
     const tone = isWell ? node === leader && 'leads' : isFilling ? 'warn' : 'bad';
-    const at = state === null ? NOT_KNOWN : count(applied);
-    const title = reason ?? `applied ${at}, ${plural(lag, 'entry', 'entries')} behind`;
+    const at = state === null ? UNKNOWN_VALUE_TEXT : formatCount(applied);
+    const title = reason ?? `applied ${at}, ${pluralize(lag, 'entry', 'entries')} behind`;
     return (
       <li class={`replica ${tone || ''}`} title={title}>
         {node} {isWell ? part : (state ?? part)}
-        {lag > 0 && <span class="muted">−{count(lag)}</span>}
+        {lag > 0 && <span class="muted">−{formatCount(lag)}</span>}
       </li>
     );
   };

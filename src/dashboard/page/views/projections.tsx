@@ -1,16 +1,35 @@
-import type { JobFigures, ProjectionView } from '../../cluster/snapshot.js';
-import { projectionTone } from '../data/judgement.js';
-import type { Seen } from '../data/store.js';
-import { confirmJob, jobWord, openProjectionDialog } from '../dialogs/projection-dialog.js';
-import type { JobVerb } from '../dialogs/projection-dialog.js';
-import { count, duration, moment, ms, NOT_KNOWN, plural, rate } from '../parts/format.js';
-import { Block, Button, Empty, Heading, State, type Standing } from '../parts/parts.js';
-import { tableOf } from '../parts/table.js';
+import type { JobSummary, ProjectionView } from '../../cluster/snapshot.js';
+import { projectionSeverity } from '../data/judgement.js';
+import type { DashboardState } from '../data/store.js';
+import {
+  confirmJobAction,
+  jobActionLabel,
+  openProjectionDialog,
+} from '../dialogs/projection-dialog.js';
+import type { JobAction } from '../dialogs/projection-dialog.js';
+import {
+  formatCount,
+  formatDuration,
+  formatDateTime,
+  formatMs,
+  UNKNOWN_VALUE_TEXT,
+  pluralize,
+  formatRate,
+} from '../parts/format.js';
+import {
+  PageSection,
+  Button,
+  EmptyState,
+  Heading,
+  StatusBadge,
+  type StatusLabel,
+} from '../parts/parts.js';
+import { createTableComponent } from '../parts/table.js';
 
 const finishedMax = 8;
 
 /** The view of all projections: their lag, their verification results and their jobs. */
-export function Projections({ projections, jobs, at }: Seen) {
+export function Projections({ projections, jobs, at }: DashboardState) {
   const open = jobs.filter(isOpen);
   const over = jobs.filter((job) => !isOpen(job)).slice(0, finishedMax);
   const all = projections.flatMap(({ name, tables }) =>
@@ -23,47 +42,54 @@ export function Projections({ projections, jobs, at }: Seen) {
         Tables made from the log: {live} of {all.length} are live.
       </Heading>
       {all.length === 0 && (
-        <Empty title="These nodes run without a projection database">
+        <EmptyState title="These nodes run without a projection database">
           Look-ups by key work; lists, searches and history need DATABASE_URL.
-        </Empty>
+        </EmptyState>
       )}
       {open.length > 0 && (
-        <Block title="Under way">
+        <PageSection title="Under way">
           {open.map((job) => (
             <JobPanel key={job.jobId} {...job} />
           ))}
-        </Block>
+        </PageSection>
       )}
       {all.length > 0 && (
-        <Block title="Tables">
+        <PageSection title="Tables">
           <ProjectionTable rows={all} />
-        </Block>
+        </PageSection>
       )}
       {over.length > 0 && (
-        <Block title="Finished jobs">
+        <PageSection title="Finished jobs">
           <JobTable rows={over} />
-        </Block>
+        </PageSection>
       )}
     </>
   );
 }
 
-const isOpen = ({ state }: JobFigures): boolean => ['running', 'paused', 'ready'].includes(state);
+const isOpen = ({ state }: JobSummary): boolean => ['running', 'paused', 'ready'].includes(state);
 
 type TableRow = ProjectionView['tables'][number] & {
   readonly name: string;
   readonly at: number;
-  readonly jobs: readonly JobFigures[];
+  readonly jobs: readonly JobSummary[];
 };
 
 const keyOf = ({ name, nodes }: TableRow): string => `${name} ${nodes[0]}`;
-const ProjectionTable = tableOf<TableRow>('Projections', keyOf, [
+const ProjectionTable = createTableComponent<TableRow>('Projections', keyOf, [
   ['Tables', ({ name, nodes }) => [name, `of ${nodes.join(', ')}`]],
-  ['State', ({ state, reason }) => [<State is={[projectionTone(state), upper(state)]} />, reason]],
-  ['Version', ({ version }) => (version === 0 ? NOT_KNOWN : count(version)), 'r'],
-  ['Rows', ({ rows }) => count(rows), 'r'],
-  ['Lag', (on) => [plural(on.lagEntries, 'entry', 'entries'), on.lagMs > 0 && ms(on.lagMs)], 'r'],
-  ['Rate', (on) => `${rate(on.rate)}/s`, 'r'],
+  [
+    'State',
+    ({ state, reason }) => [<StatusBadge is={[projectionSeverity(state), upper(state)]} />, reason],
+  ],
+  ['Version', ({ version }) => (version === 0 ? UNKNOWN_VALUE_TEXT : formatCount(version)), 'r'],
+  ['Rows', ({ rows }) => formatCount(rows), 'r'],
+  [
+    'Lag',
+    (on) => [pluralize(on.lagEntries, 'entry', 'entries'), on.lagMs > 0 && formatMs(on.lagMs)],
+    'r',
+  ],
+  ['Rate', (on) => `${formatRate(on.rate)}/s`, 'r'],
   ['Proof', proof],
   ['Actions', actions, 'quiet'],
 ]);
@@ -72,8 +98,8 @@ const upper = (word: string): string => word.charAt(0).toUpperCase() + word.slic
 
 function proof({ verified, at }: TableRow) {
   if (verified === null) return <span class="muted">not verified yet</span>;
-  const standing: Standing = verified.equal ? ['ok', 'Proved equal'] : ['bad', 'Differs'];
-  return [<State is={standing} />, `${duration(at - Date.parse(verified.at))} ago`];
+  const standing: StatusLabel = verified.equal ? ['ok', 'Proved equal'] : ['bad', 'Differs'];
+  return [<StatusBadge is={standing} />, `${formatDuration(at - Date.parse(verified.at))} ago`];
 }
 
 function actions({ name, node, nodes, state, version, jobs }: TableRow) {
@@ -88,13 +114,13 @@ function actions({ name, node, nodes, state, version, jobs }: TableRow) {
   );
 }
 
-const KINDS: Readonly<Record<JobFigures['kind'], string>> = {
+const KINDS: Readonly<Record<JobSummary['kind'], string>> = {
   rebuild: 'Rebuild',
   rollback: 'Rollback',
   verify: 'Verification',
   'roll-out': 'Rolling rebuild',
 };
-const STATES: Readonly<Record<JobFigures['state'], Standing>> = {
+const STATES: Readonly<Record<JobSummary['state'], StatusLabel>> = {
   running: ['accent', 'Running'],
   paused: ['warn', 'Paused'],
   ready: ['ok', 'Ready to activate'],
@@ -103,31 +129,38 @@ const STATES: Readonly<Record<JobFigures['state'], Standing>> = {
   cancelled: ['', 'Cancelled'],
 };
 
-const JobTable = tableOf<JobFigures>('Finished jobs, newest first', ({ jobId }) => jobId, [
-  ['Job', ({ kind, projection, reason }) => [`${KINDS[kind]} of ${projection}`, reason]],
-  ['Node', ({ node }) => node],
-  ['State', ({ state }) => <State is={STATES[state]} />],
-  ['Entries', ({ done }) => count(done), 'r'],
-  ['Proof', ({ equal }) => (equal === null ? NOT_KNOWN : equal ? 'Equal' : 'Differs')],
-  ['Ended', ({ finishedAt, createdAt }) => <time>{moment(finishedAt ?? createdAt)}</time>],
-]);
+const JobTable = createTableComponent<JobSummary>(
+  'Finished jobs, newest first',
+  ({ jobId }) => jobId,
+  [
+    ['Job', ({ kind, projection, reason }) => [`${KINDS[kind]} of ${projection}`, reason]],
+    ['Node', ({ node }) => node],
+    ['State', ({ state }) => <StatusBadge is={STATES[state]} />],
+    ['Entries', ({ done }) => formatCount(done), 'r'],
+    ['Proof', ({ equal }) => (equal === null ? UNKNOWN_VALUE_TEXT : equal ? 'Equal' : 'Differs')],
+    [
+      'Ended',
+      ({ finishedAt, createdAt }) => <time>{formatDateTime(finishedAt ?? createdAt)}</time>,
+    ],
+  ],
+);
 
-function JobPanel(job: JobFigures) {
+function JobPanel(job: JobSummary) {
   const { kind, projection, node, version, state, done, total, reason, remainingMs } = job;
   const title = `${KINDS[kind]} of ${projection} on ${node}`;
   const share = total > 0 ? done / total : state === 'ready' ? 1 : 0;
   const percent = `${Math.floor(share * 100)} %`;
   const figures = {
     Done: percent,
-    Entries: `${count(done)} of ${count(total)}`,
-    Rate: `${rate(job.rate)}/s`,
-    Remaining: remainingMs === null ? NOT_KNOWN : duration(remainingMs),
+    Entries: `${formatCount(done)} of ${formatCount(total)}`,
+    Rate: `${formatRate(job.rate)}/s`,
+    Remaining: remainingMs === null ? UNKNOWN_VALUE_TEXT : formatDuration(remainingMs),
   };
   return (
     <article class="panel padded job" aria-label={title}>
       <div class="job-head">
         <h3>{title}</h3>
-        <State is={STATES[state]} />
+        <StatusBadge is={STATES[state]} />
         {kind === 'rebuild' && <span class="sub">into version {version}</span>}
       </div>
       <progress class={state} aria-label={title} value={share} />
@@ -145,9 +178,9 @@ function JobPanel(job: JobFigures) {
   );
 }
 
-function jobButtons(job: JobFigures, title: string) {
+function jobButtons(job: JobSummary, title: string) {
   const { state, kind } = job;
-  const verbs: readonly (JobVerb | false)[] = [
+  const verbs: readonly (JobAction | false)[] = [
     state === 'running' && kind !== 'verify' && 'pause',
     state === 'paused' && 'resume',
     state === 'ready' && 'activate',
@@ -158,10 +191,10 @@ function jobButtons(job: JobFigures, title: string) {
     .map((verb) => (
       <Button
         key={verb}
-        label={`${jobWord(verb)}: ${title}`}
-        onClick={() => confirmJob(verb, job, title)}
+        label={`${jobActionLabel(verb)}: ${title}`}
+        onClick={() => confirmJobAction(verb, job, title)}
       >
-        {jobWord(verb)}…
+        {jobActionLabel(verb)}…
       </Button>
     ));
 }

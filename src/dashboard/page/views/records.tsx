@@ -1,31 +1,31 @@
 import type { KindDeclaration } from '@metad/kinds';
-import { Empty, Fault, Heading, Waiting } from '../parts/parts.js';
-import { Age } from '../records/age.js';
-import { Browse } from '../records/browse.js';
-import { find } from '../records/lookup.js';
+import { EmptyState, ErrorBanner, Heading, LoadingIndicator } from '../parts/parts.js';
+import { StalenessNote } from '../records/age.js';
+import { RecordBrowser } from '../records/browse.js';
+import { findRecord } from '../records/lookup.js';
 import { Kinds } from '../records/kind-table.js';
-import { allKinds, builtIn, kindNamed } from '../records/kinds.js';
-import { RecordActs } from '../records/record-acts.js';
-import { recordAddress, searchIn, type Search } from '../records/record-address.js';
+import { allKinds, findBuiltInKind, loadKindDeclaration } from '../records/kinds.js';
+import { RecordActions } from '../records/record-acts.js';
+import { recordAddress, parseRecordSearch, type RecordSearch } from '../records/record-address.js';
 import { RecordPage } from '../records/record-page.js';
 import { SearchForm } from '../records/search-form.js';
-import { useAnswer } from '../records/use-answer.js';
+import { useAsyncResult } from '../records/use-answer.js';
 
 /**
  * The records view. It shows all kinds, the records of one kind, or one record with its history.
  */
 export function Records({ place }: { readonly place: readonly string[] }) {
-  const search = searchIn(place);
-  const kinds = useAnswer(allKinds, [search === null]);
+  const search = parseRecordSearch(place);
+  const kinds = useAsyncResult(allKinds, [search === null]);
   // The declarations of built-in kinds ship with the page and need no request.
-  const asked = useAnswer(() => kindNamed(search?.kind ?? 'tenant'), [search?.kind]);
-  const kind = builtIn(search?.kind ?? '') ?? asked.answer;
+  const asked = useAsyncResult(() => loadKindDeclaration(search?.kind ?? 'tenant'), [search?.kind]);
+  const kind = findBuiltInKind(search?.kind ?? '') ?? asked.answer;
   if (search === null) {
     return (
       <>
         <Heading title="Records">Choose a kind to see its records.</Heading>
-        {kinds.fault && <Fault>{kinds.fault}</Fault>}
-        {kinds.answer ? <Kinds kinds={kinds.answer} /> : <Waiting what="the kinds" />}
+        {kinds.fault && <ErrorBanner>{kinds.fault}</ErrorBanner>}
+        {kinds.answer ? <Kinds kinds={kinds.answer} /> : <LoadingIndicator what="the kinds" />}
       </>
     );
   }
@@ -35,15 +35,15 @@ export function Records({ place }: { readonly place: readonly string[] }) {
       <div class="heading-acts">
         <Heading title="Records">{isKnown ? kind.about : search.kind}</Heading>
         {isKnown && search.id === '' && (
-          <RecordActs kind={kind} namespace={search.namespace} record={null} />
+          <RecordActions kind={kind} namespace={search.namespace} record={null} />
         )}
       </div>
-      {asked.fault && !isKnown && <Fault>{asked.fault}</Fault>}
+      {asked.fault && !isKnown && <ErrorBanner>{asked.fault}</ErrorBanner>}
       {isKnown && (
         <>
           <SearchForm {...{ search, kind }} kinds={kinds.answer ?? []} />
           {search.id === '' ? (
-            <Browse key={kind.kind} {...{ kind, search, place }} />
+            <RecordBrowser key={kind.kind} {...{ kind, search, place }} />
           ) : (
             <Found key={`${search.namespace}/${search.id}`} {...{ kind, search, place }} />
           )}
@@ -55,25 +55,25 @@ export function Records({ place }: { readonly place: readonly string[] }) {
 
 interface FoundParts {
   readonly kind: KindDeclaration;
-  readonly search: Search;
+  readonly search: RecordSearch;
   readonly place: readonly string[];
 }
 
 /** Shows the record with the given id. If there is none, lists records with that id prefix. */
 function Found({ kind, search, place }: FoundParts) {
-  const { answer, fault } = useAnswer(() => find(search), [place]);
-  if (fault !== undefined) return <Fault>{fault}</Fault>;
-  if (answer === undefined) return <Waiting what="the record" />;
+  const { answer, fault } = useAsyncResult(() => findRecord(search), [place]);
+  if (fault !== undefined) return <ErrorBanner>{fault}</ErrorBanner>;
+  if (answer === undefined) return <LoadingIndicator what="the record" />;
   const { namespace, id } = search;
   const [record, ...others] = answer.items;
   if (record === undefined) {
     const where = namespace || 'any namespace';
     return (
       <>
-        <Empty title={`No ${kind.kind} ${id} in ${where}`}>
+        <EmptyState title={`No ${kind.kind} ${id} in ${where}`}>
           Names are case-sensitive. Records whose id starts with this text are listed below.
-        </Empty>
-        <Browse {...{ kind, place }} search={{ ...search, id: '', beginning: id }} />
+        </EmptyState>
+        <RecordBrowser {...{ kind, place }} search={{ ...search, id: '', beginning: id }} />
       </>
     );
   }
@@ -94,7 +94,7 @@ function Found({ kind, search, place }: FoundParts) {
     <div class="block">
       <RecordPage {...{ ...answer, kind, record }} />
       <p class="muted small">
-        This is <Age lagMs={answer.lagMs} />.
+        This is <StalenessNote lagMs={answer.lagMs} />.
       </p>
     </div>
   );

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { patienceMs } from '../../../fixtures/eventually.js';
-import { lastWord } from '../../../fixtures/whole-cluster.js';
+import { retryUntilFinalReply } from '../../../fixtures/whole-cluster.js';
 import { CONSISTENCIES, ERRORS, EXPECTATIONS } from './contract-names.js';
 import type { Ledger } from './ledger.js';
 
@@ -51,7 +51,7 @@ export class Wire {
 
   /** Sends a request, and retries while it fails with a transient error. */
   async ask(subject: string, body: Fields): Promise<Answer> {
-    const last = await lastWord(subject, async () => {
+    const last = await retryUntilFinalReply(subject, async () => {
       const { reply, error } = await this.askOnce(subject, body);
       return error === null ? reply : ({ error } as Fields);
     });

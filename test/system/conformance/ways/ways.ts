@@ -155,14 +155,17 @@ export function waysChapter(bench: () => Bench): void {
     });
     afterAll(() => Promise.all(ways.map((way) => way.close())));
 
-    it.each(script(0).map(({ name, what }) => `${name} ${what}`))('returns the same reply: %s', (step) => {
-      const seen = transcripts.map(({ tag, answers }, at) => ({
-        way: ways[at]?.name,
-        answer: comparable(answers.get(step) as Answer, tag),
-      }));
-      const expected = seen[2]?.answer;
-      expect(seen).toEqual(seen.map(({ way }) => ({ way, answer: expected })));
-    });
+    it.each(script(0).map(({ name, what }) => `${name} ${what}`))(
+      'returns the same reply: %s',
+      (step) => {
+        const seen = transcripts.map(({ tag, answers }, at) => ({
+          way: ways[at]?.name,
+          answer: comparable(answers.get(step) as Answer, tag),
+        }));
+        const expected = seen[2]?.answer;
+        expect(seen).toEqual(seen.map(({ way }) => ({ way, answer: expected })));
+      },
+    );
 
     it('delivers the same watch messages, if it is the client library', async () => {
       const told = await Promise.all(
@@ -184,21 +187,27 @@ export function waysChapter(bench: () => Bench): void {
       ['namespace', { ...body, namespace: 'other' }],
       ['query', { ...body, query: 'GetResource' }],
       ['colour', { ...body, colour: 1 }],
-    ])('for a query is rejected when its subject does not allow its %s field', async (field, request) => {
-      const { error } = await bench().wire.ask('query.prod.GetTenant', request);
-      expect(error).toMatchObject(faults(field));
-    });
+    ])(
+      'for a query is rejected when its subject does not allow its %s field',
+      async (field, request) => {
+        const { error } = await bench().wire.ask('query.prod.GetTenant', request);
+        expect(error).toMatchObject(faults(field));
+      },
+    );
 
     it.each([
       ['namespace', { namespace: 'other' }],
       ['command', { command: 'EvictTenant' }],
       ['colour', { colour: 1 }],
-    ])('for a command is rejected when its subject does not allow its %s field', async (field, more) => {
-      const commandId = '0199aaaa-ffff-7000-8000-000000000001';
-      const request = { commandId, data: { tenantId: 'nobody', cell: 'x' }, ...more };
-      const { error } = await bench().wire.ask('cmd.prod.PlaceTenant', request);
-      expect(error).toMatchObject(faults(field));
-    });
+    ])(
+      'for a command is rejected when its subject does not allow its %s field',
+      async (field, more) => {
+        const commandId = '0199aaaa-ffff-7000-8000-000000000001';
+        const request = { commandId, data: { tenantId: 'nobody', cell: 'x' }, ...more };
+        const { error } = await bench().wire.ask('cmd.prod.PlaceTenant', request);
+        expect(error).toMatchObject(faults(field));
+      },
+    );
 
     it('gets no reply if its reply subject is not an inbox', async () => {
       const { nats, prefix } = bench().wire;

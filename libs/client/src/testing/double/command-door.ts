@@ -1,13 +1,13 @@
 import { LIMITS, type CommandReply } from '@metad/contract';
 import {
-  mustBeForOne,
-  nameOf,
-  namespaceOf,
+  requireCommandNamespace,
+  resolveRequestName,
+  resolveRequestNamespace,
   parseEnvelope,
   readRequestBody,
 } from '@metad/contract/requests';
 import {
-  checkWork,
+  checkCommandWorkLimit,
   dryRunReply,
   encodeCommand,
   encodeEntry,
@@ -28,10 +28,10 @@ export function decideCommand(
   provedBy: string | null,
 ): CommandReply {
   const { value, body } = readRequestBody(data, LIMITS.requestBytesMax);
-  const namespace = namespaceOf(sentTo, value['namespace']);
-  const command = nameOf('command', named, value['command']);
+  const namespace = resolveRequestNamespace(sentTo, value['namespace']);
+  const command = resolveRequestName('command', named, value['command']);
   const request = parseEnvelope(value);
-  mustBeForOne(namespace);
+  requireCommandNamespace(namespace);
   const { registry } = state.now;
   const checked = checkCommand(registry, namespace, command, request, ({ key, prefix }) =>
     state.partitionOf(key, prefix),
@@ -39,7 +39,7 @@ export function decideCommand(
   const partition = partitionId(checked.partition);
   const scope = { incarnation: state.incarnation, partition };
   const machine = state.machine(partition);
-  checkWork(machine.records, namespace, checked, state.level);
+  checkCommandWorkLimit(machine.records, namespace, checked, state.level);
   if (request.dryRun === true) {
     return dryRunReply(machine.dryRun(namespace, command, request, state.stamp()), scope);
   }

@@ -8,7 +8,7 @@ import {
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, logTime, partitionId, term, type PartitionId } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
-import { AppliedKinds, KindRegistry, kindOf, KINDS } from '@metad/kinds/rules';
+import { ActiveKinds, KindRegistry, buildKindDefinition, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { getPartitionKey, getPrefixPartitionKey, PartitionMap } from '@metad/contract';
 
 type Entry = Parameters<PartitionMachine['apply']>[0];
@@ -23,7 +23,7 @@ const expiriesPerEntryMax = 256;
 export class MemoryPartitions {
   readonly incarnation = randomBytes(4).toString('hex');
   readonly level = FEATURE_LEVELS.length;
-  readonly now: AppliedKinds;
+  readonly now: ActiveKinds;
   private readonly map: PartitionMap;
   private readonly machines = new Map<PartitionId, PartitionMachine>();
   private readonly entries = new Map<PartitionId, AppliedEntry[]>();
@@ -35,9 +35,12 @@ export class MemoryPartitions {
     partitions: number,
     public time: number,
   ) {
-    const registry = new KindRegistry([...KINDS.kinds, ...kinds.map((kind) => kindOf(kind))]);
-    this.now = AppliedKinds.only(registry);
-    this.map = PartitionMap.ofEqualShares(partitions);
+    const registry = new KindRegistry([
+      ...BUILT_IN_KINDS.kinds,
+      ...kinds.map((kind) => buildKindDefinition(kind)),
+    ]);
+    this.now = ActiveKinds.only(registry);
+    this.map = PartitionMap.withEqualRanges(partitions);
     for (let at = 1; at <= partitions; at += 1) this.begin(partitionId(at), registry);
   }
 

@@ -1,25 +1,25 @@
 import {
   ALL_NAMESPACES,
   formatPositions,
-  indexesIn,
+  validatePosition,
   LIMITS,
   MetadError,
   parsePosition,
-  unknownName,
+  unknownNameError,
   type QueryReply,
 } from '@metad/contract';
 import {
-  mustBeAboutOne,
-  nameOf,
-  namespaceOf,
-  parseRequest,
+  requireQueryNamespace,
+  resolveRequestName,
+  resolveRequestNamespace,
+  parseQueryRequest,
   readRequestBody,
-  type CheckedRequest,
+  type ValidatedQueryRequest,
 } from '@metad/contract/requests';
 import { toCommandReply, toRecordBody } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import {
-  catalogOf,
+  queryCatalogOf,
   decodeCursor,
   encodeCursor,
   queryHash,
@@ -27,14 +27,14 @@ import {
   type RecordQuery,
 } from '@metad/kinds/queries';
 import type { MemoryPartitions } from './memory-partitions.js';
-import { listsOf, type Row } from './rows.js';
+import { createListQueries, type ListRow } from './rows.js';
 
 /** Answers queries from the in-memory records, which are always up to date. */
-export class QueryDoor {
-  private readonly lists: ReturnType<typeof listsOf>;
+export class MemoryQueryHandler {
+  private readonly lists: ReturnType<typeof createListQueries>;
 
   constructor(private readonly state: MemoryPartitions) {
-    this.lists = listsOf(state);
+    this.lists = createListQueries(state);
   }
 
   /** Answers a query. Throws the MetadError that a real node would return. */
@@ -42,15 +42,15 @@ export class QueryDoor {
     const { state } = this;
     const { value } = readRequestBody(data, LIMITS.requestBytesMax);
     const { namespace: inBody, query: queryInBody, ...request } = value;
-    const namespace = namespaceOf(sentTo, inBody);
-    const name = nameOf('query', named, queryInBody);
-    const catalog = catalogOf(state.now);
+    const namespace = resolveRequestNamespace(sentTo, inBody);
+    const name = resolveRequestName('query', named, queryInBody);
+    const catalog = queryCatalogOf(state.now);
     const query = catalog.find(name);
-    if (query === null) throw unknownName('UNKNOWN_QUERY', name, catalog.names());
-    const checked = parseRequest(namespace, query.params, request);
+    if (query === null) throw unknownNameError('UNKNOWN_QUERY', name, catalog.names());
+    const checked = parseQueryRequest(namespace, query.params, request);
     if (checked.position !== undefined) {
       const history = { incarnation: state.incarnation, partitions: state.partitions() };
-      indexesIn(history, parsePosition(checked.position), 'position');
+      validatePosition(history, parsePosition(checked.position), 'position');
     }
     if (query.mode === 'record') return this.record(query, checked);
     if (query.mode === 'outcome') return this.outcome(name, checked);
@@ -61,32 +61,35 @@ export class QueryDoor {
     throw notAnswered(name);
   }
 
-  private record(query: RecordQuery, { namespace, params }: CheckedRequest): QueryReply {
+  private record(query: RecordQuery, { namespace, params }: ValidatedQueryRequest): QueryReply {
     const { state } = this;
-    mustBeAboutOne(namespace, query.name);
+    requireQueryNamespace(namespace, query.name);
     const partition = state.partitionOf(query.partitionKey(namespace, params as never) ?? '');
     const key = query.key(params as never);
     const record = state.machine(partition).lookup(query.kind, namespace, key);
     const item =
       record && (query.answer ? query.answer(record, params as never) : toRecordBody(record));
-    if (item) return { item: { ...item }, ...this.standing([partition]) };
+    if (item) return { item: { ...item }, ...this.positionAndLag([partition]) };
     const message = `no such ${query.kind} in ${namespace}`;
     throw new MetadError('NOT_FOUND', message, { kind: query.kind, key });
   }
 
-  private outcome(name: string, { namespace, params }: CheckedRequest): QueryReply {
+  private outcome(name: string, { namespace, params }: ValidatedQueryRequest): QueryReply {
     const { state } = this;
-    mustBeAboutOne(namespace, name);
+    requireQueryNamespace(namespace, name);
     const { commandId, key } = params as { commandId: string; key: string };
     for (const partition of [state.partitionOf(key, false), state.partitionOf(key)]) {
       const outcome = state.machine(partition).outcomeOf(namespace, commandId);
       if (outcome === null) continue;
-      const standing = this.standing([partition]);
+      const positionAndLag = this.positionAndLag([partition]);
       try {
         const scope = { incarnation: state.incarnation, partition };
-        return { item: { ...toCommandReply({ outcome, duplicate: false }, scope) }, ...standing };
+        return {
+          item: { ...toCommandReply({ outcome, duplicate: false }, scope) },
+          ...positionAndLag,
+        };
       } catch (error) {
-        if (error instanceof MetadError) return { item: { ...error.toBody() }, ...standing };
+        if (error instanceof MetadError) return { item: { ...error.toBody() }, ...positionAndLag };
         throw error;
       }
     }
@@ -94,7 +97,10 @@ export class QueryDoor {
     throw new MetadError('NOT_FOUND', message, { commandId, key });
   }
 
-  private list(query: ListQuery, { namespace, params, limit, cursor }: CheckedRequest): QueryReply {
+  private list(
+    query: ListQuery,
+    { namespace, params, limit, cursor }: ValidatedQueryRequest,
+  ): QueryReply {
     const { state } = this;
     const list = this.lists.get(query.name);
     const isPast = params['from'] !== undefined || params['to'] !== undefined;
@@ -116,10 +122,10 @@ export class QueryDoor {
     const last = rows[items.length - 1];
     const isMore = items.length < rows.length && last !== undefined;
     const next = isMore ? { cursor: encodeCursor(hash, last.key) } : {};
-    return { items, ...next, ...this.standing(partitions) };
+    return { items, ...next, ...this.positionAndLag(partitions) };
   }
 
-  private standing(partitions: readonly PartitionId[]) {
+  private positionAndLag(partitions: readonly PartitionId[]) {
     const { state } = this;
     const indexes = partitions.map((one) => [one, state.machine(one).appliedIndex()] as const);
     return { position: formatPositions(state.incarnation, indexes), lagMs: 0 };
@@ -127,8 +133,8 @@ export class QueryDoor {
 }
 
 /** Returns as many items as fit into one reply, but at least one. */
-function pageOf(rows: readonly Row[], limit: number): Row['item'][] {
-  const items: Row['item'][] = [];
+function pageOf(rows: readonly ListRow[], limit: number): ListRow['item'][] {
+  const items: ListRow['item'][] = [];
   let bytes = 0;
   for (const { item } of rows) {
     bytes += Buffer.byteLength(JSON.stringify(item)) + 1;
@@ -139,7 +145,7 @@ function pageOf(rows: readonly Row[], limit: number): Row['item'][] {
   return items;
 }
 
-function compare(one: Row['key'], other: Row['key']): number {
+function compare(one: ListRow['key'], other: ListRow['key']): number {
   for (const [at, part] of one.entries()) {
     const against = other[at] ?? '';
     if (part !== against) return part < against ? -1 : 1;

@@ -2,7 +2,7 @@ import type { RecordBody } from '@metad/contract';
 import { toRecordBody } from '@metad/state-machine';
 import { formatIsoTime, type RecordChange, type StoredRecord } from '@metad/eventsourcing';
 import {
-  filterTest,
+  buildRecordPredicate,
   queryNames,
   type KindDeclaration,
   type RoutingTableData,
@@ -14,20 +14,20 @@ type Params = Readonly<Record<string, unknown>>;
 type Key = string | number;
 
 /** An item of a list query, with its sort key. */
-export interface Row {
+export interface ListRow {
   readonly key: readonly Key[];
   readonly item: Params;
 }
 
 /** Returns the current records of a kind. */
 type Records = (kind: string) => readonly StoredRecord[];
-type List = (records: Records, params: Params) => readonly Row[];
+type List = (records: Records, params: Params) => readonly ListRow[];
 
 const isWanted = (value: unknown, wanted: unknown): boolean =>
   wanted === undefined || value === wanted;
 
 /** Groups rows by namespace and value, and counts each group. */
-function counted(rows: readonly Row[], valueOf: (row: Row) => unknown) {
+function counted(rows: readonly ListRow[], valueOf: (row: ListRow) => unknown) {
   const counts = new Map<string, { namespace: Key; value: unknown; count: number }>();
   for (const row of rows) {
     const [namespace = ''] = row.key;
@@ -75,7 +75,7 @@ const recordRows =
   (kind: string, declaration?: KindDeclaration): List =>
   (records, params) => {
     const wanted = Object.entries(params).filter(([, value]) => value !== undefined);
-    const passes = declaration && filterTest(declaration, Object.fromEntries(wanted));
+    const passes = declaration && buildRecordPredicate(declaration, Object.fromEntries(wanted));
     return records(kind)
       .filter((record) => passes === undefined || passes(record))
       .map((record) => ({
@@ -92,7 +92,7 @@ const countBy =
   (records, { kind, field }) => {
     const declaration = kinds.find((one) => one.kind === kind);
     const rows = (PARTS[kind as string] ?? recordRows(kind as string, declaration))(records, {});
-    const valueOf = ({ item }: Row): unknown => {
+    const valueOf = ({ item }: ListRow): unknown => {
       const { data, match } = item as { data?: Params; match?: Params };
       const value = item[field as string] ?? data?.[field as string] ?? match?.[field as string];
       return value === undefined || typeof value === 'string' ? value : JSON.stringify(value);
@@ -144,7 +144,7 @@ const history =
     });
 
 /** Returns the implementation of each list query that `MemoryMetad` supports, by query name. */
-export function listsOf(state: MemoryPartitions): ReadonlyMap<string, List> {
+export function createListQueries(state: MemoryPartitions): ReadonlyMap<string, List> {
   const { declarations } = state.now;
   const ofKinds = declarations.map(
     (kind) => [queryNames(kind).list, recordRows(kind.kind, kind)] as const,

@@ -1,13 +1,19 @@
-import { formatPosition, formatPositions, indexesIn, LIMITS, parsePosition } from '@metad/contract';
-import { namespaceOf, readRequestBody } from '@metad/contract/requests';
+import {
+  formatPosition,
+  formatPositions,
+  validatePosition,
+  LIMITS,
+  parsePosition,
+} from '@metad/contract';
+import { resolveRequestNamespace, readRequestBody } from '@metad/contract/requests';
 import { toRecordBody } from '@metad/state-machine';
 import { formatIsoTime, type AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import {
-  changePasses,
-  parseFilter,
-  partitionsOf,
-  recordPasses,
+  changeMatchesFilter,
+  parseWatchFilter,
+  partitionsForFilter,
+  recordMatchesFilter,
   type WatchFilter,
 } from '@metad/kinds/queries';
 import type { MemoryPartitions } from './memory-partitions.js';
@@ -25,7 +31,7 @@ class MemoryWatch {
     readonly filter: WatchFilter,
     private readonly send: (message: object) => void,
   ) {
-    for (const partition of partitionsOf(filter, state)) {
+    for (const partition of partitionsForFilter(filter, state)) {
       this.previous.set(partition, state.machine(partition).appliedIndex());
     }
   }
@@ -41,7 +47,7 @@ class MemoryWatch {
       const { records } = state.machine(partition);
       for (const record of records.records(filter.kind, filter.namespace)) {
         if (filter.id !== null && record.key !== filter.id) continue;
-        if (!recordPasses(filter, record)) continue;
+        if (!recordMatchesFilter(filter, record)) continue;
         const position = formatPosition(state.incarnation, partition, index);
         this.send({ event: 'snapshot', record: toRecordBody(record), position });
       }
@@ -57,14 +63,14 @@ class MemoryWatch {
     for (const [partition, now] of this.previous) {
       const from = indexes.get(partition) ?? (indexes.size > 1 ? 0 : now);
       this.previous.set(partition, from);
-      for (const entry of this.state.after(partition, from)) this.tell(entry);
+      for (const entry of this.state.after(partition, from)) this.sendChanges(entry);
     }
   }
 
-  tell(entry: AppliedEntry): void {
+  sendChanges(entry: AppliedEntry): void {
     const { partition, index, time, commandId, actor, provedBy } = entry;
     const { incarnation } = this.state;
-    const passing = entry.changes.filter((change) => changePasses(this.filter, change));
+    const passing = entry.changes.filter((change) => changeMatchesFilter(this.filter, change));
     for (const [at, { type, data, kind, namespace, key, before, after }] of passing.entries()) {
       const previous = this.previous.get(partition) ?? 0;
       this.previous.set(partition, index);
@@ -90,7 +96,7 @@ class MemoryWatch {
 }
 
 /** Opens and closes the watches of `MemoryMetad`. */
-export class WatchDoor {
+export class MemoryWatchHandler {
   private readonly open = new Map<string, () => void>();
 
   constructor(
@@ -102,7 +108,7 @@ export class WatchDoor {
   take([sentTo = '']: readonly string[], data: Uint8Array): object {
     const { state } = this;
     const { value } = readRequestBody(data, LIMITS.requestBytesMax);
-    const namespace = namespaceOf(sentTo, value['namespace']);
+    const namespace = resolveRequestNamespace(sentTo, value['namespace']);
     const { close, watchId, filter, from, inbox } = value as Readonly<Record<string, string>>;
     if (close !== undefined) {
       this.open.get(close)?.();
@@ -111,8 +117,10 @@ export class WatchDoor {
     }
     const isBeginning = from === 'now' || from === 'snapshot' || from === undefined;
     const history = { incarnation: state.incarnation, partitions: state.partitions() };
-    const indexes = isBeginning ? null : indexesIn(history, parsePosition(from, 'from'), 'from');
-    const watch = new MemoryWatch(state, parseFilter(namespace, filter, state), (message) =>
+    const indexes = isBeginning
+      ? null
+      : validatePosition(history, parsePosition(from, 'from'), 'from');
+    const watch = new MemoryWatch(state, parseWatchFilter(namespace, filter, state), (message) =>
       this.send(inbox ?? '', message),
     );
     const position = watch.position();
@@ -120,7 +128,7 @@ export class WatchDoor {
     if (from === 'snapshot') watch.snapshot();
     this.open.set(
       watchId ?? '',
-      state.onApplied((entry) => watch.tell(entry)),
+      state.onApplied((entry) => watch.sendChanges(entry)),
     );
     return {
       watchId,

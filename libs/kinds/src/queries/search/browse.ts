@@ -1,12 +1,12 @@
-import { faultsOf, type FieldFault } from '@metad/contract';
+import { collectFieldErrors, type FieldError } from '@metad/contract';
 import { z } from 'zod';
-import { orderedFields, type KindDeclaration } from '../../index.js';
-import { text } from '../../rules/fields.js';
+import { sortableFields, type KindDeclaration } from '../../index.js';
+import { nonEmptyTextSchema } from '../../rules/fields.js';
 import {
-  chosenQuery,
+  dispatchingQuery,
   listQuery,
-  type Bind,
-  type Filter,
+  type BindSqlParameter,
+  type SqlFilter,
   type ListQuery,
   type QueryDefinition,
 } from '../query-definition.js';
@@ -17,7 +17,7 @@ type Kinds = readonly KindDeclaration[];
 type Data = Readonly<Record<string, unknown>>;
 
 /** Selects records of one kind by id prefix and field filters. */
-export interface Selection {
+export interface RecordSelection {
   readonly kind: string;
   /** Prefix that the record ids must start with. */
   readonly id?: string | undefined;
@@ -25,7 +25,7 @@ export interface Selection {
   readonly where?: Data | undefined;
 }
 
-interface Browsing extends Selection {
+interface Browsing extends RecordSelection {
   /** Field to sort by. A leading minus sign reverses the order. */
   readonly order?: string | undefined;
 }
@@ -34,34 +34,37 @@ export const declarationOf = (kinds: Kinds, name: string): KindDeclaration =>
   kinds.find(({ kind }) => kind === name) as KindDeclaration;
 
 /** Returns a kind's list query, which lists its records or their parts, such as shards. */
-export const listOf = (kind: KindDeclaration): ListQuery =>
+export const listQueryOf = (kind: KindDeclaration): ListQuery =>
   queriesOf(kind).queries.find(({ mode }) => mode === 'list') as ListQuery;
 
 export const selectionParams = (kinds: Kinds) => ({
   kind: kindParam(kinds),
-  id: text.optional(),
+  id: nonEmptyTextSchema.optional(),
   where: z.record(z.string(), z.unknown()).optional(),
 });
 
-export const selectionFaults = (kinds: Kinds, { kind, where = {} }: Selection): FieldFault[] =>
-  faultsOf(listOf(declarationOf(kinds, kind)).params, where, 'where');
+export const selectionErrors = (
+  kinds: Kinds,
+  { kind, where = {} }: RecordSelection,
+): FieldError[] =>
+  collectFieldErrors(listQueryOf(declarationOf(kinds, kind)).params, where, 'where');
 
-export function addFaults(context: z.RefinementCtx, faults: readonly FieldFault[]): void {
+export function addValidationIssues(context: z.RefinementCtx, faults: readonly FieldError[]): void {
   for (const { field, reason } of faults) {
     context.addIssue({ code: 'custom', path: field.split('.'), message: reason });
   }
 }
 
 /** Returns the SQL conditions for a selection's id prefix and filters. */
-export function conditionsOf(
+export function selectionSqlConditions(
   kind: KindDeclaration,
-  { id = '', where = {} }: Omit<Selection, 'kind'>,
-  bind: Bind,
+  { id = '', where = {} }: Omit<RecordSelection, 'kind'>,
+  bind: BindSqlParameter,
 ): string[] {
-  const filters: Readonly<Record<string, Filter>> = listOf(kind).filters;
+  const filters: Readonly<Record<string, SqlFilter>> = listQueryOf(kind).filters;
   const wanted = Object.entries(where).filter(([, value]) => value !== undefined);
   const conditions = wanted.map(([name, value]) => filters[name]?.(value as never, bind) ?? '');
-  return [...conditions, ...(id === '' ? [] : beginning(listOf(kind), id, bind))];
+  return [...conditions, ...(id === '' ? [] : idPrefixConditions(listQueryOf(kind), id, bind))];
 }
 
 /** The highest code point. Appended to a prefix, it gives an upper bound for a range scan. */
@@ -71,7 +74,11 @@ const LAST = '\u{10FFFF}';
  * Converts an id prefix to SQL range conditions on the key columns. For example, `acme/db-` selects
  * the resources of tenant `acme` whose id starts with `db-`.
  */
-function beginning({ order, integers = {} }: ListQuery, id: string, bind: Bind): string[] {
+function idPrefixConditions(
+  { order, integers = {} }: ListQuery,
+  id: string,
+  bind: BindSqlParameter,
+): string[] {
   const key = order.slice(1);
   const parts = id.split('/');
   if (parts.length > key.length) return ['false'];
@@ -87,17 +94,17 @@ function beginning({ order, integers = {} }: ListQuery, id: string, bind: Bind):
  * Builds the `Browse` query, which lists records of any kind by id prefix and filters. When sorting
  * by a field, records that lack the field are omitted, because the index does not contain them.
  */
-export const browse = (kinds: Kinds): QueryDefinition =>
-  chosenQuery<Browsing>({
+export const browseQuery = (kinds: Kinds): QueryDefinition =>
+  dispatchingQuery<Browsing>({
     name: 'Browse',
     params: z
-      .strictObject({ ...selectionParams(kinds), order: text.optional() })
+      .strictObject({ ...selectionParams(kinds), order: nonEmptyTextSchema.optional() })
       .superRefine((given, context) => {
-        addFaults(context, selectionFaults(kinds, given));
-        const known = orderedFields(declarationOf(kinds, given.kind));
+        addValidationIssues(context, selectionErrors(kinds, given));
+        const known = sortableFields(declarationOf(kinds, given.kind));
         if (given.order === undefined || known.includes(fieldIn(given.order))) return;
         const reason = `must be one of ${known.join(', ')}, optionally prefixed with - for descending order`;
-        addFaults(context, [{ field: 'order', reason }]);
+        addValidationIssues(context, [{ field: 'order', reason }]);
       }),
     choose: ({ kind, order = '' }) => orderedBy(declarationOf(kinds, kind), order),
   });
@@ -105,7 +112,7 @@ export const browse = (kinds: Kinds): QueryDefinition =>
 const fieldIn = (order: string): string => order.replace(/^-/, '');
 
 function orderedBy(kind: KindDeclaration, order: string): ListQuery {
-  const list = listOf(kind);
+  const list = listQueryOf(kind);
   const column = queriesOf(kind).counted.fields[fieldIn(order)];
   const isWhole = kind.fields[fieldIn(order)]?.type === 'integer';
   const integers = { ...list.integers };
@@ -123,8 +130,8 @@ function orderedBy(kind: KindDeclaration, order: string): ListQuery {
     isReversed: order.startsWith('-'),
     filters: {
       kind: () => '',
-      id: (id: string, bind) => conditionsOf(kind, { id }, bind).join(' AND '),
-      where: (where: Data, bind) => conditionsOf(kind, { where }, bind).join(' AND '),
+      id: (id: string, bind) => selectionSqlConditions(kind, { id }, bind).join(' AND '),
+      where: (where: Data, bind) => selectionSqlConditions(kind, { where }, bind).join(' AND '),
       order: () => `"${column}" IS NOT NULL`,
     },
     toItem: (row) => list.toItem(row, {} as never),

@@ -1,18 +1,23 @@
-import { looksProved } from '@metad/contract';
+import { hasReservedIdentityPrefix } from '@metad/contract';
 import { z } from 'zod';
 import type { KindDeclaration } from '../../index.js';
-import { text } from '../../rules/fields.js';
-import { listQuery, type Bind, type Item, type QueryDefinition } from '../query-definition.js';
+import { nonEmptyTextSchema } from '../../rules/fields.js';
+import {
+  listQuery,
+  type BindSqlParameter,
+  type QueryResultItem,
+  type QueryDefinition,
+} from '../query-definition.js';
 import type { SqlRow } from '../query-definition.js';
 import { isoTime } from '../record-columns.js';
-import { equals } from './filters.js';
-import { kindIs, kindParam, ofNamedRecord, recordOf } from './past-queries.js';
+import { equalsFilter } from './filters.js';
+import { kindFilter, kindParam, recordPartitionKey, historyRowToRecord } from './past-queries.js';
 
 /**
  * Event type of a record's first history row if the history was started from a snapshot. The
  * record's earlier changes are unknown.
  */
-export const HISTORY_BEGINS = 'HistoryBegins';
+export const HISTORY_START_EVENT = 'HistoryBegins';
 
 interface ChangedParams {
   readonly since: string;
@@ -27,27 +32,29 @@ interface ChangedParams {
  * name, selects only that actor's changes. `other` is then the latest later change by anyone else,
  * ignoring changes that only restored the original value.
  */
-export const changedSince = (kinds: readonly KindDeclaration[]): QueryDefinition =>
+export const changedSinceQuery = (kinds: readonly KindDeclaration[]): QueryDefinition =>
   listQuery<ChangedParams>({
     name: 'ChangedSince',
     params: z
       .strictObject({
         since: z.iso.datetime({ offset: true, error: 'must be an ISO 8601 time' }),
         kind: kindParam(kinds).optional(),
-        id: text.optional(),
-        actor: text.optional(),
+        id: nonEmptyTextSchema.optional(),
+        actor: nonEmptyTextSchema.optional(),
       })
       .refine(({ kind, id }) => id === undefined || kind !== undefined, {
         path: ['kind'],
         error: 'is required with id',
       }),
     partitionKey: (namespace, { kind, id }) =>
-      kind === undefined || id === undefined ? null : ofNamedRecord(kinds)(namespace, { kind, id }),
+      kind === undefined || id === undefined
+        ? null
+        : recordPartitionKey(kinds)(namespace, { kind, id }),
     projection: 'history',
     from: changedRecords,
     columns: 'namespace, kind, record_id, first, before, now, other',
     order: ['namespace', 'kind', 'record_id'],
-    filters: { kind: kindIs, id: equals('record_id'), since: () => '', actor: () => '' },
+    filters: { kind: kindFilter, id: equalsFilter('record_id'), since: () => '', actor: () => '' },
     toItem: changedItem,
   });
 
@@ -58,9 +65,9 @@ const CHANGE = `c.kind, c.namespace, c.record_id, c.index, c.step, c.type, c.ver
 const SAME = 'c.kind = r.kind AND c.namespace = r.namespace AND c.record_id = r.record_id';
 const FIRST = '(first.index, first.step)';
 
-function changedRecords({ since, actor }: ChangedParams, bind: Bind): string {
+function changedRecords({ since, actor }: ChangedParams, bind: BindSqlParameter): string {
   const by = actor === undefined ? null : bind(actor);
-  const name = actor !== undefined && looksProved(actor) ? 'c.proved_by' : 'c.actor';
+  const name = actor !== undefined && hasReservedIdentityPrefix(actor) ? 'c.proved_by' : 'c.actor';
   const isMeant = `c.changed_at > ${bind(new Date(since))}${by ? ` AND ${name} = ${by}` : ''}`;
   const newest = 'ORDER BY c.index DESC, c.step DESC LIMIT 1';
   const others = `SELECT * FROM (
@@ -82,7 +89,7 @@ function changedRecords({ since, actor }: ChangedParams, bind: Bind): string {
   ) changed`;
 }
 
-function changedItem(row: SqlRow): Item {
+function changedItem(row: SqlRow): QueryResultItem {
   const { namespace, kind, record_id: id } = row;
   const [first, before, now, other] = ['first', 'before', 'now', 'other'].map(
     (name) => row[name] as SqlRow | null,
@@ -91,15 +98,20 @@ function changedItem(row: SqlRow): Item {
     kind,
     namespace,
     id,
-    before: before ? recordOf(before) : null,
-    ...(!before && first?.['type'] === HISTORY_BEGINS && { isUnknown: true }),
-    now: recordOf(now as SqlRow),
-    last: toldOf(now as SqlRow),
-    ...(other && { other: toldOf(other) }),
+    before: before ? historyRowToRecord(before) : null,
+    ...(!before && first?.['type'] === HISTORY_START_EVENT && { isUnknown: true }),
+    now: historyRowToRecord(now as SqlRow),
+    last: changeSummary(now as SqlRow),
+    ...(other && { other: changeSummary(other) }),
   };
 }
 
-const toldOf = ({ type, actor, proved_by: provedBy, valid_from: at }: SqlRow): Item => ({
+const changeSummary = ({
+  type,
+  actor,
+  proved_by: provedBy,
+  valid_from: at,
+}: SqlRow): QueryResultItem => ({
   type,
   at: isoTime(at),
   ...(actor !== null && { actor }),

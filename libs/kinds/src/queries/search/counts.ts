@@ -1,15 +1,15 @@
 import { z } from 'zod';
 import type { KindDeclaration } from '../../index.js';
-import { text } from '../../rules/fields.js';
-import { chosenQuery, listQuery, type QueryDefinition } from '../query-definition.js';
+import { nonEmptyTextSchema } from '../../rules/fields.js';
+import { dispatchingQuery, listQuery, type QueryDefinition } from '../query-definition.js';
 import {
-  addFaults,
-  conditionsOf,
+  addValidationIssues,
+  selectionSqlConditions,
   declarationOf,
-  listOf,
-  selectionFaults,
+  listQueryOf,
+  selectionErrors,
   selectionParams,
-  type Selection,
+  type RecordSelection,
 } from './browse.js';
 import { kindParam } from './past-queries.js';
 import { queriesOf } from '../coded-queries.js';
@@ -20,16 +20,19 @@ const countedOf = (kinds: Kinds, kind: string) => queriesOf(declarationOf(kinds,
 const none = (): string => '';
 
 /** Builds the `CountBy` query, which counts records per namespace and value of one field. */
-export const countBy = (kinds: Kinds): QueryDefinition =>
-  chosenQuery<{ readonly kind: string; readonly field: string }>({
+export const countByQuery = (kinds: Kinds): QueryDefinition =>
+  dispatchingQuery<{ readonly kind: string; readonly field: string }>({
     name: 'CountBy',
     params: z
-      .strictObject({ kind: kindParam(kinds), field: text.meta({ example: 'namespace' }) })
+      .strictObject({
+        kind: kindParam(kinds),
+        field: nonEmptyTextSchema.meta({ example: 'namespace' }),
+      })
       .superRefine(({ kind, field }, context) => {
         const known = Object.keys(countedOf(kinds, kind).fields);
         if (known.includes(field)) return;
         const reason = `cannot be used to count ${kind} records; known: ${known.join(', ')}`;
-        addFaults(context, [{ field: 'field', reason }]);
+        addValidationIssues(context, [{ field: 'field', reason }]);
       }),
     choose: ({ kind, field }) => {
       const { view, fields } = countedOf(kinds, kind);
@@ -63,19 +66,19 @@ const rowsMax = 250_000;
  * the selected records. The item without a field has the total count. `orMore` means that counting
  * stopped at the row limit.
  */
-export const facets = (kinds: Kinds): QueryDefinition =>
-  chosenQuery<Selection>({
+export const facetsQuery = (kinds: Kinds): QueryDefinition =>
+  dispatchingQuery<RecordSelection>({
     name: 'Facets',
     params: z
       .strictObject(selectionParams(kinds))
-      .superRefine((given, context) => addFaults(context, selectionFaults(kinds, given))),
+      .superRefine((given, context) => addValidationIssues(context, selectionErrors(kinds, given))),
     choose: ({ kind }, namespace) => facetsOf(declarationOf(kinds, kind), namespace),
   });
 
 function facetsOf(kind: KindDeclaration, namespace: string) {
   const { view, fields } = queriesOf(kind).counted;
   // Return facets only for fields that the list can be filtered by.
-  const known = new Set(['namespace', ...Object.keys(listOf(kind).filters)]);
+  const known = new Set(['namespace', ...Object.keys(listQueryOf(kind).filters)]);
   const counted = Object.entries(fields)
     .filter(([field]) => known.has(field))
     .slice(0, facetsMax);
@@ -85,12 +88,12 @@ function facetsOf(kind: KindDeclaration, namespace: string) {
   const names = counted.map(([field], at) => {
     return `WHEN ${all - 2 ** (counted.length - 1 - at)} THEN '${field}'`;
   });
-  return listQuery<Selection>({
+  return listQuery<RecordSelection>({
     name: 'Facets',
     params: z.never(),
     projection: view,
     from: (selection, bind) => {
-      const conditions = conditionsOf(kind, selection, bind);
+      const conditions = selectionSqlConditions(kind, selection, bind);
       if (namespace !== '_all') conditions.push(`namespace = ${bind(namespace)}`);
       const where = conditions.length > 0 ? `WHERE ${conditions.join(' AND ')}` : '';
       return `(SELECT ${bind(namespace)}::text AS namespace, g.*,

@@ -2,21 +2,21 @@ import { parsePosition } from '@metad/contract';
 import { parseIsoTime } from '@metad/eventsourcing';
 import { z } from 'zod';
 import type { KindDeclaration } from '../../index.js';
-import { text } from '../../rules/fields.js';
+import { nonEmptyTextSchema } from '../../rules/fields.js';
 import {
-  chosenQuery,
+  dispatchingQuery,
   listQuery,
   rowQuery,
-  type Bind,
-  type Item,
+  type BindSqlParameter,
+  type QueryResultItem,
   type ListQuery,
   type PartitionKey,
   type QueryDefinition,
   type SqlRow,
 } from '../query-definition.js';
-import { isoTime, recordItem, withPresent } from '../record-columns.js';
-import { equals } from './filters.js';
-import { partitionKeysOf, searchedKinds } from './record-search.js';
+import { isoTime, rowToRecordItem, addNonNullColumns } from '../record-columns.js';
+import { equalsFilter } from './filters.js';
+import { partitionKeysOf, requireMatchingKinds } from './record-search.js';
 
 type Kinds = readonly KindDeclaration[];
 
@@ -58,7 +58,7 @@ const momentParam = z
 /** Builds an SQL filter that compares a history row with a log time or a log position. */
 const moment =
   (comparison: '<=' | '>=') =>
-  (given: string, bind: Bind): string => {
+  (given: string, bind: BindSqlParameter): string => {
     const { partition, at } = momentOf(given) as Moment;
     if (partition === null) return `valid_from ${comparison} ${bind(new Date(at))}`;
     return `(partition = ${bind(partition)} AND valid_from_index ${comparison} ${bind(at)})`;
@@ -85,24 +85,26 @@ interface NamedRecord {
  * Returns a function that finds the partition key of a record from its kind and id. The function
  * throws INVALID_ARGUMENT if the id is not valid for the kind.
  */
-export const ofNamedRecord =
+export const recordPartitionKey =
   (kinds: Kinds): PartitionKey<NamedRecord> =>
   (namespace, { kind, id }) =>
-    partitionKeysOf(searchedKinds({ kind, id }, 'params', kinds), namespace)?.[0] ?? null;
+    partitionKeysOf(requireMatchingKinds({ kind, id }, 'params', kinds), namespace)?.[0] ?? null;
 
-export const kindIs = (kind: string, bind: Bind): string => `kind = ${bind(kind)}`;
+export const kindFilter = (kind: string, bind: BindSqlParameter): string => `kind = ${bind(kind)}`;
 
 const historyColumns = `kind, namespace, record_id, partition, valid_from_index, step,
   valid_from, valid_to_index, valid_to, type, version, owner, fence, owned_until, expires_at,
   created_at, data, record, command, command_id, actor, proved_by, reason`;
 
 /** Converts a history row to the record after that change, or null if the record was removed. */
-export function recordOf(row: SqlRow): Item | null {
+export function historyRowToRecord(row: SqlRow): QueryResultItem | null {
   const { kind, record_id: id, record, valid_from: updated } = row;
-  return record === null ? null : recordItem(kind, id, { ...row, updated_at: updated }, record);
+  return record === null
+    ? null
+    : rowToRecordItem(kind, id, { ...row, updated_at: updated }, record);
 }
 
-function historyItem(row: SqlRow): Item {
+function historyItem(row: SqlRow): QueryResultItem {
   const { kind, namespace, record_id: id, type, data, partition, valid_to: to } = row;
   const span = { validFrom: isoTime(row['valid_from']), validTo: to && isoTime(to) };
   const index = Number(row['valid_from_index']);
@@ -112,12 +114,12 @@ function historyItem(row: SqlRow): Item {
     id,
     type,
     data,
-    record: recordOf(row),
+    record: historyRowToRecord(row),
     partition,
     index,
     ...span,
   };
-  return withPresent(item, row, [
+  return addNonNullColumns(item, row, [
     ['command', 'command'],
     ['commandId', 'command_id'],
     ['actor', 'actor'],
@@ -133,11 +135,11 @@ interface HistoryParams extends NamedRecord {
 }
 
 /** Builds the `GetHistory` query, which lists every change of a record, oldest or newest first. */
-export const getHistory = (kinds: Kinds): QueryDefinition => {
+export const historyQuery = (kinds: Kinds): QueryDefinition => {
   const params = z
     .strictObject({
       kind: kindParam(kinds),
-      id: text,
+      id: nonEmptyTextSchema,
       from: momentParam.optional(),
       to: momentParam.optional(),
       newestFirst: z.boolean().optional(),
@@ -147,7 +149,7 @@ export const getHistory = (kinds: Kinds): QueryDefinition => {
     listQuery<HistoryParams>({
       name: 'GetHistory',
       params,
-      partitionKey: ofNamedRecord(kinds),
+      partitionKey: recordPartitionKey(kinds),
       projection: 'history',
       from: 'history',
       columns: historyColumns,
@@ -159,8 +161,8 @@ export const getHistory = (kinds: Kinds): QueryDefinition => {
         valid_from_index: Number.MAX_SAFE_INTEGER,
       },
       filters: {
-        kind: kindIs,
-        id: equals('record_id'),
+        kind: kindFilter,
+        id: equalsFilter('record_id'),
         newestFirst: () => '',
         from: moment('>='),
         to: moment('<='),
@@ -168,19 +170,19 @@ export const getHistory = (kinds: Kinds): QueryDefinition => {
       moments: ['from', 'to'],
       toItem: historyItem,
     });
-  return chosenQuery<HistoryParams>({ name: 'GetHistory', params, choose });
+  return dispatchingQuery<HistoryParams>({ name: 'GetHistory', params, choose });
 };
 
-export const getAsOf = (kinds: Kinds): QueryDefinition =>
+export const asOfQuery = (kinds: Kinds): QueryDefinition =>
   rowQuery({
     name: 'GetAsOf',
-    params: z.strictObject({ kind: kindParam(kinds), id: text, at: momentParam }),
-    partitionKey: ofNamedRecord(kinds),
+    params: z.strictObject({ kind: kindParam(kinds), id: nonEmptyTextSchema, at: momentParam }),
+    partitionKey: recordPartitionKey(kinds),
     projection: 'history',
     from: 'history',
     columns: historyColumns,
     order: ['valid_from_index DESC', 'step DESC'],
-    filters: { kind: kindIs, id: equals('record_id'), at: moment('<=') },
+    filters: { kind: kindFilter, id: equalsFilter('record_id'), at: moment('<=') },
     moments: ['at'],
-    toItem: (row) => recordOf(row) as Item,
+    toItem: (row) => historyRowToRecord(row) as QueryResultItem,
   });

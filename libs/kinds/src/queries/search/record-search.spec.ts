@@ -1,13 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
-import { DECLARATIONS, filterTest } from '../../index.js';
-import { partitionKeysOf, searchedKinds } from './record-search.js';
+import { BUILT_IN_DECLARATIONS, buildRecordPredicate } from '../../index.js';
+import { partitionKeysOf, requireMatchingKinds } from './record-search.js';
 
 type Filter = Readonly<Record<string, unknown>>;
 
 function faultOf(filter: Filter): string {
   try {
-    const found = searchedKinds(filter, 'filter', DECLARATIONS).map(({ kind }) => kind.kind);
+    const found = requireMatchingKinds(filter, 'filter', BUILT_IN_DECLARATIONS).map(
+      ({ kind }) => kind.kind,
+    );
     return `passes ${found.join(' ')}`;
   } catch (error) {
     return (error as MetadError).message;
@@ -51,12 +53,14 @@ describe('a filter that some records can match', () => {
     [{ kind: 'shard-map', id: 'orders' }, 'shard-map', ['shard-maps/prod/orders']],
   ])('%j narrows the possible kinds and partitions', (filter, kinds, keys) => {
     expect(faultOf(filter)).toBe(`passes ${kinds}`);
-    expect(partitionKeysOf(searchedKinds(filter, 'filter', DECLARATIONS), 'prod')).toEqual(keys);
+    expect(
+      partitionKeysOf(requireMatchingKinds(filter, 'filter', BUILT_IN_DECLARATIONS), 'prod'),
+    ).toEqual(keys);
   });
 
   it('matches every partition if routing depends on an unspecified namespace', () => {
     const keysOf = (filter: Filter) =>
-      partitionKeysOf(searchedKinds(filter, 'filter', DECLARATIONS), null);
+      partitionKeysOf(requireMatchingKinds(filter, 'filter', BUILT_IN_DECLARATIONS), null);
     expect(keysOf({ tenantId: 'acme' })).not.toBeNull();
     expect(keysOf({ service: 'api' })).toBeNull();
   });
@@ -77,7 +81,11 @@ describe('a filter that some records can match', () => {
     [{ metadata: { build: '4' } }, false],
     [{ zone: 'a' }, false],
   ])('%j is compared with the data of a record: %j', (filter, passes) => {
-    const [instance] = searchedKinds({ kind: 'instance', ...filter }, 'filter', DECLARATIONS);
-    expect(instance && filterTest(instance.kind, filter)(record)).toBe(passes);
+    const [instance] = requireMatchingKinds(
+      { kind: 'instance', ...filter },
+      'filter',
+      BUILT_IN_DECLARATIONS,
+    );
+    expect(instance && buildRecordPredicate(instance.kind, filter)(record)).toBe(passes);
   });
 });

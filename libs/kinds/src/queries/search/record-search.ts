@@ -1,28 +1,28 @@
 import { didYouMean, invalidField, type MetadError } from '@metad/contract';
-import { madeOnce, nearest } from '@metad/foundation';
+import { memoizeByObject, findClosestName } from '@metad/foundation';
 import type { z } from 'zod';
 import {
   filterNameOf,
-  keyFieldOf,
+  keyFieldDeclaration,
   keyFieldsOf,
   partitionKeyOf,
   type KindDeclaration,
 } from '../../index.js';
-import { text, ttlMs } from '../../rules/fields.js';
-import { rulesOf } from '../../rules/field-rules.js';
+import { nonEmptyTextSchema, ttlMsSchema } from '../../rules/fields.js';
+import { fieldRulesOf } from '../../rules/field-rules.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
 /** Returns the schema of a field's filter value, which accepts only values the field can hold. */
-export function paramOf(kind: KindDeclaration, field: string): z.ZodType {
+export function filterParamSchema(kind: KindDeclaration, field: string): z.ZodType {
   const isKey = kind.key.includes(field);
-  const declared = isKey ? keyFieldOf(kind, field) : kind.fields[field];
-  if (declared !== undefined) return rulesOf(declared).schemas().param;
-  return field === 'ttlMs' ? ttlMs : text;
+  const declared = isKey ? keyFieldDeclaration(kind, field) : kind.fields[field];
+  if (declared !== undefined) return fieldRulesOf(declared).schemas().param;
+  return field === 'ttlMs' ? ttlMsSchema : nonEmptyTextSchema;
 }
 
 /** Returns a map from filter name to field name for every field of a kind. */
-const fieldsOf = madeOnce((kind: KindDeclaration): ReadonlyMap<string, string> => {
+const fieldsOf = memoizeByObject((kind: KindDeclaration): ReadonlyMap<string, string> => {
   const { key, fields, owner, ttl } = kind;
   const named = [...key, ...Object.keys(fields), ...(owner ? ['owner'] : [])];
   return new Map(
@@ -31,7 +31,7 @@ const fieldsOf = madeOnce((kind: KindDeclaration): ReadonlyMap<string, string> =
 });
 
 /** A kind whose records can match a filter, and the field values that the filter requires. */
-export interface SearchedKind {
+export interface KindMatchingFilter {
   readonly kind: KindDeclaration;
   readonly data: Data;
 }
@@ -41,28 +41,28 @@ export interface SearchedKind {
  * record and all other names to its fields. Throws INVALID_ARGUMENT if no kind can match. `path` is
  * the filter's location in the request, for error messages.
  */
-export function searchedKinds(
+export function requireMatchingKinds(
   filter: Data,
   path: string,
   kinds: readonly KindDeclaration[],
-): readonly SearchedKind[] {
+): readonly KindMatchingFilter[] {
   const found = search(filter, path, kinds);
   if (typeof found === 'function') throw found();
   return found;
 }
 
 /** Returns the kinds whose records can match a filter, or an empty list if there are none. */
-export function kindsPassing(
+export function findMatchingKinds(
   filter: Data,
   kinds: readonly KindDeclaration[],
-): readonly SearchedKind[] {
+): readonly KindMatchingFilter[] {
   const found = search(filter, '', kinds);
   return typeof found === 'function' ? [] : found;
 }
 
 /** Returns the partition keys of all records that can match, or null if any partition may match. */
 export function partitionKeysOf(
-  kinds: readonly SearchedKind[],
+  kinds: readonly KindMatchingFilter[],
   namespace: string | null,
 ): readonly string[] | null {
   const keys = kinds.map(({ kind, data }) => partitionKeyOf(kind, namespace, data));
@@ -74,10 +74,10 @@ function search(
   { kind: wanted, ...filter }: Data,
   path: string,
   kinds: readonly KindDeclaration[],
-): readonly SearchedKind[] | (() => MetadError) {
+): readonly KindMatchingFilter[] | (() => MetadError) {
   const named = wanted === undefined ? kinds : kinds.filter(({ kind }) => kind === wanted);
   if (named.length === 0) return () => unknownKind(wanted, path, kinds);
-  let found = named.map((kind): SearchedKind => ({ kind, data: {} }));
+  let found = named.map((kind): KindMatchingFilter => ({ kind, data: {} }));
   for (const [name, value] of Object.entries(filter)) {
     const before = found;
     const having = before.filter(({ kind }) => name === 'id' || fieldsOf(kind).has(name));
@@ -96,7 +96,7 @@ function search(
 
 function unknownKind(name: unknown, path: string, kinds: readonly KindDeclaration[]): MetadError {
   const known = kinds.map(({ kind }) => kind);
-  const hint = typeof name === 'string' ? didYouMean(nearest(name, known)) : '';
+  const hint = typeof name === 'string' ? didYouMean(findClosestName(name, known)) : '';
   return invalidField(`${path}.kind`, `must be one of ${known.join(', ')}${hint}`);
 }
 
@@ -104,11 +104,15 @@ function unknownKind(name: unknown, path: string, kinds: readonly KindDeclaratio
 type Numbered = string | number;
 
 /** Adds one filter condition to a kind's match. Returns the reason if no record can then match. */
-function narrow({ kind, data }: SearchedKind, name: string, value: unknown): SearchedKind | string {
+function narrow(
+  { kind, data }: KindMatchingFilter,
+  name: string,
+  value: unknown,
+): KindMatchingFilter | string {
   const said = name === 'id' ? keyOf(kind, value) : { [name]: value };
   if (said === null) return `must have the form ${kind.key.join('/')}`;
   for (const [field, one] of Object.entries(said)) {
-    const { error } = paramOf(kind, fieldsOf(kind).get(field) ?? field).safeParse(one);
+    const { error } = filterParamSchema(kind, fieldsOf(kind).get(field) ?? field).safeParse(one);
     if (error !== undefined) return error.issues[0]?.message ?? 'is not possible';
     const before = data[field];
     if (before !== undefined && `${before as Numbered}` !== `${one as Numbered}`)
@@ -121,13 +125,13 @@ const keyOf = (kind: KindDeclaration, value: unknown): Data | null =>
   typeof value === 'string' ? keyFieldsOf(kind, value) : null;
 
 function unknownField(
-  kinds: readonly SearchedKind[],
+  kinds: readonly KindMatchingFilter[],
   name: string,
   path: string,
   areAll: boolean,
 ): MetadError {
   const known = kinds.flatMap(({ kind }) => [...fieldsOf(kind).keys()]);
   const whose = areAll ? 'any kind' : kinds.map(({ kind }) => kind.kind).join(' or ');
-  const reason = `is not a field of ${whose}${didYouMean(nearest(name, known))}`;
+  const reason = `is not a field of ${whose}${didYouMean(findClosestName(name, known))}`;
   return invalidField(`${path}.${name}`, reason);
 }

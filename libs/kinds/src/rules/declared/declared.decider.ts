@@ -1,24 +1,24 @@
 import { LIMITS } from '@metad/contract';
-import { accept, reject, renew, sameContent } from '@metad/eventsourcing';
+import { accept, reject, renew, hasSameContent } from '@metad/eventsourcing';
 import type {
   Decision,
   DomainEvent,
   KindCommand,
-  LeaseOf,
+  LeaseTarget,
   RecordState,
   StoredRecord,
   Value,
 } from '@metad/eventsourcing';
 import {
-  defaultOf,
+  fieldDefaultValue,
   keyFieldsOf,
   recordKeyOf,
   type EventEffect,
   type FieldDeclaration,
   type KindDeclaration,
 } from '../../index.js';
-import { countLabels, merge } from './merge.js';
-import type { Restate } from '../kind.js';
+import { countLabels, applyMergePatch } from './merge.js';
+import type { SetRecordHandler } from '../kind.js';
 import type { SetRecord } from './set-record.js';
 
 type Command = KindCommand<string, Value>;
@@ -44,7 +44,7 @@ export class DeclaredDecider {
       Object.entries(kind.events).map(([name, effect]) => [effect, name]),
     );
     this.defaults = fields.flatMap(([name, field]) => {
-      const value = defaultOf(field);
+      const value = fieldDefaultValue(field);
       return value === null ? [] : [[name, value] as const];
     });
     this.enums = fields.flatMap(([name, field]) =>
@@ -61,11 +61,11 @@ export class DeclaredDecider {
     }
     switch (verb) {
       case 'put':
-        return this.unfit(state, data) ?? this.put(state, data);
+        return this.checkDeclaration(state, data) ?? this.put(state, data);
       case 'merge':
       case 'patch': {
-        const merged = merge(this.declared(state.value ?? {}), data);
-        return this.unfit(state, merged) ?? this.put(state, merged);
+        const merged = applyMergePatch(this.declared(state.value ?? {}), data);
+        return this.checkDeclaration(state, merged) ?? this.put(state, merged);
       }
       case 'delete':
         return this.remove(state, command);
@@ -85,20 +85,20 @@ export class DeclaredDecider {
   set(
     state: RecordState,
     { name, data: { id, data: record }, expect }: KindCommand<string, SetRecord>,
-    restate?: Restate,
+    restate?: SetRecordHandler,
   ): Decision {
     const { value } = state;
-    if (record === null ? value === null : sameContent(value, record)) return accept();
+    if (record === null ? value === null : hasSameContent(value, record)) return accept();
     const key = keyFieldsOf(this.kind, id) as Value;
     const decision =
       record === null
         ? this.remove(state, { name, data: key, expect })
-        : (this.orphaned(state, record) ?? this.put(state, record));
+        : (this.checkParentExists(state, record) ?? this.put(state, record));
     return restate !== undefined && decision.accepted ? restate(value, record) : decision;
   }
 
   /** Returns the event to emit when a record's TTL or its ownership's TTL runs out. */
-  expiryOf(lease: LeaseOf, { value, ownership }: StoredRecord): DomainEvent {
+  expiryOf(lease: LeaseTarget, { value, ownership }: StoredRecord): DomainEvent {
     const key = this.keyOf(value);
     if (lease === 'record') return this.event('expire', key);
     return this.event('lapse', { ...key, owner: ownership?.owner });
@@ -127,8 +127,8 @@ export class DeclaredDecider {
   /**
    * Returns a rejection if the parent is missing or an enum transition is not allowed, else null.
    */
-  private unfit(state: RecordState, data: Value): Decision | null {
-    const orphaned = this.orphaned(state, data);
+  private checkDeclaration(state: RecordState, data: Value): Decision | null {
+    const orphaned = this.checkParentExists(state, data);
     if (orphaned !== null) return orphaned;
     const { value } = state;
     for (const [name, { initial, moves }] of this.enums) {
@@ -146,7 +146,7 @@ export class DeclaredDecider {
     return null;
   }
 
-  private orphaned({ value, hasParent }: RecordState, data: Value): Decision | null {
+  private checkParentExists({ value, hasParent }: RecordState, data: Value): Decision | null {
     if (value !== null || hasParent) return null;
     const { kind, by } = this.kind.parent as NonNullable<KindDeclaration['parent']>;
     const message = `there is no ${kind} ${by.map((field) => data[field]).join('/')}`;
@@ -160,7 +160,7 @@ export class DeclaredDecider {
       const count = countLabels(record[name]);
       if (count > LIMITS.labelsMax) return tooManyLabels(name, count);
     }
-    if (value === null || !sameContent(value, record)) return accept(this.event('put', record));
+    if (value === null || !hasSameContent(value, record)) return accept(this.event('put', record));
     return record['ttlMs'] === undefined ? accept() : renew('record');
   }
 
@@ -180,7 +180,7 @@ export class DeclaredDecider {
   }
 
   private claim({ ownership }: RecordState, data: Value): Decision {
-    if (ownership === null) return accept(this.event('claim', lasting(data, null)));
+    if (ownership === null) return accept(this.event('claim', withResolvedTtl(data, null)));
     const { owner, lease } = ownership;
     if (owner !== data['owner']) {
       const name = this.nameOf(data);
@@ -188,7 +188,7 @@ export class DeclaredDecider {
       return reject('ALREADY_OWNED', 'claimed-when-free', message, { owner });
     }
     const before = lease === null ? null : lease.ttlMs;
-    const claimed = lasting(data, before);
+    const claimed = withResolvedTtl(data, before);
     if ((claimed['ttlMs'] ?? null) !== before) return accept(this.event('renew', claimed));
     return lease === null ? accept() : renew('ownership');
   }
@@ -197,7 +197,7 @@ export class DeclaredDecider {
     const owner = ownership === null ? null : ownership.owner;
     if (owner !== data['from'])
       return this.notTheOwner('transferred-by-owner', data, 'from', owner);
-    return accept(this.event('transfer', lasting(data, ownership?.lease?.ttlMs ?? null)));
+    return accept(this.event('transfer', withResolvedTtl(data, ownership?.lease?.ttlMs ?? null)));
   }
 
   private release({ ownership }: RecordState, data: Value): Decision {
@@ -217,7 +217,7 @@ export class DeclaredDecider {
 }
 
 /** Resolves `ttlMs` in an ownership command: if omitted, the old TTL is kept; null removes it. */
-function lasting(data: Value, before: number | null): Value {
+function withResolvedTtl(data: Value, before: number | null): Value {
   const { ttlMs: named, ...rest } = data;
   if (named === null || (named === undefined && before === null)) return rest;
   return named === undefined ? { ...rest, ttlMs: before } : data;

@@ -5,13 +5,13 @@ import { isObject } from '@metad/foundation';
  * Applies a JSON merge patch (RFC 7396). If the patch replaces every field, the patch object itself
  * is returned, so that the record and the event share one object and its cached JSON.
  */
-export function merge(target: Value, change: Value): Value {
+export function applyMergePatch(target: Value, change: Value): Value {
   if (isWhole(target, change)) return change;
   const kept = Object.entries(target).filter(([name]) => !Object.hasOwn(change, name));
   const named = Object.entries(change).filter(([, value]) => value !== null);
   const merged = named.map(([name, value]): [string, unknown] => [
     name,
-    isObject(value) ? merge(objectIn(target, name), value) : value,
+    isObject(value) ? applyMergePatch(objectIn(target, name), value) : value,
   ]);
   return Object.fromEntries([...kept, ...merged]);
 }

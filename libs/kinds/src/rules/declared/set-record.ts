@@ -1,6 +1,6 @@
 import { LIMITS } from '@metad/contract';
 import type { Value } from '@metad/eventsourcing';
-import { madeOnce } from '@metad/foundation';
+import { memoizeByObject } from '@metad/foundation';
 import { z } from 'zod';
 import { keyFieldsOf, partitionKeyOf, recordKeyOf } from '../../index.js';
 import type { CommandDefinition, KindDefinition } from '../kind.js';
@@ -19,7 +19,7 @@ export interface SetRecord extends Value {
 }
 
 /** Returns the definition of the `SetRecord` command for one kind. */
-export const settingOf = (
+export const setRecordDefinition = (
   kind: KindDefinition,
   { data: record }: SetRecord,
 ): CommandDefinition<SetRecord> => ({
@@ -37,7 +37,7 @@ export const settingOf = (
   recordKeys: ({ id }) => [id],
 });
 
-const schemaFor = madeOnce(({ declaration, form }: KindDefinition): z.ZodType => {
+const schemaFor = memoizeByObject(({ declaration, form }: KindDefinition): z.ZodType => {
   const id = z.string().min(1).max(LIMITS.keyBytesMax);
   const shape = { kind: z.literal(declaration.kind), id, data: form.schema().nullable() };
   const idForm = declaration.key.map((name) => `<${name}>`).join('/');

@@ -2,7 +2,7 @@ import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourci
 import { partitionKeyOf, type KindDeclaration } from '../../index.js';
 
 /** Index that enforces a kind's unique constraints among records with the same partition key. */
-export class UniqueValues {
+export class UniqueIndex {
   /** Maps the encoded values of a unique constraint to the key of the record that has them. */
   private readonly holders = new Map<string, string>();
   /** Keys of further records with the same values. Such duplicates predate the constraint. */
@@ -11,15 +11,17 @@ export class UniqueValues {
   constructor(private readonly kind: KindDeclaration) {}
 
   replace(before: StoredRecord | null, after: StoredRecord | null): void {
-    for (const [said] of this.saidBy(before)) this.drop(said, (before as StoredRecord).key);
-    for (const [said] of this.saidBy(after)) this.hold(said, (after as StoredRecord).key);
+    for (const [encoded] of this.uniqueValuesOf(before))
+      this.drop(encoded, (before as StoredRecord).key);
+    for (const [encoded] of this.uniqueValuesOf(after))
+      this.hold(encoded, (after as StoredRecord).key);
   }
 
   /** Returns a rejection if another record has the same unique values, and null otherwise. */
-  refusalOf(record: StoredRecord): Rejection | null {
-    for (const [said, fields] of this.saidBy(record)) {
-      const holder = this.holders.get(said);
-      const id = holder === record.key ? this.others.get(said)?.[0] : holder;
+  checkUnique(record: StoredRecord): Rejection | null {
+    for (const [encoded, fields] of this.uniqueValuesOf(record)) {
+      const holder = this.holders.get(encoded);
+      const id = holder === record.key ? this.others.get(encoded)?.[0] : holder;
       if (id === undefined) continue;
       const message = `${record.kind} ${id} has the same ${fields.join(' and ')}`;
       return rejection('RULE_VIOLATED', 'unique', message, { fields, id });
@@ -27,25 +29,25 @@ export class UniqueValues {
     return null;
   }
 
-  private hold(said: string, key: string): void {
-    const holder = this.holders.get(said);
-    if (holder === undefined) this.holders.set(said, key);
-    else this.others.set(said, [...(this.others.get(said) ?? []), key]);
+  private hold(encoded: string, key: string): void {
+    const holder = this.holders.get(encoded);
+    if (holder === undefined) this.holders.set(encoded, key);
+    else this.others.set(encoded, [...(this.others.get(encoded) ?? []), key]);
   }
 
-  private drop(said: string, key: string): void {
-    const others = this.others.get(said) ?? [];
+  private drop(encoded: string, key: string): void {
+    const others = this.others.get(encoded) ?? [];
     const left = others.filter((other) => other !== key);
-    if (this.holders.get(said) === key) {
+    if (this.holders.get(encoded) === key) {
       const next = left.shift();
-      if (next === undefined) this.holders.delete(said);
-      else this.holders.set(said, next);
+      if (next === undefined) this.holders.delete(encoded);
+      else this.holders.set(encoded, next);
     }
-    if (left.length > 0) this.others.set(said, left);
-    else if (others.length > 0) this.others.delete(said);
+    if (left.length > 0) this.others.set(encoded, left);
+    else if (others.length > 0) this.others.delete(encoded);
   }
 
-  private saidBy(record: StoredRecord | null): (readonly [string, readonly string[]])[] {
+  private uniqueValuesOf(record: StoredRecord | null): (readonly [string, readonly string[]])[] {
     const { unique = [] } = this.kind;
     if (record === null) return [];
     const scope = partitionKeyOf(this.kind, record.namespace, record.value);

@@ -1,25 +1,27 @@
 import type { StoredRecord, Value } from '@metad/eventsourcing';
-import { madeOnce } from '@metad/foundation';
-import { defaultOf, type KindDeclaration } from '../../index.js';
+import { memoizeByObject } from '@metad/foundation';
+import { fieldDefaultValue, type KindDeclaration } from '../../index.js';
 import type { KindRegistry } from '../kind-registry.js';
 
 /** Returns a function that adds empty labels and lists to data that predates those fields. */
-export const completing = madeOnce(({ fields }: KindDeclaration): ((value: Value) => Value) => {
-  const defaults = Object.entries(fields).flatMap(([name, field]) => {
-    const missing = defaultOf(field);
-    return missing === null ? [] : [[name, missing] as const];
-  });
-  const whole = Object.fromEntries(defaults);
-  return (value) =>
-    defaults.every(([name]) => value[name] !== undefined) ? value : { ...whole, ...value };
-});
+export const fieldDefaultsFiller = memoizeByObject(
+  ({ fields }: KindDeclaration): ((value: Value) => Value) => {
+    const defaults = Object.entries(fields).flatMap(([name, field]) => {
+      const missing = fieldDefaultValue(field);
+      return missing === null ? [] : [[name, missing] as const];
+    });
+    const whole = Object.fromEntries(defaults);
+    return (value) =>
+      defaults.every(([name]) => value[name] !== undefined) ? value : { ...whole, ...value };
+  },
+);
 
 /**
  * Returns the record with empty defaults for labels and list fields that were declared after it was
  * written. Returns the same object if nothing is missing.
  */
-export function wholeRecord(record: StoredRecord, kinds: KindRegistry): StoredRecord {
+export function withFieldDefaults(record: StoredRecord, kinds: KindRegistry): StoredRecord {
   const kind = kinds.kind(record.kind);
-  const value = kind === null ? record.value : completing(kind.declaration)(record.value);
+  const value = kind === null ? record.value : fieldDefaultsFiller(kind.declaration)(record.value);
   return value === record.value ? record : { ...record, value };
 }

@@ -1,17 +1,17 @@
 import type { KindDeclaration } from '../../index.js';
-import { kindOf } from '../define-kind.js';
+import { buildKindDefinition } from '../define-kind.js';
 import type { KindDefinition } from '../kind.js';
 import { KindRegistry } from '../kind-registry.js';
-import { fitting } from './fitting.js';
+import { withRecordValidation } from './fitting.js';
 import { readKind } from './read-kind.js';
 
 /** A dynamic kind's declaration as the application submitted it: plain JSON, already validated. */
-export type Written = Readonly<Record<string, unknown>>;
+export type RawKindDeclaration = Readonly<Record<string, unknown>>;
 
 /** A dynamic kind as the cluster stores it. */
-export interface AppliedKind {
+export interface DynamicKind {
   readonly kind: string;
-  readonly written: Written;
+  readonly written: RawKindDeclaration;
   /** Generation in which this kind was created. A recreated kind gets a new value. */
   readonly since: number;
   /** Generation in which this kind last changed. */
@@ -19,14 +19,14 @@ export interface AppliedKind {
   /**
    * The pending declaration, or null if removal is pending. Until then, both declarations apply.
    */
-  readonly next?: Written | null;
+  readonly next?: RawKindDeclaration | null;
   /** When the kind is removed, delete its records first. */
   readonly withRecords?: boolean;
   /** The reason why the last change to this kind was rejected. */
-  readonly refused?: RefusedChange;
+  readonly refused?: RejectedKindChange;
 }
 
-export interface RefusedChange {
+export interface RejectedKindChange {
   readonly reason: string;
   /** The first few records that blocked the change. `count` is the total number. */
   readonly records: readonly OffendingRecord[];
@@ -42,18 +42,21 @@ export interface OffendingRecord {
 /** The changes to the dynamic kinds since an earlier generation. */
 export interface KindsChange {
   readonly generation: number;
-  readonly changed: readonly AppliedKind[];
+  readonly changed: readonly DynamicKind[];
   readonly removed: readonly string[];
 }
 
 /** The dynamic kinds of one generation, in the order in which they were created. */
 export interface KindsState {
   readonly generation: number;
-  readonly applied: readonly AppliedKind[];
+  readonly applied: readonly DynamicKind[];
 }
 
 /** Returns the change that turns an earlier set of dynamic kinds into a later one. */
-export function changeSince(before: KindsState, { generation, applied }: KindsState): KindsChange {
+export function kindsChangeSince(
+  before: KindsState,
+  { generation, applied }: KindsState,
+): KindsChange {
   const left = new Set(applied.map(({ kind }) => kind));
   return {
     generation,
@@ -66,7 +69,7 @@ export function changeSince(before: KindsState, { generation, applied }: KindsSt
  * Returns the dynamic kinds after a change. A kind that was removed and recreated counts as new and
  * moves to the end, because its parent may be newer than the original kind.
  */
-export function stateAfter(before: KindsState, step: KindsChange): KindsState {
+export function kindsStateAfter(before: KindsState, step: KindsChange): KindsState {
   const now = new Map(step.changed.map((one) => [one.kind, one]));
   const kept = before.applied.filter(
     ({ kind, since }) => !step.removed.includes(kind) && (now.get(kind)?.since ?? since) === since,
@@ -81,26 +84,26 @@ export function stateAfter(before: KindsState, step: KindsChange): KindsState {
  * All kinds of one generation: the compiled-in kinds and the dynamic kinds. Instances are immutable
  * and depend only on the changes applied, so thousands of partitions can share one.
  */
-export class AppliedKinds implements KindsState {
+export class ActiveKinds implements KindsState {
   /**
    * Caches the result of the last change. The reference is weak so that old generations are freed.
    */
-  private lastStep: { readonly text: string; readonly kinds: WeakRef<AppliedKinds> } | null = null;
+  private lastStep: { readonly text: string; readonly kinds: WeakRef<ActiveKinds> } | null = null;
 
   private constructor(
     readonly registry: KindRegistry,
     /** The kinds that are compiled into the binary. */
     readonly builtIn: KindRegistry,
     readonly generation: number,
-    readonly applied: readonly AppliedKind[],
+    readonly applied: readonly DynamicKind[],
   ) {}
 
   /**
    * Returns generation 0, which has no dynamic kinds. There is one instance per registry, so that
    * later generations are shared too.
    */
-  static only(builtIn: KindRegistry): AppliedKinds {
-    const known = FIRST.get(builtIn) ?? new AppliedKinds(builtIn, builtIn, 0, []);
+  static only(builtIn: KindRegistry): ActiveKinds {
+    const known = FIRST.get(builtIn) ?? new ActiveKinds(builtIn, builtIn, 0, []);
     FIRST.set(builtIn, known);
     return known;
   }
@@ -110,20 +113,20 @@ export class AppliedKinds implements KindsState {
     return this.registry.kinds.map(({ declaration }) => declaration);
   }
 
-  find(kind: string): AppliedKind | null {
+  find(kind: string): DynamicKind | null {
     return this.applied.find((one) => one.kind === kind) ?? null;
   }
 
   /** Returns the kinds for a later state of the dynamic kinds. */
-  following(state: KindsState): AppliedKinds {
+  following(state: KindsState): ActiveKinds {
     if (state.generation === this.generation) return this;
-    return this.after(JSON.stringify(changeSince(this, state)));
+    return this.after(JSON.stringify(kindsChangeSince(this, state)));
   }
 
   /**
    * Returns the kinds after a `KindsChange`, given as JSON, or `this` if the change is not newer.
    */
-  after(text: string): AppliedKinds {
+  after(text: string): ActiveKinds {
     const known = this.lastStep?.text === text ? this.lastStep.kinds.deref() : undefined;
     if (known !== undefined) return known;
     const change = JSON.parse(text) as KindsChange;
@@ -134,7 +137,7 @@ export class AppliedKinds implements KindsState {
   }
 
   /** Throws if the binary has a compiled-in kind with the same name as an existing dynamic kind. */
-  private mustNotBring(kind: string): void {
+  private assertNotCompiledIn(kind: string): void {
     if (this.builtIn.kind(kind) === null) return;
     throw new Error(
       `this server has a custom kind ${kind}, but the cluster already has a dynamic kind of that ` +
@@ -142,30 +145,31 @@ export class AppliedKinds implements KindsState {
     );
   }
 
-  private changed(step: KindsChange): AppliedKinds {
-    const { generation, applied } = stateAfter(this, step);
+  private changed(step: KindsChange): ActiveKinds {
+    const { generation, applied } = kindsStateAfter(this, step);
     const isNew = new Set(step.changed.map(({ kind }) => kind));
     const written = new Set(this.applied.map(({ kind }) => kind));
     const definitions = this.registry.kinds.filter(({ kind }) => !written.has(kind));
     for (const one of applied) {
-      this.mustNotBring(one.kind);
+      this.assertNotCompiledIn(one.kind);
       const before = isNew.has(one.kind) ? null : this.registry.kind(one.kind);
       definitions.push(before ?? definitionOf(one, definitions));
     }
-    return new AppliedKinds(new KindRegistry(definitions), this.builtIn, generation, applied);
+    return new ActiveKinds(new KindRegistry(definitions), this.builtIn, generation, applied);
   }
 }
 
-const FIRST = new WeakMap<KindRegistry, AppliedKinds>();
+const FIRST = new WeakMap<KindRegistry, ActiveKinds>();
 
 /**
  * Builds a dynamic kind's definition. Its parent, if it has one, is among the kinds in `before`.
  */
 function definitionOf(
-  { written, next }: AppliedKind,
+  { written, next }: DynamicKind,
   before: readonly KindDefinition[],
 ): KindDefinition {
   const others = before.map(({ declaration }) => declaration);
-  const made = (one: Written): KindDefinition => kindOf(readKind(one, others));
-  return fitting(made(written), next && made(next));
+  const made = (one: RawKindDeclaration): KindDefinition =>
+    buildKindDefinition(readKind(one, others));
+  return withRecordValidation(made(written), next && made(next));
 }

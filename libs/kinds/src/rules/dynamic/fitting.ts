@@ -7,18 +7,21 @@ import type { KindDefinition } from '../kind.js';
  * `next` is the pending declaration, which records must also satisfy, or null if the kind is being
  * removed.
  */
-export function fitting(kind: KindDefinition, next?: KindDefinition | null): KindDefinition {
+export function withRecordValidation(
+  kind: KindDefinition,
+  next?: KindDefinition | null,
+): KindDefinition {
   const own = misfitOf(kind);
   if (next === undefined) return Object.assign(kind, { misfitOf: own });
   const following = next === null ? refuseNew : misfitOf(next);
-  const both: Misfit = (record, isNew) => own(record, isNew) ?? following(record, isNew);
+  const both: RecordCheck = (record, isNew) => own(record, isNew) ?? following(record, isNew);
   return Object.assign(kind, { next, misfitOf: both });
 }
 
-type Misfit = NonNullable<KindDefinition['misfitOf']>;
+type RecordCheck = NonNullable<KindDefinition['misfitOf']>;
 
 /** Returns a check that validates a stored record as if it were the data of a `put` command. */
-function misfitOf({ declaration, form }: KindDefinition): Misfit {
+function misfitOf({ declaration, form }: KindDefinition): RecordCheck {
   return ({ kind, key, value, ownership }) => {
     if (ownership !== null && declaration.owner !== true) {
       return misfit(kind, key, 'has an owner, which records of this kind do not have');
@@ -31,7 +34,7 @@ function misfitOf({ declaration, form }: KindDefinition): Misfit {
   };
 }
 
-const refuseNew: Misfit = ({ kind }: StoredRecord, isNew) =>
+const refuseNew: RecordCheck = ({ kind }: StoredRecord, isNew) =>
   isNew ? rejection('RULE_VIOLATED', 'kind-goes', `the kind ${kind} is being removed`) : null;
 
 const misfit = (kind: string, key: string, reason: string): Rejection =>

@@ -1,5 +1,5 @@
-import type { FieldFault } from '@metad/contract';
-import { sameContent } from '@metad/eventsourcing';
+import type { FieldError } from '@metad/contract';
+import { hasSameContent } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import { isOptional, type FieldDeclaration, type KindDeclaration } from '../../index.js';
 
@@ -8,10 +8,13 @@ type Enum = Extract<FieldDeclaration, { type: 'enum' }>;
 /**
  * Returns an error for each change that a kind never allows: key, parent, partitioning, field type.
  */
-export function lastingFaults(before: KindDeclaration, after: KindDeclaration): FieldFault[] {
-  const faults: FieldFault[] = [];
+export function immutablePropertyErrors(
+  before: KindDeclaration,
+  after: KindDeclaration,
+): FieldError[] {
+  const faults: FieldError[] = [];
   const lasts = (field: string, was: unknown, is: unknown): void => {
-    if (sameContent(was ?? null, is ?? null)) return;
+    if (hasSameContent(was ?? null, is ?? null)) return;
     const reason = `cannot be changed from ${JSON.stringify(was ?? null)}; create a kind with another name`;
     faults.push({ field, reason });
   };
@@ -19,7 +22,10 @@ export function lastingFaults(before: KindDeclaration, after: KindDeclaration): 
   lasts('key', before.numbered, after.numbered);
   lasts('parent', placeOf(before), placeOf(after));
   if (faults.length === 0 && before.partitionKey !== after.partitionKey) {
-    faults.push({ field: 'together', reason: 'cannot be changed, because it determines the partition of each record' });
+    faults.push({
+      field: 'together',
+      reason: 'cannot be changed, because it determines the partition of each record',
+    });
   }
   for (const [name, field] of Object.entries(after.fields)) {
     const was = before.fields[name];
@@ -34,13 +40,15 @@ const typeOf = (field: FieldDeclaration): string =>
   field.type === 'list' ? `list of ${field.of ?? 'text'}` : field.type;
 
 /** Returns true if a record that is valid under `before` could be invalid under `after`. */
-export const isNarrower = (before: KindDeclaration, after: KindDeclaration): boolean =>
+export const isStricterDeclaration = (before: KindDeclaration, after: KindDeclaration): boolean =>
   Object.keys(before.fields).some((name) => !Object.hasOwn(after.fields, name)) ||
   Object.entries(after.fields).some(([name, field]) => narrows(before.fields[name], field)) ||
   (before.owner === true && after.owner !== true) ||
   (before.ttl !== after.ttl && after.ttl !== 'optional') ||
   (after.parent?.required === true && before.parent?.required !== true) ||
-  (after.unique ?? []).some((names) => !before.unique?.some((known) => sameContent(known, names)));
+  (after.unique ?? []).some(
+    (names) => !before.unique?.some((known) => hasSameContent(known, names)),
+  );
 
 /** Returns true if a field's new declaration allows fewer values. Both must have the same type. */
 function narrows(before: FieldDeclaration | undefined, after: FieldDeclaration): boolean {
@@ -69,8 +77,8 @@ interface Difference {
 }
 
 /** Lists the differences between two kind declarations as they were submitted. */
-export function differences(before: unknown, after: unknown, path = ''): Difference[] {
-  if (sameContent(before ?? null, after ?? null)) return [];
+export function diffDeclarations(before: unknown, after: unknown, path = ''): Difference[] {
+  if (hasSameContent(before ?? null, after ?? null)) return [];
   if (!isObject(before) || !isObject(after)) {
     return [
       {
@@ -82,6 +90,6 @@ export function differences(before: unknown, after: unknown, path = ''): Differe
   }
   const names = new Set([...Object.keys(before), ...Object.keys(after)]);
   return [...names].flatMap((name) =>
-    differences(before[name], after[name], path === '' ? name : `${path}.${name}`),
+    diffDeclarations(before[name], after[name], path === '' ? name : `${path}.${name}`),
   );
 }

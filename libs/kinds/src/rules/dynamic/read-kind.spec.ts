@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
-import { DECLARATIONS, keyFieldsOf, queryNames, recordKeyOf } from '../../index.js';
+import { BUILT_IN_DECLARATIONS, keyFieldsOf, queryNames, recordKeyOf } from '../../index.js';
 import { readKind, readNewKind } from './read-kind.js';
 
 const pool = {
@@ -25,7 +25,7 @@ const pool = {
 
 const faultsOf = (changed: object): string[] => {
   try {
-    readNewKind({ ...pool, ...changed }, DECLARATIONS);
+    readNewKind({ ...pool, ...changed }, BUILT_IN_DECLARATIONS);
   } catch (error) {
     const { faults } = (error as MetadError).details as {
       faults: { field: string; reason: string }[];
@@ -37,7 +37,7 @@ const faultsOf = (changed: object): string[] => {
 
 describe('a submitted kind declaration', () => {
   it('gets derived commands, events and a partition key', () => {
-    const read = readKind(pool, DECLARATIONS);
+    const read = readKind(pool, BUILT_IN_DECLARATIONS);
     expect(read).toMatchObject({
       partitionKey: 'kinds/gpu-pool/{namespace}/{region}',
       fields: { state: { index: true }, node: { optional: true, index: true } },
@@ -77,7 +77,7 @@ describe('a submitted kind declaration', () => {
 
   it('names its list query after its plural, which must be unique', () => {
     const policy = { ...pool, kind: 'policy', plural: 'policies' };
-    expect(queryNames(readKind(policy, DECLARATIONS)).list).toBe('ListPolicies');
+    expect(queryNames(readKind(policy, BUILT_IN_DECLARATIONS)).list).toBe('ListPolicies');
     expect(faultsOf({ plural: 'tenants' })).toEqual([
       'kind needs the name ListTenants, which kind tenant already uses',
     ]);
@@ -85,22 +85,25 @@ describe('a submitted kind declaration', () => {
 
   it('shares the partition of its parent', () => {
     const parent = { kind: 'tenant', by: ['region'], required: true };
-    const read = readKind({ ...pool, parent }, DECLARATIONS);
+    const read = readKind({ ...pool, parent }, BUILT_IN_DECLARATIONS);
     expect(read.partitionKey).toBe('tenants/{region}/resources');
     expect(read.parent).toEqual(parent);
   });
 
   it.each<[object, string]>([
-    [{ kind: 'Gpu Pool' }, 'kind must consist of lower-case letters, digits and dashes, such as gpu-pool'],
+    [
+      { kind: 'Gpu Pool' },
+      'kind must consist of lower-case letters, digits and dashes, such as gpu-pool',
+    ],
     [{ kind: 'tenant' }, 'kind needs the name tenant, which kind tenant already uses'],
     [{ kind: 'history' }, 'kind history is a reserved name'],
     [{ kind: 'gpu-v1' }, 'kind gpu-v1 is a reserved name'],
     [{ kind: 'service' }, 'kind service is a reserved name'],
-    [{ fields: { toString: { type: 'text' } } }, 'fields.toString toString is a reserved field name'],
     [
-      { parent: { kind: 'instance', by: ['region', 'pool'] } },
-      'parent.kind instance has a TTL',
+      { fields: { toString: { type: 'text' } } },
+      'fields.toString toString is a reserved field name',
     ],
+    [{ parent: { kind: 'instance', by: ['region', 'pool'] } }, 'parent.kind instance has a TTL'],
     [{ colour: 1 }, 'colour is not a known field'],
     [{ key: ['region', 'region'] }, 'key.1 names region twice'],
     [{ fields: { size: { type: 'float' } } }, 'fields.size.type must be id, text'],
@@ -109,7 +112,10 @@ describe('a submitted kind declaration', () => {
       { fields: { region: { type: 'text' } } },
       'fields.region.type must be integer; key fields that are ids must not be listed under fields',
     ],
-    [{ fields: { size: { type: 'integer', min: 2, max: 1 } } }, 'fields.size.min must not be greater than max'],
+    [
+      { fields: { size: { type: 'integer', min: 2, max: 1 } } },
+      'fields.size.min must not be greater than max',
+    ],
     [
       { fields: { a: { type: 'enum', values: ['x'], initial: ['y'] } } },
       'fields.a.initial y is not one of the enum values',

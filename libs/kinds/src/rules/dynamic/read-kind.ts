@@ -1,13 +1,13 @@
-import { invalidArgument, readWith, type FieldFault } from '@metad/contract';
+import { invalidArgument, parseWithSchema, type FieldError } from '@metad/contract';
 import type {
   CommandVerb,
   EventEffect,
   FieldDeclaration,
   KindDeclaration,
-  NumberedField,
+  IntegerKeyField,
 } from '../../declaration.js';
-import { filterNameOf, pascal, queryNames } from '../../names.js';
-import { writtenForm, type WrittenKind } from './written-form.js';
+import { filterNameOf, toPascalCase, queryNames } from '../../names.js';
+import { kindDeclarationSchema, type ParsedKindDeclaration } from './written-form.js';
 
 /** Reserved field names. A field with such a name would hide record metadata in filters or SQL. */
 const RESERVED = new Set([
@@ -42,7 +42,7 @@ const TAKEN = new Set([
   'command-outcome',
   'schema-migration',
 ]);
-export const isTaken = (kind: string): boolean =>
+export const isReservedKindName = (kind: string): boolean =>
   TAKEN.has(kind) || /^projection-|-as-of$|-v\d+$/.test(kind);
 /**
  * Returns true for a reserved field name. Names such as `toString` are reserved too, because every
@@ -55,16 +55,16 @@ const isReserved = (name: string): boolean => RESERVED.has(name) || name in Obje
  * `others` are the existing kinds. Throws INVALID_ARGUMENT with every error found.
  */
 export function readKind(written: unknown, others: readonly KindDeclaration[]): KindDeclaration {
-  const whole = readWith(writtenForm, written);
+  const whole = parseWithSchema(kindDeclarationSchema, written);
   const isOfKey = ([name]: [string, unknown]): boolean => whole.key.includes(name);
   const fields = Object.entries(whole.fields);
   const form = { ...whole, fields: Object.fromEntries(fields.filter((one) => !isOfKey(one))) };
   const ofKey = fields.filter(isOfKey);
-  const faults = [...faultsInNames(form, others), ...faultsInFields(form), ...faultsInSearch(form)];
+  const faults = [...nameErrors(form, others), ...fieldErrors(form), ...indexErrors(form)];
   const parent = others.find(({ kind }) => kind === form.parent?.kind);
-  faults.push(...ofKey.flatMap(faultsInKey), ...faultsInPlace(form, parent));
+  faults.push(...ofKey.flatMap(keyFieldErrors), ...partitioningErrors(form, parent));
   const numbered = Object.fromEntries(ofKey.map(([name, field]) => [name, numberedField(field)]));
-  if (parent !== undefined) faults.push(...faultsInBy(form, numbered, parent));
+  if (parent !== undefined) faults.push(...parentKeyErrors(form, numbered, parent));
   if (faults.length > 0) throw invalidArgument(faults);
   const complete = completed(form, parent);
   return ofKey.length === 0 ? complete : { ...complete, numbered };
@@ -76,8 +76,8 @@ export function readKind(written: unknown, others: readonly KindDeclaration[]): 
  */
 export function readNewKind(written: unknown, others: readonly KindDeclaration[]): KindDeclaration {
   const kind = readKind(written, others);
-  const faults: FieldFault[] = [];
-  if (isOfPostgres(kind.kind)) {
+  const faults: FieldError[] = [];
+  if (hasPostgresPrefix(kind.kind)) {
     faults.push({
       field: 'kind',
       reason: 'must not begin with pg-, which is reserved for PostgreSQL',
@@ -102,41 +102,55 @@ export function readNewKind(written: unknown, others: readonly KindDeclaration[]
 /**
  * Returns true if a kind's name starts with `pg-`. PostgreSQL's own `pg_` relations would hide it.
  */
-export const isOfPostgres = (kind: string): boolean => kind.startsWith('pg-');
+export const hasPostgresPrefix = (kind: string): boolean => kind.startsWith('pg-');
 
-type WrittenField = WrittenKind['fields'][string];
+type WrittenField = ParsedKindDeclaration['fields'][string];
 
-const numberedField = (field: WrittenField): NumberedField => {
+const numberedField = (field: WrittenField): IntegerKeyField => {
   const { min = 0, max } = field as { min?: number; max?: number };
   return { type: 'integer', min, ...(max !== undefined && { max }) };
 };
 
-function faultsInKey([name, field]: [string, WrittenField]): FieldFault[] {
+function keyFieldErrors([name, field]: [string, WrittenField]): FieldError[] {
   const path = `fields.${name}`;
   if (field.type !== 'integer') {
-    return [{ field: `${path}.type`, reason: 'must be integer; key fields that are ids must not be listed under fields' }];
+    return [
+      {
+        field: `${path}.type`,
+        reason: 'must be integer; key fields that are ids must not be listed under fields',
+      },
+    ];
   }
   const { min = 0, max = min } = field;
-  if (field.optional) return [{ field: `${path}.optional`, reason: 'is not allowed for a key field' }];
+  if (field.optional)
+    return [{ field: `${path}.optional`, reason: 'is not allowed for a key field' }];
   if (min < 0) return [{ field: `${path}.min`, reason: 'must be 0 or more in a key' }];
   return min > max ? [{ field: `${path}.min`, reason: 'must not be greater than max' }] : [];
 }
 
 /** Checks that each field that refers to the parent has the same type as the parent's key field. */
-function faultsInBy(
-  { parent }: WrittenKind,
+function parentKeyErrors(
+  { parent }: ParsedKindDeclaration,
   numbered: Readonly<Record<string, unknown>>,
   of: KindDeclaration,
-): FieldFault[] {
+): FieldError[] {
   return (parent?.by ?? []).flatMap((name, at) => {
     const there = of.key[at];
     const isSame = Object.hasOwn(numbered, name) === Object.hasOwn(of.numbered ?? {}, there ?? '');
     if (there === undefined || isSame) return [];
-    return [{ field: `parent.by.${at}`, reason: `must have the same type as key field ${there} of ${of.kind}` }];
+    return [
+      {
+        field: `parent.by.${at}`,
+        reason: `must have the same type as key field ${there} of ${of.kind}`,
+      },
+    ];
   });
 }
 
-function completed(form: WrittenKind, parent: KindDeclaration | undefined): KindDeclaration {
+function completed(
+  form: ParsedKindDeclaration,
+  parent: KindDeclaration | undefined,
+): KindDeclaration {
   const { kind, about, key, unique, owner, ttl, indexes } = form;
   const alone = new Set(indexes.filter((index) => typeof index === 'string'));
   const fields = Object.entries(form.fields).map(([name, { ...field }]) => {
@@ -149,7 +163,7 @@ function completed(form: WrittenKind, parent: KindDeclaration | undefined): Kind
     about,
     key: key as [string, ...string[]],
     ...(form.plural !== undefined && { plural: form.plural }),
-    partitionKey: placeOf(form, parent),
+    partitionKey: partitionKeyTemplate(form, parent),
     fields: Object.fromEntries(fields) as KindDeclaration['fields'],
     commands: Object.fromEntries(commandsOf(form)),
     events: Object.fromEntries(eventsOf(form)),
@@ -161,23 +175,26 @@ function completed(form: WrittenKind, parent: KindDeclaration | undefined): Kind
   };
 }
 
-const parentOf = ({ kind, by, required }: NonNullable<WrittenKind['parent']>) => ({
+const parentOf = ({ kind, by, required }: NonNullable<ParsedKindDeclaration['parent']>) => ({
   kind,
   by: by as [string, ...string[]],
   ...(required && { required }),
 });
 
-function commandsOf({ kind, owner }: Pick<WrittenKind, 'kind' | 'owner'>): [string, CommandVerb][] {
-  const name = pascal(kind);
+function commandsOf({
+  kind,
+  owner,
+}: Pick<ParsedKindDeclaration, 'kind' | 'owner'>): [string, CommandVerb][] {
+  const name = toPascalCase(kind);
   const stated = [`Put${name}`, 'put'] as const;
   const rest = [[`Patch${name}`, 'patch'] as const, [`Delete${name}`, 'delete'] as const];
   const owned = (['claim', 'transfer', 'release'] as const).map(
-    (verb) => [`${pascal(verb)}${name}`, verb] as const,
+    (verb) => [`${toPascalCase(verb)}${name}`, verb] as const,
   );
   return [stated, ...rest, ...(owner ? owned : [])].map(([command, verb]) => [command, verb]);
 }
 
-function eventsOf({ kind, owner, ttl }: WrittenKind): [string, EventEffect][] {
+function eventsOf({ kind, owner, ttl }: ParsedKindDeclaration): [string, EventEffect][] {
   const said: [string, EventEffect][] = [
     ['Changed', 'put'],
     ['Deleted', 'delete'],
@@ -187,11 +204,14 @@ function eventsOf({ kind, owner, ttl }: WrittenKind): [string, EventEffect][] {
     said.push(['Claimed', 'claim'], ['Renewed', 'renew'], ['Transferred', 'transfer']);
     said.push(['Released', 'release'], ['Abandoned', 'lapse']);
   }
-  return said.map(([what, effect]) => [`${pascal(kind)}${what}`, effect]);
+  return said.map(([what, effect]) => [`${toPascalCase(kind)}${what}`, effect]);
 }
 
 /** Returns a kind's partition key template. A child kind shares its parent's partition. */
-function placeOf({ kind, key, together, parent }: WrittenKind, of?: KindDeclaration): string {
+function partitionKeyTemplate(
+  { kind, key, together, parent }: ParsedKindDeclaration,
+  of?: KindDeclaration,
+): string {
   if (of === undefined || parent === undefined) {
     const fields = (together ?? key.slice(0, 1)).map((field) => `{${field}}`);
     return [`kinds/${kind}/{namespace}`, ...fields].join('/');
@@ -202,9 +222,9 @@ function placeOf({ kind, key, together, parent }: WrittenKind, of?: KindDeclarat
   });
 }
 
-function faultsInNames(form: WrittenKind, others: readonly KindDeclaration[]): FieldFault[] {
+function nameErrors(form: ParsedKindDeclaration, others: readonly KindDeclaration[]): FieldError[] {
   const { kind } = form;
-  if (isTaken(kind)) return [{ field: 'kind', reason: `${kind} is a reserved name` }];
+  if (isReservedKindName(kind)) return [{ field: 'kind', reason: `${kind} is a reserved name` }];
   const names = (one: Parameters<typeof queryNames>[0], commands: object, events: object) => [
     one.kind,
     ...Object.values(queryNames(one)),
@@ -216,12 +236,14 @@ function faultsInNames(form: WrittenKind, others: readonly KindDeclaration[]): F
     const taken = new Set(names(other, other.commands, other.events));
     const both = other.kind === kind ? kind : own.find((name) => taken.has(name));
     if (both === undefined) return [];
-    return [{ field: 'kind', reason: `needs the name ${both}, which kind ${other.kind} already uses` }];
+    return [
+      { field: 'kind', reason: `needs the name ${both}, which kind ${other.kind} already uses` },
+    ];
   });
 }
 
-function faultsInFields({ key, fields }: WrittenKind): FieldFault[] {
-  const faults: FieldFault[] = [];
+function fieldErrors({ key, fields }: ParsedKindDeclaration): FieldError[] {
+  const faults: FieldError[] = [];
   const add = (field: string, reason: string): void => void faults.push({ field, reason });
   const kind = { fields } as unknown as Pick<KindDeclaration, 'fields'>;
   const filters = new Map(key.map((name) => [name, name]));
@@ -252,8 +274,8 @@ function faultsInFields({ key, fields }: WrittenKind): FieldFault[] {
 }
 
 /** Checks that the fields in indexes and unique constraints exist and can be compared. */
-function faultsInSearch({ key, fields, indexes, unique, owner }: WrittenKind): FieldFault[] {
-  const check = (path: string, name: string, isAlone: boolean): FieldFault[] => {
+function indexErrors({ key, fields, indexes, unique, owner }: ParsedKindDeclaration): FieldError[] {
+  const check = (path: string, name: string, isAlone: boolean): FieldError[] => {
     const type = fields[name]?.type;
     const isHeld = type === 'labels' || type === 'list';
     if (type !== undefined && type !== 'json' && (isAlone || !isHeld)) return [];
@@ -276,11 +298,14 @@ function faultsInSearch({ key, fields, indexes, unique, owner }: WrittenKind): F
   ];
 }
 
-function faultsInPlace(form: WrittenKind, of: KindDeclaration | undefined): FieldFault[] {
+function partitioningErrors(
+  form: ParsedKindDeclaration,
+  of: KindDeclaration | undefined,
+): FieldError[] {
   const { key, together, parent } = form;
   const isLeading = (names: readonly string[]) => names.every((name, at) => key[at] === name);
   const leading = `must be the fields that the key begins with: ${key.join(', ')}`;
-  const faults: FieldFault[] = [];
+  const faults: FieldError[] = [];
   if (together && !isLeading(together)) faults.push({ field: 'together', reason: leading });
   if (parent === undefined) return faults;
   if (of === undefined) return [...faults, { field: 'parent.kind', reason: 'is not a known kind' }];
@@ -289,7 +314,9 @@ function faultsInPlace(form: WrittenKind, of: KindDeclaration | undefined): Fiel
     const reason = `must be fields of the key, one for each of ${of.key.join(', ')}`;
     return [...faults, { field: 'parent.by', reason }];
   }
-  const place = [...placeOf(form, of).matchAll(/\{(\w+)\}/g)].map(([, name]) => name as string);
+  const place = [...partitionKeyTemplate(form, of).matchAll(/\{(\w+)\}/g)].map(
+    ([, name]) => name as string,
+  );
   const fields = place.filter((name) => name !== 'namespace');
   if (together && together.join() !== fields.join()) {
     const reason = `must be ${fields.join(', ')} or be omitted, because records share the partition of their parent`;

@@ -9,16 +9,21 @@ const aboutCharsMax = 1_000;
 const listMax = 1_024;
 
 /** Schema of a field name. The length limit keeps its snake_case form a valid SQL identifier. */
-export const fieldName = z
+export const fieldNameSchema = z
   .string()
-  .regex(/^[a-z][a-zA-Z0-9]{0,29}$/, 'must be 1 to 30 letters and digits in camelCase, such as gpuCount');
+  .regex(
+    /^[a-z][a-zA-Z0-9]{0,29}$/,
+    'must be 1 to 30 letters and digits in camelCase, such as gpuCount',
+  );
 const fieldNames = z
-  .array(fieldName)
+  .array(fieldNameSchema)
   .min(1, 'must name a field')
   .max(8, 'must have at most 8 fields');
 
-export const about = z.string().max(aboutCharsMax, `must not exceed ${aboutCharsMax} characters`);
-const described = { about: about.optional() };
+export const descriptionSchema = z
+  .string()
+  .max(aboutCharsMax, `must not exceed ${aboutCharsMax} characters`);
+const described = { about: descriptionSchema.optional() };
 const field = { ...described, optional: z.boolean().optional() };
 const number = z.number().optional();
 const whole = z.int('must be a whole number').optional();
@@ -30,7 +35,7 @@ const values = z
   .min(1, 'must name a value')
   .max(valuesMax, `must have at most ${valuesMax} values`);
 
-export const fieldForm = z.discriminatedUnion(
+export const fieldDeclarationSchema = z.discriminatedUnion(
   'type',
   [
     z.strictObject({ type: z.enum(['id', 'text', 'boolean', 'time', 'json']), ...field }),
@@ -57,27 +62,33 @@ export const fieldForm = z.discriminatedUnion(
 /**
  * Schema of a list of indexes. Each is a field name, or a list of names for a multi-column index.
  */
-export const indexes = z
-  .array(z.union([fieldName, fieldNames]))
+export const indexesSchema = z
+  .array(z.union([fieldNameSchema, fieldNames]))
   .max(indexesMax, `must have at most ${indexesMax} entries`);
 
 const kindName = z
   .string()
   .max(40, 'must not exceed 40 characters')
-  .regex(/^[a-z][a-z0-9]*(-[a-z0-9]+)*$/, 'must consist of lower-case letters, digits and dashes, such as gpu-pool');
+  .regex(
+    /^[a-z][a-z0-9]*(-[a-z0-9]+)*$/,
+    'must consist of lower-case letters, digits and dashes, such as gpu-pool',
+  );
 
-export const writtenForm = z.strictObject({
+export const kindDeclarationSchema = z.strictObject({
   kind: kindName,
   plural: kindName.optional(),
-  about: about.min(1, 'must describe the records of the kind'),
+  about: descriptionSchema.min(1, 'must describe the records of the kind'),
   key: fieldNames,
   together: fieldNames.optional(),
   fields: z
-    .record(fieldName, fieldForm)
+    .record(fieldNameSchema, fieldDeclarationSchema)
     .refine((all) => Object.keys(all).length <= fieldsMax, `must have at most ${fieldsMax} fields`)
     .default({}),
-  indexes: indexes.default([]),
-  unique: z.array(fieldNames).max(indexesMax, `must have at most ${indexesMax} entries`).default([]),
+  indexes: indexesSchema.default([]),
+  unique: z
+    .array(fieldNames)
+    .max(indexesMax, `must have at most ${indexesMax} entries`)
+    .default([]),
   owner: z.boolean().default(false),
   ttl: z.enum(['optional', 'required'], 'must be optional or required').optional(),
   parent: z
@@ -86,4 +97,4 @@ export const writtenForm = z.strictObject({
 });
 
 /** A submitted kind declaration after schema validation, with defaults filled in. */
-export type WrittenKind = z.output<typeof writtenForm>;
+export type ParsedKindDeclaration = z.output<typeof kindDeclarationSchema>;

@@ -1,7 +1,7 @@
 import type { Route, RouteMatch } from '../../index.js';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { normalizeMatch, resolveRoute, weightOf } from './route-match.js';
+import { normalizeMatch, resolveRoute, totalRouteWeight } from './route-match.js';
 import type { RouteRequest } from './route-match.js';
 
 const route = (routeId: string, match: RouteMatch, priority = 0): Route => ({
@@ -64,7 +64,7 @@ describe('a route is found', () => {
 describe('the weight of a route', () => {
   it('is the sum of its target weights, some of which may be 0', () => {
     const targets = [0, 3, 1].map((weight) => ({ backend: `b${weight}`, weight }));
-    expect(weightOf({ targets })).toBe(4);
+    expect(totalRouteWeight({ targets })).toBe(4);
   });
 });
 

@@ -1,5 +1,5 @@
 import type { Route, RouteMatch } from '../../index.js';
-import { sameContent } from '@metad/eventsourcing';
+import { hasSameContent } from '@metad/eventsourcing';
 
 /**
  * Matches requests to routes. Among the routes that match, the most specific one wins:
@@ -30,10 +30,12 @@ export function normalizeMatch({ host, pathPrefix, headers }: RouteMatch): Route
 }
 
 /** Returns another route with the same match and priority, which would be ambiguous, or null. */
-export function findConflict(routes: readonly Route[], route: Route): Route | null {
+export function findConflictingRoute(routes: readonly Route[], route: Route): Route | null {
   const conflict = routes.find(
     ({ routeId, priority, match }) =>
-      routeId !== route.routeId && priority === route.priority && sameContent(match, route.match),
+      routeId !== route.routeId &&
+      priority === route.priority &&
+      hasSameContent(match, route.match),
   );
   return conflict ?? null;
 }
@@ -54,7 +56,7 @@ export function resolveRoute(routes: readonly Route[], request: RouteRequest): R
   return best;
 }
 
-export const weightOf = ({ targets }: Pick<Route, 'targets'>): number =>
+export const totalRouteWeight = ({ targets }: Pick<Route, 'targets'>): number =>
   targets.reduce((sum, { weight }) => sum + weight, 0);
 
 /** Orders routes by precedence. The result is negative if `left` wins. */

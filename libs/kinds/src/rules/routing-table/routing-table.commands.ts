@@ -1,8 +1,8 @@
 import { routingTable } from '../../index.js';
 import type { KindCommand } from '@metad/eventsourcing';
 import { z } from 'zod';
-import { id, labels, text } from '../fields.js';
-import { aboutRecord } from '../commands.js';
+import { idSchema, labelsSchema, nonEmptyTextSchema } from '../fields.js';
+import { recordRouting } from '../commands.js';
 import type { CommandDefinition } from '../kind.js';
 
 const weightMax = 10_000;
@@ -23,10 +23,10 @@ const match = z.strictObject({
     .max(hostCharsMax)
     .regex(HOST, 'must be a host name, optionally prefixed with *.')
     .optional(),
-  pathPrefix: text
+  pathPrefix: nonEmptyTextSchema
     .regex(PATH, 'must begin with a slash and have neither empty segments nor ? or #')
     .optional(),
-  headers: labels
+  headers: labelsSchema
     .refine((headers) => Object.keys(headers).every((name) => HEADER_NAME.test(name)), {
       message: 'must contain only valid HTTP header names',
     })
@@ -36,12 +36,12 @@ const match = z.strictObject({
     .optional(),
 });
 const target = z.strictObject({
-  backend: text,
+  backend: nonEmptyTextSchema,
   weight: z.int().min(0, `must be 0 to ${weightMax}`).max(weightMax, `must be 0 to ${weightMax}`),
 });
 
 const route = {
-  routeId: id,
+  routeId: idSchema,
   match: match.meta({ title: 'RouteMatch' }),
   targets: z
     .array(target.meta({ title: 'RouteTarget' }))
@@ -49,10 +49,10 @@ const route = {
     .max(targetsMax, `must not exceed ${targetsMax} entries`),
   priority: z.int().min(-priorityMax).max(priorityMax).optional(),
 };
-const putRoute = z.strictObject({ table: id, ...route });
+const putRoute = z.strictObject({ table: idSchema, ...route });
 /** Schema of a whole routing table with all its routes. */
-export const wholeTable = z.strictObject({
-  table: id,
+export const routingTableSchema = z.strictObject({
+  table: idSchema,
   routes: z
     .array(z.strictObject(route).meta({ title: 'Route' }))
     .min(1)
@@ -61,14 +61,14 @@ export const wholeTable = z.strictObject({
       'must not repeat a routeId',
     ),
 });
-const removeRoute = z.strictObject({ table: id, routeId: id });
+const removeRoute = z.strictObject({ table: idSchema, routeId: idSchema });
 
 export type PutRoute = z.infer<typeof putRoute>;
 export type RemoveRoute = z.infer<typeof removeRoute>;
 export type RoutingTableCommand =
   KindCommand<'PutRoute', PutRoute> | KindCommand<'RemoveRoute', RemoveRoute>;
 
-const about = aboutRecord(routingTable);
+const about = recordRouting(routingTable);
 
 export const ROUTING_TABLE_COMMANDS: readonly CommandDefinition[] = [
   { ...about, name: 'PutRoute', schema: putRoute, grows: true },

@@ -1,9 +1,9 @@
 import { describe, it } from '@jest/globals';
-import { scenarioOf } from '@metad/eventsourcing/testing';
+import { deciderScenario } from '@metad/eventsourcing/testing';
 import { routingTableDecider } from './routing-table.decider.js';
 import { event } from '@metad/eventsourcing/testing';
 
-const table = scenarioOf(routingTableDecider);
+const table = deciderScenario(routingTableDecider);
 const targets = [{ backend: 'blue', weight: 1 }];
 const r1 = { routeId: 'r1', match: { host: 'a.example.org' }, targets, priority: 0 };
 const r2 = { routeId: 'r2', match: { pathPrefix: '/v2' }, targets, priority: 0 };
@@ -56,7 +56,7 @@ describe('PutRoute', () => {
     table
       .given(put(r2))
       .when('PutRoute', { ...named('r3'), match: { pathPrefix: '/v2/' }, targets })
-      .thenRefused('RULE_VIOLATED', 'routes-distinct');
+      .thenRejected('RULE_VIOLATED', 'routes-distinct');
   });
 
   it('is accepted with the same match and another priority', () => {
@@ -70,7 +70,7 @@ describe('PutRoute', () => {
     table
       .given()
       .when('PutRoute', { ...named('r1'), match: {}, targets: [{ backend: 'b', weight: 0 }] })
-      .thenRefused('RULE_VIOLATED', 'route-has-weight');
+      .thenRejected('RULE_VIOLATED', 'route-has-weight');
   });
 });
 
@@ -87,6 +87,6 @@ describe('RemoveRoute', () => {
     table
       .given(put(r1), event('RouteRemoved', named('r1')))
       .when('RemoveRoute', named('r1'))
-      .thenRefused('NOT_FOUND', 'route-exists');
+      .thenRejected('NOT_FOUND', 'route-exists');
   });
 });

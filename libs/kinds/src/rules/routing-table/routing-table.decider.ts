@@ -1,11 +1,11 @@
 import type { Route, RouteMatch, RoutingTableData, RoutingTableEvents } from '../../index.js';
-import { accept, reject, sameContent } from '@metad/eventsourcing';
-import type { Decider, Decision, EventNamed } from '@metad/eventsourcing';
-import type { Restate } from '../kind.js';
-import { findConflict, normalizeMatch, weightOf } from './route-match.js';
+import { accept, reject, hasSameContent } from '@metad/eventsourcing';
+import type { Decider, Decision, DomainEventUnion } from '@metad/eventsourcing';
+import type { SetRecordHandler } from '../kind.js';
+import { findConflictingRoute, normalizeMatch, totalRouteWeight } from './route-match.js';
 import type { PutRoute, RemoveRoute, RoutingTableCommand } from './routing-table.commands.js';
 
-type RoutingTableEvent = EventNamed<RoutingTableEvents>;
+type RoutingTableEvent = DomainEventUnion<RoutingTableEvents>;
 type Verdict = Decision<RoutingTableEvent>;
 
 /**
@@ -43,7 +43,7 @@ export const routingTableDecider: Decider<
 function put(value: RoutingTableData | null, { table, ...said }: PutRoute): Verdict {
   const route = routeOf(said);
   const routes = value?.routes ?? [];
-  return unfit(routes, route) ?? accept(...putIn(table, routes, route));
+  return checkRoute(routes, route) ?? accept(...putIn(table, routes, route));
 }
 
 const routeOf = ({ routeId, match, targets, priority = 0 }: Omit<PutRoute, 'table'>): Route => ({
@@ -54,12 +54,12 @@ const routeOf = ({ routeId, match, targets, priority = 0 }: Omit<PutRoute, 'tabl
 });
 
 /** Returns a rejection if a route has no weight or conflicts with one of `routes`, else null. */
-function unfit(routes: readonly Route[], route: Route): Verdict | null {
-  if (weightOf(route) === 0) {
+function checkRoute(routes: readonly Route[], route: Route): Verdict | null {
+  if (totalRouteWeight(route) === 0) {
     const message = 'the weights of all targets are 0: no request could be sent anywhere';
     return reject('RULE_VIOLATED', 'route-has-weight', message);
   }
-  const conflict = findConflict(routes, route);
+  const conflict = findConflictingRoute(routes, route);
   if (conflict === null) return null;
   const message = `route ${conflict.routeId} has the same match and priority`;
   return reject('RULE_VIOLATED', 'routes-distinct', message, { routeId: conflict.routeId });
@@ -68,17 +68,17 @@ function unfit(routes: readonly Route[], route: Route): Verdict | null {
 /** Returns the event that puts a route, or no event if the table already has an identical route. */
 function putIn(table: string, routes: readonly Route[], route: Route): RoutingTableEvent[] {
   const present = routes.find(({ routeId }) => routeId === route.routeId);
-  if (present !== undefined && sameContent(present, route)) return [];
+  if (present !== undefined && hasSameContent(present, route)) return [];
   return [{ type: 'RoutePut', data: { table, ...route } }];
 }
 
 /** Implements `SetRecord` for routing tables by putting and removing routes until they match. */
-export const restateRoutingTable: Restate<RoutingTableData> = (before, after) => {
+export const overwriteRoutingTable: SetRecordHandler<RoutingTableData> = (before, after) => {
   const { table } = (before ?? after) as RoutingTableData;
   const present = before?.routes ?? [];
   const wanted = (after?.routes ?? []).map((route) => routeOf(route as Omit<PutRoute, 'table'>));
   for (const route of wanted) {
-    const fault = unfit(wanted, route);
+    const fault = checkRoute(wanted, route);
     if (fault !== null) return fault;
   }
   const puts = wanted.flatMap((route) => putIn(table, present, route));

@@ -1,10 +1,10 @@
 import { routingTable } from '../../index.js';
-import { kindOf } from '../define-kind.js';
-import { ROUTING_TABLE_COMMANDS, wholeTable } from './routing-table.commands.js';
-import { restateRoutingTable, routingTableDecider } from './routing-table.decider.js';
+import { buildKindDefinition } from '../define-kind.js';
+import { ROUTING_TABLE_COMMANDS, routingTableSchema } from './routing-table.commands.js';
+import { overwriteRoutingTable, routingTableDecider } from './routing-table.decider.js';
 
-export const ROUTING_TABLE_KIND = kindOf(routingTable, {
+export const ROUTING_TABLE_KIND = buildKindDefinition(routingTable, {
   commands: ROUTING_TABLE_COMMANDS,
   decider: routingTableDecider,
-  whole: { schema: () => wholeTable, restate: restateRoutingTable },
+  whole: { schema: () => routingTableSchema, restate: overwriteRoutingTable },
 });

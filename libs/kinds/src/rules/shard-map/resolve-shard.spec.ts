@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { loadHasher } from '@metad/contract';
 import xxhash from 'xxhash-wasm';
-import { compareUtf8, HASH_END } from './keyspace.js';
+import { compareUtf8, HASH_KEYSPACE_END } from './keyspace.js';
 import { resolveShard } from './resolve-shard.js';
 
 function mapOf<B extends number | string>(
@@ -49,14 +49,16 @@ describe('resolveShard', () => {
 
   it('finds in a hash keyspace the shard of the upper 32 bits of xxHash64', async () => {
     const { h64 } = await xxhash();
-    const bounds = fc.uniqueArray(fc.integer({ min: 1, max: HASH_END - 1 }), { maxLength: 12 });
+    const bounds = fc.uniqueArray(fc.integer({ min: 1, max: HASH_KEYSPACE_END - 1 }), {
+      maxLength: 12,
+    });
     fc.assert(
       fc.property(bounds, key, (unsorted, asked) => {
         const map = mapOf(
           'hash',
           [...unsorted].sort((a, b) => a - b),
           0,
-          HASH_END,
+          HASH_KEYSPACE_END,
         );
         const point = h64(asked, 0n) >> 32n;
         const holders = map.shards.filter(

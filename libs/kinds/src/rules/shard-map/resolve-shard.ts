@@ -1,13 +1,13 @@
 import type { Shard, ShardMapData } from '../../index.js';
-import { hashHigh } from '@metad/contract';
-import { compareBounds, type Bound } from './keyspace.js';
+import { hashHigh32Bits } from '@metad/contract';
+import { compareBounds, type ShardBound } from './keyspace.js';
 
 /**
  * Finds the shard that contains `key` by binary search. For a hash keyspace, `loadHasher()` from
  * `@metad/contract` must have been awaited first.
  */
 export function resolveShard({ keyspace, shards }: ShardMapData, key: string): Shard {
-  const point: Bound = keyspace === 'hash' ? hashHigh(key) : key;
+  const point: ShardBound = keyspace === 'hash' ? hashHigh32Bits(key) : key;
   let low = 0;
   let high = shards.length - 1;
   while (low < high) {

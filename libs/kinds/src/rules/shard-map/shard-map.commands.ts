@@ -1,25 +1,25 @@
 import { shardMap } from '../../index.js';
 import type { KindCommand } from '@metad/eventsourcing';
 import { z } from 'zod';
-import { cleanText, id, distinct, text } from '../fields.js';
-import { aboutRecord } from '../commands.js';
+import { textSchema, idSchema, distinctListSchema, nonEmptyTextSchema } from '../fields.js';
+import { recordRouting } from '../commands.js';
 import type { CommandDefinition } from '../kind.js';
-import { HASH_END } from './keyspace.js';
+import { HASH_KEYSPACE_END } from './keyspace.js';
 
 const shardsMax = 4_096;
 const replicasMax = 16;
-const replicas = distinct(text, replicasMax);
+const replicas = distinctListSchema(nonEmptyTextSchema, replicasMax);
 
-const hashBound = z.int().min(0).max(HASH_END);
+const hashBound = z.int().min(0).max(HASH_KEYSPACE_END);
 /** Schema of a bound in a range keyspace: a key, or an empty string for unbounded. */
-const rangeBound = cleanText;
+const rangeBound = textSchema;
 
 const shardWith = <B extends z.ZodType>(bound: B) =>
   z.strictObject({
-    shardId: id,
+    shardId: idSchema,
     start: bound,
     end: bound,
-    node: text,
+    node: nonEmptyTextSchema,
     replicas: replicas.optional(),
   });
 const shardsOf = <B extends z.ZodType>(bound: B) =>
@@ -29,28 +29,28 @@ const shardsOf = <B extends z.ZodType>(bound: B) =>
     .max(shardsMax, `must not exceed ${shardsMax} entries`);
 
 /** Schema of the `CreateShardMap` command, which is also the schema of a whole shard map. */
-export const createShardMap = z.discriminatedUnion('keyspace', [
-  z.strictObject({ map: id, keyspace: z.literal('hash'), shards: shardsOf(hashBound) }),
-  z.strictObject({ map: id, keyspace: z.literal('range'), shards: shardsOf(rangeBound) }),
+export const createShardMapSchema = z.discriminatedUnion('keyspace', [
+  z.strictObject({ map: idSchema, keyspace: z.literal('hash'), shards: shardsOf(hashBound) }),
+  z.strictObject({ map: idSchema, keyspace: z.literal('range'), shards: shardsOf(rangeBound) }),
 ]);
 const splitShard = z.strictObject({
-  map: id,
-  shardId: id,
+  map: idSchema,
+  shardId: idSchema,
   at: z.union([hashBound, rangeBound]),
-  newShardId: id,
-  node: text.optional(),
+  newShardId: idSchema,
+  node: nonEmptyTextSchema.optional(),
   replicas: replicas.optional(),
 });
-const mergeShards = z.strictObject({ map: id, into: id, from: id });
+const mergeShards = z.strictObject({ map: idSchema, into: idSchema, from: idSchema });
 const moveShard = z.strictObject({
-  map: id,
-  shardId: id,
-  node: text,
+  map: idSchema,
+  shardId: idSchema,
+  node: nonEmptyTextSchema,
   replicas: replicas.optional(),
 });
-const dropShardMap = z.strictObject({ map: id });
+const dropShardMap = z.strictObject({ map: idSchema });
 
-export type CreateShardMap = z.infer<typeof createShardMap>;
+export type CreateShardMap = z.infer<typeof createShardMapSchema>;
 export type SplitShard = z.infer<typeof splitShard>;
 export type MergeShards = z.infer<typeof mergeShards>;
 export type MoveShard = z.infer<typeof moveShard>;
@@ -62,10 +62,10 @@ export type ShardMapCommand =
   | KindCommand<'MoveShard', MoveShard>
   | KindCommand<'DropShardMap', DropShardMap>;
 
-const about = aboutRecord(shardMap);
+const about = recordRouting(shardMap);
 
 export const SHARD_MAP_COMMANDS: readonly CommandDefinition[] = [
-  { ...about, name: 'CreateShardMap', schema: createShardMap, grows: true },
+  { ...about, name: 'CreateShardMap', schema: createShardMapSchema, grows: true },
   { ...about, name: 'SplitShard', schema: splitShard, grows: true },
   { ...about, name: 'MergeShards', schema: mergeShards, grows: false },
   { ...about, name: 'MoveShard', schema: moveShard, grows: true },

@@ -1,11 +1,11 @@
 import type { Shard } from '../../index.js';
 import { describe, expect, it } from '@jest/globals';
-import { scenarioOf } from '@metad/eventsourcing/testing';
-import { compareUtf8, HASH_END } from './keyspace.js';
+import { deciderScenario } from '@metad/eventsourcing/testing';
+import { compareUtf8, HASH_KEYSPACE_END } from './keyspace.js';
 import { shardMapDecider } from './shard-map.decider.js';
 import { event } from '@metad/eventsourcing/testing';
 
-const shardMap = scenarioOf(shardMapDecider);
+const shardMap = deciderScenario(shardMapDecider);
 const shard = (shardId: string, start: Shard['start'], end: Shard['start']): Shard => ({
   shardId,
   start,
@@ -23,7 +23,7 @@ const given = () => shardMap.given(event('ShardMapCreated', halves));
 describe('CreateShardMap', () => {
   it('accepts shards in any order if they cover the keyspace', () => {
     create(rangeMap(shard('b', 'm', ''), shard('a', '', 'm'))).thenRecord(halves);
-    const hashed = hashMap(shard('a', 0, 7), shard('b', 7, HASH_END));
+    const hashed = hashMap(shard('a', 0, 7), shard('b', 7, HASH_KEYSPACE_END));
     create(hashed).thenRecord(hashed);
     create(rangeMap(shard('all', '', ''))).thenRecord(rangeMap(shard('all', '', '')));
   });
@@ -36,16 +36,19 @@ describe('CreateShardMap', () => {
     ['two shards without bounds', rangeMap(shard('a', '', ''), shard('b', '', ''))],
     ['a shard without bounds before another', rangeMap(shard('a', '', ''), shard('b', 'm', ''))],
     ['an empty shard', rangeMap(shard('a', '', 'm'), shard('b', 'm', 'm'), shard('c', 'm', ''))],
-    ['an inverted shard', hashMap(shard('a', 0, 9), shard('b', 9, 5), shard('c', 5, HASH_END))],
-    ['a hash gap', hashMap(shard('a', 0, 9), shard('b', 10, HASH_END))],
-    ['a hash end too low', hashMap(shard('a', 0, HASH_END - 1))],
+    [
+      'an inverted shard',
+      hashMap(shard('a', 0, 9), shard('b', 9, 5), shard('c', 5, HASH_KEYSPACE_END)),
+    ],
+    ['a hash gap', hashMap(shard('a', 0, 9), shard('b', 10, HASH_KEYSPACE_END))],
+    ['a hash end too low', hashMap(shard('a', 0, HASH_KEYSPACE_END - 1))],
     ['bounds of the other keyspace', hashMap(shard('a', '', ''))],
   ])('is rejected with %s', (_what, data) => {
-    create(data).thenRefused('RULE_VIOLATED', 'shards-cover-keyspace');
+    create(data).thenRejected('RULE_VIOLATED', 'shards-cover-keyspace');
   });
 
   it('is rejected if a shard id is used twice', () => {
-    create(rangeMap(shard('a', '', 'm'), shard('a', 'm', ''))).thenRefused(
+    create(rangeMap(shard('a', '', 'm'), shard('a', 'm', ''))).thenRejected(
       'RULE_VIOLATED',
       'shard-id-unique',
     );
@@ -57,7 +60,7 @@ describe('CreateShardMap', () => {
       .thenNothing();
     given()
       .when('CreateShardMap', rangeMap(shard('all', '', '')) as never)
-      .thenRefused('RULE_VIOLATED', 'shard-map-created-once');
+      .thenRejected('RULE_VIOLATED', 'shard-map-created-once');
   });
 });
 
@@ -80,12 +83,12 @@ describe('SplitShard', () => {
   });
 
   it.each(['m', 'a', '', 17])('is rejected at %p, which is outside the shard', (at) => {
-    split(at).thenRefused('RULE_VIOLATED', 'split-inside-shard');
+    split(at).thenRejected('RULE_VIOLATED', 'split-inside-shard');
   });
 
   it('is rejected for unknown shards and for ids that are in use', () => {
-    split('t', { shardId: 'z' }).thenRefused('NOT_FOUND', 'shard-exists');
-    split('t', { newShardId: 'a' }).thenRefused('RULE_VIOLATED', 'shard-id-unique');
+    split('t', { shardId: 'z' }).thenRejected('NOT_FOUND', 'shard-exists');
+    split('t', { newShardId: 'a' }).thenRejected('RULE_VIOLATED', 'shard-id-unique');
   });
 });
 
@@ -107,9 +110,9 @@ describe('MergeShards', () => {
         ),
       )
       .when('MergeShards', { map: 'users', into: 'a', from: 'c' })
-      .thenRefused('RULE_VIOLATED', 'merged-shards-are-neighbours');
-    merge('a', 'a').thenRefused('RULE_VIOLATED', 'merged-shards-are-neighbours');
-    merge('a', 'z').thenRefused('NOT_FOUND', 'shard-exists');
+      .thenRejected('RULE_VIOLATED', 'merged-shards-are-neighbours');
+    merge('a', 'a').thenRejected('RULE_VIOLATED', 'merged-shards-are-neighbours');
+    merge('a', 'z').thenRejected('NOT_FOUND', 'shard-exists');
   });
 });
 
@@ -120,7 +123,7 @@ describe('MoveShard and DropShardMap', () => {
   it('moves a shard, once', () => {
     expect(move('a', 'n7').value?.shards[0]).toMatchObject({ shardId: 'a', node: 'n7' });
     move('a', 'on-a').thenNothing();
-    move('z', 'n7').thenRefused('NOT_FOUND', 'shard-exists');
+    move('z', 'n7').thenRejected('NOT_FOUND', 'shard-exists');
   });
 
   it('drops the map, once', () => {
@@ -128,7 +131,7 @@ describe('MoveShard and DropShardMap', () => {
     shardMap
       .given(event('ShardMapCreated', halves), event('ShardMapDropped', { map: 'users' }))
       .when('DropShardMap', { map: 'users' })
-      .thenRefused('NOT_FOUND', 'shard-map-exists');
+      .thenRejected('NOT_FOUND', 'shard-map-exists');
   });
 });
 

@@ -1,8 +1,8 @@
 import type { Shard, ShardMapData, ShardMapEvents } from '../../index.js';
-import { accept, reject, sameContent } from '@metad/eventsourcing';
-import type { Decider, Decision, EventNamed } from '@metad/eventsourcing';
-import type { Restate } from '../kind.js';
-import { compareBounds, findFault, isAbove, isBoundOf } from './keyspace.js';
+import { accept, reject, hasSameContent } from '@metad/eventsourcing';
+import type { Decider, Decision, DomainEventUnion } from '@metad/eventsourcing';
+import type { SetRecordHandler } from '../kind.js';
+import { compareBounds, findCoverageError, isEndAfterStart, isValidBound } from './keyspace.js';
 import type {
   CreateShardMap,
   MergeShards,
@@ -11,7 +11,7 @@ import type {
   SplitShard,
 } from './shard-map.commands.js';
 
-type ShardMapEvent = EventNamed<ShardMapEvents>;
+type ShardMapEvent = DomainEventUnion<ShardMapEvents>;
 type Verdict = Decision<ShardMapEvent>;
 
 /**
@@ -45,7 +45,7 @@ export const shardMapDecider: Decider<ShardMapData, ShardMapCommand, ShardMapEve
 };
 
 /** Implements `SetRecord` for shard maps. The new map must cover its keyspace like any other. */
-export const restateShardMap: Restate<ShardMapData> = (before, after) =>
+export const overwriteShardMap: SetRecordHandler<ShardMapData> = (before, after) =>
   after === null
     ? accept({ type: 'ShardMapDropped', data: { map: before?.map } })
     : create(null, after as unknown as CreateShardMap);
@@ -56,13 +56,13 @@ function create(value: ShardMapData | null, data: CreateShardMap): Verdict {
     .sort((a, b) => compareBounds(a.start, b.start));
   const created = { ...data, shards };
   if (value !== null) {
-    if (sameContent(value, created)) return accept();
+    if (hasSameContent(value, created)) return accept();
     const message = `shard map ${data.map} is there already; split, merge and move its shards`;
     return reject('RULE_VIOLATED', 'shard-map-created-once', message);
   }
   const repeated = findRepeated(shards);
   if (repeated !== null) return idTaken(repeated);
-  const fault = findFault(data.keyspace, shards);
+  const fault = findCoverageError(data.keyspace, shards);
   if (fault !== null) return reject('RULE_VIOLATED', 'shards-cover-keyspace', fault);
   return accept({ type: 'ShardMapCreated', data: created });
 }
@@ -73,10 +73,10 @@ function split(value: ShardMapData, data: SplitShard): Verdict {
   if (shard === null) return noShard(shardId);
   if (shardOf(value, newShardId) !== null) return idTaken(newShardId);
   const isInside =
-    isBoundOf(value.keyspace, at) &&
+    isValidBound(value.keyspace, at) &&
     compareBounds(shard.start, at) < 0 &&
     at !== '' &&
-    isAbove(shard.end, at);
+    isEndAfterStart(shard.end, at);
   if (!isInside) {
     const message = `${JSON.stringify(at)} does not lie inside shard ${shardId}`;
     return reject('RULE_VIOLATED', 'split-inside-shard', message);
@@ -101,7 +101,7 @@ function merge(value: ShardMapData, { map, into, from }: MergeShards): Verdict {
 function move(value: ShardMapData, { map, shardId, node, replicas = [] }: MoveShard): Verdict {
   const shard = shardOf(value, shardId);
   if (shard === null) return noShard(shardId);
-  if (shard.node === node && sameContent(shard.replicas, replicas)) return accept();
+  if (shard.node === node && hasSameContent(shard.replicas, replicas)) return accept();
   return accept({ type: 'ShardMoved', data: { map, shardId, node, replicas } });
 }
 

@@ -1,11 +1,11 @@
 import { invariant, logIndex } from '@metad/foundation';
-import { quorumReached } from '../membership/quorum.js';
+import { highestQuorumValue } from '../membership/quorum.js';
 import type { PeerProgress } from './peer-progress.js';
 import type { RaftState } from '../state/raft-state.js';
 import { becomeFollower } from '../roles/transitions.js';
-import type { Leadership } from './leadership.js';
+import type { LeaderState } from './leadership.js';
 import { proposeConf } from './propose.js';
-import { orderCampaign } from './transfer.js';
+import { sendTimeoutNow } from './transfer.js';
 
 const matchOf = (peer: PeerProgress): number => peer.match;
 
@@ -14,8 +14,8 @@ const matchOf = (peer: PeerProgress): number => peer.match;
  * the current term. An entry from an older term may still be overwritten (thesis figure 3.7), so it
  * is committed only together with a later entry from the current term.
  */
-export function maybeCommit(raft: RaftState, leadership: Leadership): void {
-  const reached = quorumReached(leadership.electorate, matchOf);
+export function maybeCommit(raft: RaftState, leadership: LeaderState): void {
+  const reached = highestQuorumValue(leadership.electorate, matchOf);
   if (reached <= raft.log.commitIndex) return;
   const index = logIndex(reached);
   if (!raft.log.matches(index, raft.term)) return;
@@ -24,14 +24,14 @@ export function maybeCommit(raft: RaftState, leadership: Leadership): void {
   leadership.countCommitted(index);
   leadership.flushNeeded = true;
   maybeLeaveJoint(raft, leadership);
-  maybeMakeRoom(raft, leadership);
+  maybeStepDownAfterRemoval(raft, leadership);
 }
 
 /**
  * Proposes to leave a joint configuration once it is committed. The proposal is rejected during a
  * leadership transfer, and the next tick retries it.
  */
-export function maybeLeaveJoint(raft: RaftState, leadership: Leadership): void {
+export function maybeLeaveJoint(raft: RaftState, leadership: LeaderState): void {
   if (leadership.electorate.votersOutgoing.length === 0) return;
   const { latest, latestIndex } = raft.confs;
   if (!latest.autoLeave || latestIndex > raft.log.commitIndex) return;
@@ -42,14 +42,14 @@ export function maybeLeaveJoint(raft: RaftState, leadership: Leadership): void {
  * If a committed change has removed or demoted the leader, transfers leadership to the most
  * up-to-date voter and steps down.
  */
-function maybeMakeRoom(raft: RaftState, leadership: Leadership): void {
+function maybeStepDownAfterRemoval(raft: RaftState, leadership: LeaderState): void {
   if (leadership.self?.learner === false) return;
   if (raft.confs.latestIndex > raft.log.commitIndex) return;
-  let heir: PeerProgress | null = null;
+  let successor: PeerProgress | null = null;
   for (const peer of leadership.peers) {
-    if (!peer.learner && (heir === null || peer.match > heir.match)) heir = peer;
+    if (!peer.learner && (successor === null || peer.match > successor.match)) successor = peer;
   }
-  invariant(heir !== null, 'a configuration has voters');
-  orderCampaign(raft, heir);
+  invariant(successor !== null, 'a configuration has voters');
+  sendTimeoutNow(raft, successor);
   becomeFollower(raft, raft.term, null);
 }

@@ -1,29 +1,29 @@
-import { invariant, logIndex, NONE } from '@metad/foundation';
+import { invariant, logIndex, EMPTY_LIST } from '@metad/foundation';
 import type { LogIndex, NodeName } from '@metad/foundation';
 import { Inflights } from './inflights.js';
 import { PeerProgress } from './peer-progress.js';
 import { isVoter, membersOf } from '../membership/configuration.js';
-import type { Electorate } from '../membership/quorum.js';
+import type { VoterSets } from '../membership/quorum.js';
 import type { RaftState } from '../state/raft-state.js';
-import type { ReadRound, WaitingRead } from './reads.js';
+import type { ReadIndexRound, WaitingRead } from './reads.js';
 
 /** The state that only a leader has. It is created anew for each term. */
-export class Leadership {
+export class LeaderState {
   /** Progress of every member including the leader, sorted by name and searched linearly. */
-  progress: readonly PeerProgress[] = NONE;
+  progress: readonly PeerProgress[] = EMPTY_LIST;
   /** Progress of every member except the leader, sorted by name. Broadcasts use this order. */
-  peers: readonly PeerProgress[] = NONE;
+  peers: readonly PeerProgress[] = EMPTY_LIST;
   /** The leader's own progress, or null if the current configuration does not include it. */
   self: PeerProgress | null = null;
   /** Progress of the current voters, from which the commit index is computed. */
-  electorate: Electorate<PeerProgress> = { voters: NONE, votersOutgoing: NONE };
+  electorate: VoterSets<PeerProgress> = { voters: EMPTY_LIST, votersOutgoing: EMPTY_LIST };
   /** True if the leader may have messages to send to its peers in the next Ready. */
   flushNeeded = true;
   heartbeatElapsed = 0;
   transferTarget: NodeName | null = null;
   transferElapsed = 0;
   waitingReads: WaitingRead[] = [];
-  readRounds: ReadRound[] = [];
+  readRounds: ReadIndexRound[] = [];
   lastReadRound = 0;
   /** Tracks the size of uncommitted commands. `proposeCommands` enforces the limit. */
   private readonly uncommitted = new Inflights(Infinity, Infinity);
@@ -63,7 +63,7 @@ export class Leadership {
 
   /** Returns the progress of the named members. */
   private among(names: readonly NodeName[]): readonly PeerProgress[] {
-    if (names.length === 0) return NONE;
+    if (names.length === 0) return EMPTY_LIST;
     const found = this.progress.filter((peer) => names.includes(peer.name));
     invariant(found.length === names.length, 'every voter must have a progress record');
     return found;

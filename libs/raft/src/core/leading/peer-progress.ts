@@ -76,7 +76,7 @@ export class PeerProgress {
   }
 
   /** Records the commit index that was sent to this peer. */
-  toldCommit(commit: LogIndex): void {
+  recordSentCommit(commit: LogIndex): void {
     if (commit > this.sentCommit) this.sentCommit = commit;
   }
 

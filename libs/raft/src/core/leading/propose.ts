@@ -1,11 +1,11 @@
-import { logIndex, NONE, withItem } from '@metad/foundation';
-import { bytesOf } from '../entry.js';
+import { logIndex, EMPTY_LIST, appendItem } from '@metad/foundation';
+import { totalEntryBytes } from '../entry.js';
 import type { ConfChange, Entry } from '../entry.js';
-import { changedConf, isJoint } from '../membership/configuration.js';
+import { applyConfChange, isJoint } from '../membership/configuration.js';
 import type { RaftState } from '../state/raft-state.js';
 import type { ProposeResult } from '../replica.js';
-import { appendOwn, newEntry } from '../roles/transitions.js';
-import type { Leadership } from './leadership.js';
+import { appendAsLeader, newEntry } from '../roles/transitions.js';
+import type { LeaderState } from './leadership.js';
 
 type Refusal = Extract<ProposeResult, { accepted: false }>['reason'];
 
@@ -13,14 +13,14 @@ const EMPTY = new Uint8Array(0);
 const refused = (reason: Refusal): ProposeResult => ({ accepted: false, reason });
 
 /** Returns the reason why the leader cannot accept proposals now, or null if it can. */
-function refusalOf(leadership: Leadership): Refusal | null {
+function refusalOf(leadership: LeaderState): Refusal | null {
   if (leadership.self === null) return 'removed';
   return leadership.transferTarget === null ? null : 'transferring';
 }
 
 function accept(raft: RaftState, entries: readonly Entry[]): ProposeResult {
   const index = logIndex(raft.log.lastIndex + 1);
-  appendOwn(raft, entries);
+  appendAsLeader(raft, entries);
   return { accepted: true, index, term: raft.term };
 }
 
@@ -32,12 +32,12 @@ export function proposeCommands(raft: RaftState, datas: readonly Uint8Array[]): 
   if (refusal !== null) return refused(refusal);
   const first = raft.log.lastIndex + 1;
   const { term } = raft;
-  let entries: readonly Entry[] = NONE;
+  let entries: readonly Entry[] = EMPTY_LIST;
   for (const data of datas) {
     const index = logIndex(first + entries.length);
-    entries = withItem(entries, { index, term, kind: 'command', data, change: null });
+    entries = appendItem(entries, { index, term, kind: 'command', data, change: null });
   }
-  const bytes = bytesOf(entries);
+  const bytes = totalEntryBytes(entries);
   const before = leadership.uncommittedBytes;
   // With nothing uncommitted, any batch is accepted, so an oversized one is not rejected forever.
   if (before > 0 && before + bytes > raft.options.uncommittedBytesMax) {
@@ -53,7 +53,7 @@ export function proposeCommands(raft: RaftState, datas: readonly Uint8Array[]): 
  */
 export function proposeConf(
   raft: RaftState,
-  leadership: Leadership | null,
+  leadership: LeaderState | null,
   change: ConfChange,
 ): ProposeResult {
   if (leadership === null) return refused('notLeader');
@@ -65,6 +65,6 @@ export function proposeConf(
   }
   const conf = raft.confs.latest;
   if (isJoint(conf) && change.steps.length > 0) return refused('confInFlight');
-  if (changedConf(conf, change) === null) return refused('invalidConf');
+  if (applyConfChange(conf, change) === null) return refused('invalidConf');
   return accept(raft, [newEntry(raft, 'conf', EMPTY, change)]);
 }

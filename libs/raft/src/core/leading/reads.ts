@@ -1,11 +1,11 @@
 import { logIndex } from '@metad/foundation';
 import type { LogIndex, NodeName } from '@metad/foundation';
 import type { PeerProgress } from './peer-progress.js';
-import { quorumReached } from '../membership/quorum.js';
-import { answerRead, leadershipOf, sendAfterTerm } from '../state/raft-state.js';
+import { highestQuorumValue } from '../membership/quorum.js';
+import { answerRead, requireLeaderState, sendAfterTermPersisted } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 import { broadcastHeartbeat } from './replicate.js';
-import type { Leadership } from './leadership.js';
+import type { LeaderState } from './leadership.js';
 
 // Linearizable reads with ReadIndex (thesis §6.4). A read may use the leader's commit index once a
 // quorum confirms that the leader still led after the read arrived. Reads that arrive between two
@@ -13,7 +13,7 @@ import type { Leadership } from './leadership.js';
 // confirms all rounds up to that number, so a later heartbeat makes up for a lost one.
 
 /** Maximum number of pending reads on a leader. Further reads are rejected. */
-export const readsMax = 4_096;
+export const pendingReadsMax = 4_096;
 
 export interface WaitingRead {
   /** The follower that requested the read, or null if the leader itself did. */
@@ -21,7 +21,7 @@ export interface WaitingRead {
   readonly context: number;
 }
 
-export interface ReadRound {
+export interface ReadIndexRound {
   readonly round: number;
   readonly index: LogIndex;
   readonly reads: readonly WaitingRead[];
@@ -31,11 +31,11 @@ const REFUSED = logIndex(0);
 
 /** Queues a read request on the leader for the next ReadIndex round, or rejects it. */
 export function requestRead(raft: RaftState, read: WaitingRead): void {
-  const leadership = leadershipOf(raft);
+  const leadership = requireLeaderState(raft);
   if (raft.log.commitIndex < leadership.termStart) {
     // A new leader may not know yet which entries earlier leaders committed.
     answer(raft, read, REFUSED);
-  } else if (heldReads(leadership) >= readsMax) {
+  } else if (heldReads(leadership) >= pendingReadsMax) {
     answer(raft, read, REFUSED);
   } else {
     leadership.waitingReads.push(read);
@@ -44,7 +44,7 @@ export function requestRead(raft: RaftState, read: WaitingRead): void {
 }
 
 /** Starts one ReadIndex round for all waiting reads. */
-export function startReadRound(raft: RaftState, leadership: Leadership): void {
+export function startReadRound(raft: RaftState, leadership: LeaderState): void {
   leadership.lastReadRound += 1;
   leadership.readRounds.push({
     round: leadership.lastReadRound,
@@ -60,8 +60,8 @@ export function startReadRound(raft: RaftState, leadership: Leadership): void {
 const readRoundOf = (peer: PeerProgress): number => peer.readRound;
 
 /** Answers the reads of every round that a quorum has confirmed. */
-export function confirmReads(raft: RaftState, leadership: Leadership): void {
-  const confirmed = quorumReached(leadership.electorate, readRoundOf);
+export function confirmReads(raft: RaftState, leadership: LeaderState): void {
+  const confirmed = highestQuorumValue(leadership.electorate, readRoundOf);
   let done = 0;
   for (const round of leadership.readRounds) {
     if (round.round > confirmed) break;
@@ -72,14 +72,14 @@ export function confirmReads(raft: RaftState, leadership: Leadership): void {
 }
 
 /** Rejects all pending reads when the leader steps down, because it can no longer confirm them. */
-export function refuseReads(raft: RaftState, leadership: Leadership): void {
+export function rejectPendingReads(raft: RaftState, leadership: LeaderState): void {
   for (const round of leadership.readRounds) {
     for (const read of round.reads) answer(raft, read, REFUSED);
   }
   for (const read of leadership.waitingReads) answer(raft, read, REFUSED);
 }
 
-function heldReads(leadership: Leadership): number {
+function heldReads(leadership: LeaderState): number {
   let held = leadership.waitingReads.length;
   for (const round of leadership.readRounds) held += round.reads.length;
   return held;
@@ -92,5 +92,12 @@ function answer(raft: RaftState, read: WaitingRead, index: LogIndex): void {
   }
   const { self: from, term } = raft;
   const to = read.from;
-  sendAfterTerm(raft, { kind: 'readIndexResponse', from, to, term, context: read.context, index });
+  sendAfterTermPersisted(raft, {
+    kind: 'readIndexResponse',
+    from,
+    to,
+    term,
+    context: read.context,
+    index,
+  });
 }

@@ -1,10 +1,10 @@
-import { logIndex, NONE } from '@metad/foundation';
+import { logIndex, EMPTY_LIST } from '@metad/foundation';
 import type { LogIndex } from '@metad/foundation';
-import { bytesOf } from '../entry.js';
+import { totalEntryBytes } from '../entry.js';
 import type { PeerProgress } from './peer-progress.js';
 import { send } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
-import type { Leadership } from './leadership.js';
+import type { LeaderState } from './leadership.js';
 
 /** Sends a peer its missing entries, up to the in-flight limit, and the current commit index. */
 export function replicateTo(raft: RaftState, peer: PeerProgress): void {
@@ -14,7 +14,7 @@ export function replicateTo(raft: RaftState, peer: PeerProgress): void {
     if (!behind && !peer.nudge && peer.state !== 'probe') break;
     const prevIndex = logIndex(peer.next - 1);
     const prevTerm = log.termAt(prevIndex);
-    const entries = behind ? log.read(peer.next, raft.options.appendBytesMax) : NONE;
+    const entries = behind ? log.read(peer.next, raft.options.appendBytesMax) : EMPTY_LIST;
     if (prevTerm === null || entries === null) {
       sendSnapshot(raft, peer);
       return;
@@ -25,10 +25,10 @@ export function replicateTo(raft: RaftState, peer: PeerProgress): void {
     send(raft, { kind: 'append', from, to, term, prevIndex, prevTerm, commit, entries });
     const last = logIndex(prevIndex + entries.length);
     // A follower commits only up to the last entry of the append.
-    peer.toldCommit(commit < last ? commit : last);
-    peer.sent(last, bytesOf(entries));
+    peer.recordSentCommit(commit < last ? commit : last);
+    peer.sent(last, totalEntryBytes(entries));
   }
-  tellCommit(raft, peer);
+  sendCommitNotice(raft, peer);
 }
 
 /** Caps the commit index for a peer at its match index, as its later entries may conflict. */
@@ -36,12 +36,12 @@ const commitFor = (raft: RaftState, peer: PeerProgress): LogIndex =>
   peer.match < raft.log.commitIndex ? peer.match : raft.log.commitIndex;
 
 /** Sends a commit notice if the peer can commit further than earlier messages allowed. */
-function tellCommit(raft: RaftState, peer: PeerProgress): void {
+function sendCommitNotice(raft: RaftState, peer: PeerProgress): void {
   const commit = commitFor(raft, peer);
   if (commit <= peer.sentCommit) return;
   const { self: from, term } = raft;
   send(raft, { kind: 'commit', from, to: peer.name, term, commit });
-  peer.toldCommit(commit);
+  peer.recordSentCommit(commit);
 }
 
 /** Starts sending the latest snapshot to a peer that needs entries which are already compacted. */
@@ -54,7 +54,7 @@ function sendSnapshot(raft: RaftState, peer: PeerProgress): void {
 }
 
 /** Sends a heartbeat to every peer. */
-export function broadcastHeartbeat(raft: RaftState, leadership: Leadership): void {
+export function broadcastHeartbeat(raft: RaftState, leadership: LeaderState): void {
   const { self: from, term } = raft;
   const readRound = leadership.lastReadRound;
   for (const peer of leadership.peers) {

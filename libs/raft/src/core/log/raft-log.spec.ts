@@ -5,10 +5,10 @@ import type { LogIndex, Term } from '@metad/foundation';
 import type { Entry } from '../entry.js';
 import type { SnapshotMeta } from '../ready.js';
 import { MemoryLog } from '../../testing/memory-log.js';
-import { confOf } from '../../testing/replica-group.js';
+import { createConfState } from '../../testing/replica-group.js';
 import { RaftLog } from './raft-log.js';
 
-const conf = confOf([nodeName('n1')]);
+const conf = createConfState([nodeName('n1')]);
 const entryAt = (index: number, entryTerm: number): Entry => ({
   index: logIndex(index),
   term: term(entryTerm),

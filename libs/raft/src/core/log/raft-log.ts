@@ -1,6 +1,6 @@
-import { invariant, logIndex, NONE } from '@metad/foundation';
+import { invariant, logIndex, EMPTY_LIST } from '@metad/foundation';
 import type { LogIndex, Term } from '@metad/foundation';
-import { bytesOf, entryBytes } from '../entry.js';
+import { totalEntryBytes, entryBytes } from '../entry.js';
 import type { Entry } from '../entry.js';
 import type { SnapshotMeta, StoredLog } from '../ready.js';
 import type { LogPosition } from '../replica.js';
@@ -10,7 +10,7 @@ import type { PendingWrite } from './pending-write.js';
  * Returns true if log position `one` is at least as up to date as `other`, comparing terms first
  * and then indexes (thesis §3.6.1).
  */
-export const reaches = (one: LogPosition, other: LogPosition): boolean =>
+export const isAtLeastAsUpToDate = (one: LogPosition, other: LogPosition): boolean =>
   one.term > other.term || (one.term === other.term && one.index >= other.index);
 
 const ZERO = logIndex(0);
@@ -41,12 +41,12 @@ export class RaftLog {
   /** The newest term known to be durable. */
   durableTerm: Term;
   /** Entries not yet durable. The array is never mutated, because Readys and messages share it. */
-  private pending: readonly Entry[] = NONE;
+  private pending: readonly Entry[] = EMPTY_LIST;
   /**
    * Caches the entries that just became durable if they are also the next to be applied, which
    * saves a read from storage. The cache is cleared when it is used or the log is truncated.
    */
-  private fresh: readonly Entry[] = NONE;
+  private fresh: readonly Entry[] = EMPTY_LIST;
   /** Index of the last entry that a Ready handed to the driver for writing. */
   private takenIndex: LogIndex;
   private arriving: SnapshotMeta | null = null;
@@ -98,7 +98,7 @@ export class RaftLog {
   /** Returns true if a candidate's log is at least as up to date as this log (thesis §3.6.1). */
   isUpToDate(lastIndex: LogIndex, lastTerm: Term): boolean {
     const own = { index: this.lastIndex, term: this.lastTerm };
-    return reaches({ index: lastIndex, term: lastTerm }, own);
+    return isAtLeastAsUpToDate({ index: lastIndex, term: lastTerm }, own);
   }
 
   /**
@@ -108,7 +108,10 @@ export class RaftLog {
   read(from: LogIndex, bytesMax: number): readonly Entry[] | null {
     invariant(from <= this.lastIndex, 'a read must not start after the last log entry');
     if (from > this.stableIndex) return this.readPending(from, bytesMax);
-    invariant(this.arriving === null, 'stored entries must not be read while a snapshot is replacing them');
+    invariant(
+      this.arriving === null,
+      'stored entries must not be read while a snapshot is replacing them',
+    );
     return this.stored.entries(from, logIndex(this.stableIndex + 1), bytesMax);
   }
 
@@ -156,8 +159,8 @@ export class RaftLog {
   /** Replaces the whole log with a snapshot from the leader. */
   restore(snapshot: SnapshotMeta): void {
     invariant(snapshot.index > this.commitIndex, 'a snapshot is installed only when it is newer');
-    this.pending = NONE;
-    this.fresh = NONE;
+    this.pending = EMPTY_LIST;
+    this.fresh = EMPTY_LIST;
     this.arriving = snapshot;
     this.arrivingTaken = false;
     this.limitWrites(ZERO);
@@ -176,7 +179,7 @@ export class RaftLog {
 
   /** Returns the entries to persist that no earlier Ready has included. */
   takeEntries(): readonly Entry[] {
-    if (this.takenIndex === this.lastIndex) return NONE;
+    if (this.takenIndex === this.lastIndex) return EMPTY_LIST;
     const entries = this.pendingFrom(this.takenIndex - this.stableIndex);
     this.takenIndex = this.lastIndex;
     return entries;
@@ -231,7 +234,7 @@ export class RaftLog {
 
   /** Returns the next batch of entries to apply, once the previous batch has been applied. */
   takeCommitted(bytesMax: number): readonly Entry[] {
-    if (!this.hasCommitted()) return NONE;
+    if (!this.hasCommitted()) return EMPTY_LIST;
     const from = logIndex(this.handedIndex + 1);
     const to = logIndex(Math.min(this.commitIndex, this.stableIndex) + 1);
     const entries = this.takeFresh(to, bytesMax) ?? this.stored.entries(from, to, bytesMax);
@@ -251,9 +254,9 @@ export class RaftLog {
   /** Returns the cached entries if they are exactly the next batch to apply, or null otherwise. */
   private takeFresh(to: LogIndex, bytesMax: number): readonly Entry[] | null {
     const { fresh } = this;
-    this.fresh = NONE;
+    this.fresh = EMPTY_LIST;
     if (fresh.length === 0 || fresh[fresh.length - 1]?.index !== to - 1) return null;
-    return fresh.length === 1 || bytesOf(fresh) <= bytesMax ? fresh : null;
+    return fresh.length === 1 || totalEntryBytes(fresh) <= bytesMax ? fresh : null;
   }
 
   private pendingAt(index: LogIndex): Entry {
@@ -298,22 +301,25 @@ export class RaftLog {
     invariant(term !== null, 'the entry before a truncation must have a known term');
     this.stableTerm = term;
     this.stableIndex = index;
-    this.fresh = NONE;
+    this.fresh = EMPTY_LIST;
   }
 
   private stabilize(index: LogIndex): void {
     const { pending } = this;
     const all = index === this.lastIndex;
     this.stableTerm = this.pendingAt(index).term;
-    this.fresh = all && this.handedIndex === this.stableIndex ? pending : NONE;
-    this.pending = all ? NONE : pending.slice(index - this.stableIndex);
+    this.fresh = all && this.handedIndex === this.stableIndex ? pending : EMPTY_LIST;
+    this.pending = all ? EMPTY_LIST : pending.slice(index - this.stableIndex);
     this.stableIndex = index;
   }
 
   private noteEnd(): void {
     const last = this.pending[this.pending.length - 1];
     invariant(last !== undefined, 'an append must leave pending entries');
-    invariant(last.index === this.stableIndex + this.pending.length, 'appended entries must have consecutive indexes');
+    invariant(
+      last.index === this.stableIndex + this.pending.length,
+      'appended entries must have consecutive indexes',
+    );
     this.lastIndex = last.index;
     this.lastTerm = last.term;
   }

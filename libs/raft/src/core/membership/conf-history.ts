@@ -1,7 +1,7 @@
 import { invariant, logIndex } from '@metad/foundation';
 import type { LogIndex, NodeName } from '@metad/foundation';
 import type { ConfState, Entry } from '../entry.js';
-import { changedConf, isVoter } from './configuration.js';
+import { applyConfChange, isVoter } from './configuration.js';
 
 interface ConfAt {
   readonly index: LogIndex;
@@ -62,8 +62,11 @@ export class ConfHistory {
     let changed = cut;
     for (const entry of entries) {
       if (entry.change === null) continue;
-      const conf = changedConf(this.latest, entry.change);
-      invariant(conf !== null, 'a membership change in the log must be valid for the previous configuration');
+      const conf = applyConfChange(this.latest, entry.change);
+      invariant(
+        conf !== null,
+        'a membership change in the log must be valid for the previous configuration',
+      );
       this.confs.push({ index: entry.index, conf });
       this.settled = false;
       changed = true;

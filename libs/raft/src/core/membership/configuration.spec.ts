@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { nodeName } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import type { ConfChange, ConfState } from '../entry.js';
-import { changedConf, isJoint, isVoter, membersOf, votersOf } from './configuration.js';
+import { applyConfChange, isJoint, isVoter, membersOf, votersOf } from './configuration.js';
 
 const names = ['a', 'b', 'c', 'd', 'e'].map(nodeName);
 const action = fc.constantFrom('addVoter' as const, 'addLearner' as const, 'remove' as const);
@@ -33,7 +33,7 @@ function quorumsOf(conf: ConfState): readonly ReadonlySet<NodeName>[] {
 function follow(changes: readonly ConfChange[]): readonly ConfState[] {
   const confs = [first];
   for (const next of changes) {
-    const conf = changedConf(confs[confs.length - 1] as ConfState, next);
+    const conf = applyConfChange(confs[confs.length - 1] as ConfState, next);
     if (conf !== null) confs.push(conf);
   }
   return confs;
@@ -81,7 +81,7 @@ describe('membership changes', () => {
   it('go through a joint configuration exactly when they have several steps', () => {
     fc.assert(
       fc.property(change, (next) => {
-        const conf = changedConf(first, next);
+        const conf = applyConfChange(first, next);
         if (conf !== null) expect(isJoint(conf)).toBe(next.steps.length > 1);
       }),
     );
@@ -90,9 +90,9 @@ describe('membership changes', () => {
   it('result in the requested voters after the joint configuration ends', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 2, maxLength: 5 }), (steps) => {
-        const joint = changedConf(first, { steps, autoLeave: true });
+        const joint = applyConfChange(first, { steps, autoLeave: true });
         if (joint === null) return;
-        const final = changedConf(joint, { steps: [], autoLeave: false });
+        const final = applyConfChange(joint, { steps: [], autoLeave: false });
         const wanted = new Map(first.voters.map((name) => [name, 'addVoter']));
         for (const { action: what, node } of steps) wanted.set(node, what);
         const named = (what: string): readonly NodeName[] =>

@@ -48,7 +48,7 @@ const leaveJoint = (conf: ConfState): ConfState => ({
 });
 
 /** Returns the configuration after a membership change, or null if the change is invalid. */
-export function changedConf(conf: ConfState, change: ConfChange): ConfState | null {
+export function applyConfChange(conf: ConfState, change: ConfChange): ConfState | null {
   if (change.steps.length === 0) return isJoint(conf) ? leaveJoint(conf) : null;
   if (isJoint(conf)) return null;
   const joint = change.steps.length > 1;

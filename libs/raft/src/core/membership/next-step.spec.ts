@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { nodeName } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import type { ConfState } from '../entry.js';
-import { nextStep } from './next-step.js';
-import type { NextStep } from './next-step.js';
+import { nextMembershipStep } from './next-step.js';
+import type { MembershipStep } from './next-step.js';
 
 const namesIn = (text: string): NodeName[] => (text === '' ? [] : text.split(' ').map(nodeName));
 const conf = (voters: string, learners = ''): ConfState => ({
@@ -18,14 +18,14 @@ const conf = (voters: string, learners = ''): ConfState => ({
 function step(from: ConfState, voters: string, { ready = '', down = '', learners = '' }): string {
   const wanted = { voters: namesIn(voters), learners: namesIn(learners) };
   return told(
-    nextStep(from, wanted, {
+    nextMembershipStep(from, wanted, {
       isDown: (node) => namesIn(down).includes(node),
       isReady: (node) => namesIn(ready).includes(node),
     }),
   );
 }
 
-function told(next: NextStep): string {
+function told(next: MembershipStep): string {
   if (next.kind === 'wait') return `wait for ${next.for.join(' ')}`;
   if (next.kind === 'settled') return 'settled';
   return next.change.steps.map(({ action, node }) => `${action} ${node}`).join(', ');

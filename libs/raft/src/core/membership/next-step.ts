@@ -3,7 +3,7 @@ import type { ConfChange, ConfState, ConfStep } from '../entry.js';
 import { isJoint, membersOf } from './configuration.js';
 
 /** The leader's knowledge of the health of a partition's other members. */
-interface MemberFacts {
+interface MemberHealth {
   /** Returns true if the node is known to be down. A node never heard from does not count. */
   isDown(node: NodeName): boolean;
   /** Returns true if the node's replica responds and has nearly all committed entries. */
@@ -16,7 +16,7 @@ export interface WantedReplicas {
   readonly learners: readonly NodeName[];
 }
 
-export type NextStep =
+export type MembershipStep =
   | { readonly kind: 'settled' }
   /** The change must wait until the listed nodes catch up or become reachable. */
   | { readonly kind: 'wait'; readonly for: readonly NodeName[] }
@@ -32,18 +32,26 @@ export type NextStep =
  *    of the desired voters must be ready, or the partition would stall.
  * 3. Learners that are no longer wanted are removed.
  */
-export function nextStep(conf: ConfState, wanted: WantedReplicas, facts: MemberFacts): NextStep {
+export function nextMembershipStep(
+  conf: ConfState,
+  wanted: WantedReplicas,
+  facts: MemberHealth,
+): MembershipStep {
   if (isJoint(conf)) return { kind: 'wait', for: [] };
   const present = membersOf(conf);
   const all = [...wanted.voters, ...wanted.learners];
   const missing = all.filter((node) => !present.includes(node));
   const coming = missing.find((node) => !facts.isDown(node));
   if (coming !== undefined) return change([{ action: 'addLearner', node: coming }]);
-  return nextVoters(conf, wanted, facts) ?? nextGone(conf, all, missing);
+  return nextVoters(conf, wanted, facts) ?? nextRemoval(conf, all, missing);
 }
 
 /** Returns the step that changes the voters, or null if they are already the desired ones. */
-function nextVoters(conf: ConfState, wanted: WantedReplicas, facts: MemberFacts): NextStep | null {
+function nextVoters(
+  conf: ConfState,
+  wanted: WantedReplicas,
+  facts: MemberHealth,
+): MembershipStep | null {
   const { voters } = wanted;
   const promoted = voters.filter((node) => !conf.voters.includes(node));
   const demoted = conf.voters.filter((node) => !voters.includes(node));
@@ -59,17 +67,17 @@ function nextVoters(conf: ConfState, wanted: WantedReplicas, facts: MemberFacts)
   ]);
 }
 
-function nextGone(
+function nextRemoval(
   conf: ConfState,
   all: readonly NodeName[],
   missing: readonly NodeName[],
-): NextStep {
+): MembershipStep {
   const gone = conf.learners.find((node) => !all.includes(node));
   if (gone !== undefined) return change([{ action: 'remove', node: gone }]);
   return missing.length > 0 ? { kind: 'wait', for: missing } : { kind: 'settled' };
 }
 
-const change = (steps: readonly ConfStep[]): NextStep => ({
+const change = (steps: readonly ConfStep[]): MembershipStep => ({
   kind: 'change',
   change: { steps, autoLeave: true },
 });

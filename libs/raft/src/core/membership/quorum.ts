@@ -6,7 +6,7 @@ type VoteResult = 'won' | 'lost' | 'pending';
 const majorityOf = (count: number): number => (count >> 1) + 1;
 
 /** The voters that form quorums. `votersOutgoing` is empty except in a joint configuration. */
-export interface Electorate<P> {
+export interface VoterSets<P> {
   readonly voters: readonly P[];
   readonly votersOutgoing: readonly P[];
 }
@@ -15,7 +15,7 @@ export interface Electorate<P> {
  * Returns the largest value that a majority of `voters` has reached. There are few voters, so
  * nested loops are used instead of allocating and sorting an array.
  */
-function majorityReached<P>(voters: readonly P[], valueOf: (voter: P) => number): number {
+function highestMajorityValue<P>(voters: readonly P[], valueOf: (voter: P) => number): number {
   const needed = majorityOf(voters.length);
   let reached = 0;
   for (const voter of voters) {
@@ -29,13 +29,13 @@ function majorityReached<P>(voters: readonly P[], valueOf: (voter: P) => number)
 }
 
 /** Returns the largest value that a quorum has reached. A joint quorum needs both majorities. */
-export function quorumReached<P>(
-  { voters, votersOutgoing }: Electorate<P>,
+export function highestQuorumValue<P>(
+  { voters, votersOutgoing }: VoterSets<P>,
   valueOf: (voter: P) => number,
 ): number {
-  const incoming = majorityReached(voters, valueOf);
+  const incoming = highestMajorityValue(voters, valueOf);
   if (votersOutgoing.length === 0) return incoming;
-  return Math.min(incoming, majorityReached(votersOutgoing, valueOf));
+  return Math.min(incoming, highestMajorityValue(votersOutgoing, valueOf));
 }
 
 function majorityVote(

@@ -8,11 +8,11 @@ import {
   onHeartbeat,
   onInstallSnapshot,
   onReadIndexResponse,
-  refuseRead,
-  yieldTo,
+  rejectReadRequest,
+  becomeFollowerThen,
 } from './follower.js';
-import { ignore } from './handler-row.js';
-import type { HandlerRow } from './handler-row.js';
+import { ignoreMessage } from './handler-row.js';
+import type { RoleHandlers } from './handler-row.js';
 
 function onVoteResponse(raft: RaftState, response: MessageOf<'voteResponse'>): void {
   recordVote(raft, response.from, response.granted);
@@ -24,24 +24,24 @@ function onPreVoteResponse(raft: RaftState, response: MessageOf<'preVoteResponse
   recordVote(raft, response.from, response.granted);
 }
 
-export const candidateHandlers: HandlerRow = {
+export const candidateHandlers: RoleHandlers = {
   vote: onVote,
   preVote: onPreVote,
   voteResponse: onVoteResponse,
-  preVoteResponse: ignore,
-  append: yieldTo(onAppend),
-  appendResponse: ignore,
-  commit: yieldTo(onCommit),
-  heartbeat: yieldTo(onHeartbeat),
-  heartbeatResponse: ignore,
-  installSnapshot: yieldTo(onInstallSnapshot),
-  readIndex: refuseRead,
+  preVoteResponse: ignoreMessage,
+  append: becomeFollowerThen(onAppend),
+  appendResponse: ignoreMessage,
+  commit: becomeFollowerThen(onCommit),
+  heartbeat: becomeFollowerThen(onHeartbeat),
+  heartbeatResponse: ignoreMessage,
+  installSnapshot: becomeFollowerThen(onInstallSnapshot),
+  readIndex: rejectReadRequest,
   readIndexResponse: onReadIndexResponse,
-  timeoutNow: ignore,
+  timeoutNow: ignoreMessage,
 };
 
-export const preCandidateHandlers: HandlerRow = {
+export const preCandidateHandlers: RoleHandlers = {
   ...candidateHandlers,
-  voteResponse: ignore,
+  voteResponse: ignoreMessage,
   preVoteResponse: onPreVoteResponse,
 };

@@ -13,20 +13,20 @@ import {
   isPromotable,
   send,
   sendAfterPersist,
-  sendAfterTerm,
+  sendAfterTermPersisted,
 } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 import { startElection } from './election.js';
 import { becomeFollower } from './transitions.js';
 import { onPreVote, onVote } from './voter.js';
-import { ignore } from './handler-row.js';
-import type { HandlerRow } from './handler-row.js';
+import { ignoreMessage } from './handler-row.js';
+import type { RoleHandlers } from './handler-row.js';
 
 const ZERO_INDEX = logIndex(0);
 const ZERO_TERM = asTerm(0);
 
 /** Records a message from the current term's leader and resets the election timer. */
-function hear(raft: RaftState, leader: MessageOf<'append'>['from']): void {
+function recordLeaderContact(raft: RaftState, leader: MessageOf<'append'>['from']): void {
   invariant(raft.leader === null || raft.leader === leader, 'a term has one leader');
   raft.leader = leader;
   raft.leaderSilence = 0;
@@ -58,7 +58,7 @@ function newEntries(raft: RaftState, entries: readonly Entry[]): readonly Entry[
 }
 
 export function onAppend(raft: RaftState, append: AppendRequest): void {
-  hear(raft, append.from);
+  recordLeaderContact(raft, append.from);
   const { log } = raft;
   if (append.prevIndex < log.commitIndex) {
     // The append is stale. The log already matches the leader's up to the commit index.
@@ -83,7 +83,7 @@ export function onAppend(raft: RaftState, append: AppendRequest): void {
 function rejectAppend(raft: RaftState, append: AppendRequest): void {
   const { self: from, term, log } = raft;
   const hintIndex = log.conflictHint(append.prevIndex, append.prevTerm);
-  sendAfterTerm(raft, {
+  sendAfterTermPersisted(raft, {
     kind: 'appendResponse',
     from,
     to: append.from,
@@ -97,7 +97,7 @@ function rejectAppend(raft: RaftState, append: AppendRequest): void {
 
 /** Advances the follower's commit index, which the leader has capped at the match index. */
 export function onCommit(raft: RaftState, { from, commit }: CommitNotice | Heartbeat): void {
-  hear(raft, from);
+  recordLeaderContact(raft, from);
   const { log } = raft;
   if (commit > log.commitIndex) log.commitTo(commit);
 }
@@ -106,12 +106,18 @@ export function onHeartbeat(raft: RaftState, heartbeat: Heartbeat): void {
   onCommit(raft, heartbeat);
   const { self: from, term } = raft;
   const { readRound } = heartbeat;
-  sendAfterTerm(raft, { kind: 'heartbeatResponse', from, to: heartbeat.from, term, readRound });
+  sendAfterTermPersisted(raft, {
+    kind: 'heartbeatResponse',
+    from,
+    to: heartbeat.from,
+    term,
+    readRound,
+  });
 }
 
 /** Installs a snapshot. The driver delivers this message only after the data is durable. */
 export function onInstallSnapshot(raft: RaftState, install: InstallSnapshot): void {
-  hear(raft, install.from);
+  recordLeaderContact(raft, install.from);
   const { log } = raft;
   const { index, term, conf } = install.snapshot;
   if (index > log.commitIndex && log.matches(index, term)) {
@@ -124,11 +130,11 @@ export function onInstallSnapshot(raft: RaftState, install: InstallSnapshot): vo
 }
 
 /** Rejects a ReadIndex request, because this replica is not the leader. */
-export function refuseRead(raft: RaftState, request: MessageOf<'readIndex'>): void {
+export function rejectReadRequest(raft: RaftState, request: MessageOf<'readIndex'>): void {
   const { self: from, term } = raft;
   const { from: to, context } = request;
   const index = logIndex(0);
-  sendAfterTerm(raft, { kind: 'readIndexResponse', from, to, term, context, index });
+  sendAfterTermPersisted(raft, { kind: 'readIndexResponse', from, to, term, context, index });
 }
 
 export function onReadIndexResponse(
@@ -142,18 +148,18 @@ function onTimeoutNow(raft: RaftState): void {
   if (isPromotable(raft)) startElection(raft, true);
 }
 
-export const followerHandlers: HandlerRow = {
+export const followerHandlers: RoleHandlers = {
   vote: onVote,
   preVote: onPreVote,
-  voteResponse: ignore,
-  preVoteResponse: ignore,
+  voteResponse: ignoreMessage,
+  preVoteResponse: ignoreMessage,
   append: onAppend,
-  appendResponse: ignore,
+  appendResponse: ignoreMessage,
   commit: onCommit,
   heartbeat: onHeartbeat,
-  heartbeatResponse: ignore,
+  heartbeatResponse: ignoreMessage,
   installSnapshot: onInstallSnapshot,
-  readIndex: refuseRead,
+  readIndex: rejectReadRequest,
   readIndexResponse: onReadIndexResponse,
   timeoutNow: onTimeoutNow,
 };
@@ -168,9 +174,9 @@ export function forwardRead(raft: RaftState, context: number): void {
 /**
  * Wraps a handler so that a candidate first becomes a follower of the leader that sent the message.
  */
-export function yieldTo<M extends AppendRequest | CommitNotice | Heartbeat | InstallSnapshot>(
-  handle: (raft: RaftState, message: M) => void,
-): (raft: RaftState, message: M) => void {
+export function becomeFollowerThen<
+  M extends AppendRequest | CommitNotice | Heartbeat | InstallSnapshot,
+>(handle: (raft: RaftState, message: M) => void): (raft: RaftState, message: M) => void {
   return (raft, message) => {
     becomeFollower(raft, raft.term, message.from);
     handle(raft, message);

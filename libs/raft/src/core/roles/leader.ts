@@ -1,18 +1,18 @@
 import { unreachable } from '@metad/foundation';
 import type { AppendResponse, HeartbeatResponse, MessageOf } from '../message.js';
-import { leadershipOf } from '../state/raft-state.js';
+import { requireLeaderState } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 import { maybeCommit } from '../leading/commit.js';
-import type { Leadership } from '../leading/leadership.js';
+import type { LeaderState } from '../leading/leadership.js';
 import { confirmReads, requestRead } from '../leading/reads.js';
-import { maybeOrderCampaign } from '../leading/transfer.js';
+import { maybeSendTimeoutNow } from '../leading/transfer.js';
 import type { PeerProgress } from '../leading/peer-progress.js';
 import { onPreVote, onVote } from './voter.js';
-import { ignore } from './handler-row.js';
-import type { HandlerRow } from './handler-row.js';
+import { ignoreMessage } from './handler-row.js';
+import type { RoleHandlers } from './handler-row.js';
 
 function onAppendResponse(raft: RaftState, response: AppendResponse): void {
-  const leadership = leadershipOf(raft);
+  const leadership = requireLeaderState(raft);
   const peer = leadership.of(response.from);
   if (peer === null) return; // The peer has been removed from the configuration.
   peer.recentActive = true;
@@ -29,7 +29,7 @@ function onRejection(raft: RaftState, peer: PeerProgress, response: AppendRespon
 
 function onMatch(
   raft: RaftState,
-  leadership: Leadership,
+  leadership: LeaderState,
   peer: PeerProgress,
   response: AppendResponse,
 ): void {
@@ -40,12 +40,12 @@ function onMatch(
     peer.becomeReplicate();
   }
   if (!news) return;
-  maybeOrderCampaign(raft, leadership, peer);
+  maybeSendTimeoutNow(raft, leadership, peer);
   maybeCommit(raft, leadership);
 }
 
 function onHeartbeatResponse(raft: RaftState, response: HeartbeatResponse): void {
-  const leadership = leadershipOf(raft);
+  const leadership = requireLeaderState(raft);
   const peer = leadership.of(response.from);
   if (peer === null) return;
   peer.recentActive = true;
@@ -70,11 +70,11 @@ function onOtherLeader(): void {
   unreachable('a term has one leader' as never);
 }
 
-export const leaderHandlers: HandlerRow = {
+export const leaderHandlers: RoleHandlers = {
   vote: onVote,
   preVote: onPreVote,
-  voteResponse: ignore,
-  preVoteResponse: ignore,
+  voteResponse: ignoreMessage,
+  preVoteResponse: ignoreMessage,
   append: onOtherLeader,
   appendResponse: onAppendResponse,
   commit: onOtherLeader,
@@ -82,6 +82,6 @@ export const leaderHandlers: HandlerRow = {
   heartbeatResponse: onHeartbeatResponse,
   installSnapshot: onOtherLeader,
   readIndex: onReadIndex,
-  readIndexResponse: ignore,
-  timeoutNow: ignore,
+  readIndexResponse: ignoreMessage,
+  timeoutNow: ignoreMessage,
 };

@@ -3,8 +3,8 @@ import type { NodeName, Term } from '@metad/foundation';
 import type { Entry, EntryKind, ConfChange } from '../entry.js';
 import type { RaftState } from '../state/raft-state.js';
 import { resetElectionTimer } from '../state/raft-state.js';
-import { Leadership } from '../leading/leadership.js';
-import { refuseReads } from '../leading/reads.js';
+import { LeaderState } from '../leading/leadership.js';
+import { rejectPendingReads } from '../leading/reads.js';
 
 const EMPTY = new Uint8Array(0);
 
@@ -15,7 +15,7 @@ export function becomeFollower(raft: RaftState, term: Term, leader: NodeName | n
     raft.term = term;
     raft.vote = null;
   }
-  if (raft.leadership !== null) refuseReads(raft, raft.leadership);
+  if (raft.leadership !== null) rejectPendingReads(raft, raft.leadership);
   raft.role = 'follower';
   raft.leader = leader;
   raft.leadership = null;
@@ -53,8 +53,8 @@ export function becomeLeader(raft: RaftState): void {
   raft.leader = raft.self;
   raft.votes = null;
   raft.electionElapsed = 0;
-  raft.leadership = new Leadership(raft, logIndex(raft.log.lastIndex + 1));
-  appendOwn(raft, [newEntry(raft, 'noop', EMPTY, null)]);
+  raft.leadership = new LeaderState(raft, logIndex(raft.log.lastIndex + 1));
+  appendAsLeader(raft, [newEntry(raft, 'noop', EMPTY, null)]);
 }
 
 /** Creates an entry in the current term with the next log index. */
@@ -66,7 +66,7 @@ export const newEntry = (
 ): Entry => ({ index: logIndex(raft.log.lastIndex + 1), term: raft.term, kind, data, change });
 
 /** Appends the leader's new entries. A leader never overwrites entries in its own log. */
-export function appendOwn(raft: RaftState, entries: readonly Entry[]): void {
+export function appendAsLeader(raft: RaftState, entries: readonly Entry[]): void {
   invariant(entries[0]?.index === raft.log.lastIndex + 1, 'a leader never rewrites its own log');
   raft.log.append(entries);
   const leadership = raft.leadership;

@@ -1,6 +1,10 @@
 import type { PreVoteRequest, VoteRequest } from '../message.js';
-import { reaches } from '../log/raft-log.js';
-import { resetElectionTimer, sendAfterPersist, sendAfterTerm } from '../state/raft-state.js';
+import { isAtLeastAsUpToDate } from '../log/raft-log.js';
+import {
+  resetElectionTimer,
+  sendAfterPersist,
+  sendAfterTermPersisted,
+} from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 
 /** Returns true if the candidate's log is as up to date as this replica's log and its `floor`. */
@@ -9,7 +13,8 @@ function isComplete(
   { lastIndex, lastTerm }: VoteRequest | PreVoteRequest,
 ): boolean {
   const { floor, log } = raft;
-  if (floor !== null && !reaches({ index: lastIndex, term: lastTerm }, floor)) return false;
+  if (floor !== null && !isAtLeastAsUpToDate({ index: lastIndex, term: lastTerm }, floor))
+    return false;
   return log.isUpToDate(lastIndex, lastTerm);
 }
 
@@ -33,5 +38,5 @@ export function onPreVote(raft: RaftState, request: PreVoteRequest): void {
   const granted = request.term > raft.term && isComplete(raft, request);
   const term = granted ? request.term : raft.term;
   const { self: from } = raft;
-  sendAfterTerm(raft, { kind: 'preVoteResponse', from, to: request.from, term, granted });
+  sendAfterTermPersisted(raft, { kind: 'preVoteResponse', from, to: request.from, term, granted });
 }

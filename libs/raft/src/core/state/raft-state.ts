@@ -1,11 +1,11 @@
-import { invariant, seededRandom, withItem } from '@metad/foundation';
+import { invariant, seededRandom, appendItem } from '@metad/foundation';
 import type { LogIndex, NodeName, Term } from '@metad/foundation';
 import type { Message } from '../message.js';
 import type { ReadState, Role } from '../ready.js';
 import type { LogPosition, ReplicaOptions } from '../replica.js';
 import type { RaftLog } from '../log/raft-log.js';
 import type { ConfHistory } from '../membership/conf-history.js';
-import type { Leadership } from '../leading/leadership.js';
+import type { LeaderState } from '../leading/leadership.js';
 
 /**
  * The complete state of one replica. Message handlers mutate it and have no other effects.
@@ -21,7 +21,7 @@ export interface RaftState {
   vote: NodeName | null;
   leader: NodeName | null;
   /** The leader's state, or null if this replica is not the leader. */
-  leadership: Leadership | null;
+  leadership: LeaderState | null;
   /** Votes received in the current campaign, or null if this replica is not campaigning. */
   votes: Map<NodeName, boolean> | null;
   /**
@@ -75,33 +75,33 @@ export const isPromotable = (raft: RaftState): boolean =>
  * Returns true if this replica is the leader or has recently heard from one. It then ignores vote
  * requests (leader stickiness, thesis §4.2.3, §9.6).
  */
-export function isSticky(raft: RaftState): boolean {
+export function hasRecentLeader(raft: RaftState): boolean {
   if (raft.role === 'leader') return true;
   return raft.leader !== null && raft.leaderSilence < raft.options.electionTimeoutTicks;
 }
 
 /** Queues a message that depends on no unsaved state and can be sent immediately. */
 export function send(raft: RaftState, message: Message): void {
-  raft.messages = withItem(raft.messages, message);
+  raft.messages = appendItem(raft.messages, message);
 }
 
 /** Queues a message that must not be sent until all current state is durable. */
 export function sendAfterPersist(raft: RaftState, message: Message): void {
-  raft.messagesAfterPersist = withItem(raft.messagesAfterPersist, message);
+  raft.messagesAfterPersist = appendItem(raft.messagesAfterPersist, message);
 }
 
 /** Queues a message that must not be sent until the current term is durable. */
-export function sendAfterTerm(raft: RaftState, message: Message): void {
+export function sendAfterTermPersisted(raft: RaftState, message: Message): void {
   if (raft.log.durableTerm === raft.term) send(raft, message);
   else sendAfterPersist(raft, message);
 }
 
 /** Returns the leader's state. Only handlers that run on a leader may call this. */
-export function leadershipOf(raft: RaftState): Leadership {
+export function requireLeaderState(raft: RaftState): LeaderState {
   invariant(raft.leadership !== null, 'a leader must have leader state');
   return raft.leadership;
 }
 
 export function answerRead(raft: RaftState, context: number, index: LogIndex): void {
-  raft.readStates = withItem(raft.readStates, { context, index });
+  raft.readStates = appendItem(raft.readStates, { context, index });
 }

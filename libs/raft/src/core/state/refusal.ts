@@ -1,5 +1,5 @@
 import type { Entry } from '../entry.js';
-import { changedConf } from '../membership/configuration.js';
+import { applyConfChange } from '../membership/configuration.js';
 import type {
   AppendRequest,
   AppendResponse,
@@ -21,13 +21,13 @@ import type { RaftState } from './raft-state.js';
  * - `forgotten`: this replica's disk has lost entries that it acknowledged to the leader. The
  *   driver must recover the replica as it does a damaged one.
  */
-export type Refusal = 'receiver' | 'term' | 'leader' | 'log' | 'index' | 'forgotten';
+export type MessageRejectionReason = 'receiver' | 'term' | 'leader' | 'log' | 'index' | 'forgotten';
 
 /** The largest accepted jump in terms. A failed election raises the term by only one. */
 const termLeapMax = 1_000_000;
 
 /** Validates a message before any state changes. Returns the rejection reason, or null if valid. */
-export function refusalOf(raft: RaftState, message: Message): Refusal | null {
+export function validateMessage(raft: RaftState, message: Message): MessageRejectionReason | null {
   if (message.to !== raft.self) return 'receiver';
   if (message.term > raft.term + termLeapMax) return 'term';
   if (message.term < raft.term) return null; // `step` answers or drops messages from earlier terms.
@@ -50,12 +50,12 @@ export function refusalOf(raft: RaftState, message: Message): Refusal | null {
 }
 
 /** Rejects a message from a node that claims to be a second leader of the current term. */
-function leaderRefusal(raft: RaftState, { term, from }: Message): Refusal | null {
+function leaderRefusal(raft: RaftState, { term, from }: Message): MessageRejectionReason | null {
   if (term > raft.term || raft.leader === null || raft.leader === from) return null;
   return 'leader';
 }
 
-function appendRefusal(raft: RaftState, append: AppendRequest): Refusal | null {
+function appendRefusal(raft: RaftState, append: AppendRequest): MessageRejectionReason | null {
   const { prevIndex, prevTerm, entries, term } = append;
   const { log } = raft;
   if (prevTerm > term) return 'log';
@@ -79,20 +79,23 @@ function fitsChanges(raft: RaftState, { entries }: AppendRequest): boolean {
   let conf = raft.confs.before(entries[0]?.index ?? raft.log.lastIndex);
   for (const { change } of entries) {
     if (change === null) continue;
-    const changed = changedConf(conf, change);
+    const changed = applyConfChange(conf, change);
     if (changed === null) return false;
     conf = changed;
   }
   return true;
 }
 
-const snapshotRefusal = ({ snapshot, term }: MessageOf<'installSnapshot'>): Refusal | null =>
+const snapshotRefusal = ({
+  snapshot,
+  term,
+}: MessageOf<'installSnapshot'>): MessageRejectionReason | null =>
   snapshot.term > term || snapshot.conf.voters.length === 0 ? 'log' : null;
 
 function answerRefusal(
   { leadership, log }: RaftState,
   answer: AppendResponse | HeartbeatResponse,
-): Refusal | null {
+): MessageRejectionReason | null {
   if (leadership === null) return null;
   const isPossible =
     answer.kind === 'heartbeatResponse'

@@ -2,9 +2,9 @@ import type { NodeName } from '@metad/foundation';
 import { isJoint } from '../membership/configuration.js';
 import type { RaftState } from './raft-state.js';
 import type { Progress, ReplicaStatus } from '../replica.js';
-import type { Leadership } from '../leading/leadership.js';
+import type { LeaderState } from '../leading/leadership.js';
 
-function progressOf(leadership: Leadership | null): ReadonlyMap<NodeName, Progress> {
+function progressOf(leadership: LeaderState | null): ReadonlyMap<NodeName, Progress> {
   const result = new Map<NodeName, Progress>();
   if (leadership === null) return result;
   for (const peer of leadership.progress) {
@@ -15,7 +15,7 @@ function progressOf(leadership: Leadership | null): ReadonlyMap<NodeName, Progre
   return result;
 }
 
-export const statusOf = (raft: RaftState): ReplicaStatus => ({
+export const getReplicaStatus = (raft: RaftState): ReplicaStatus => ({
   self: raft.self,
   role: raft.role,
   term: raft.term,

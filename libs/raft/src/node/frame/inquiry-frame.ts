@@ -3,14 +3,14 @@ import type { LogIndex, PartitionId, Term } from '@metad/foundation';
 import { ByteWriter, readConfState, writeConfState } from '../../codec/index.js';
 import type { ConfState, LogPosition } from '../../core/index.js';
 import { FRAME_KIND, FRAME_VERSION } from './round-frame.js';
-import { openSideFrame } from './side-frame.js';
+import { createFrameReader } from './side-frame.js';
 
 /**
  * A replica's term, configuration and log position, as reported to a recovering peer. A replica
  * that may have lost records collects these from the other voters before it participates again. A
  * node without a replica of the partition answers null.
  */
-export interface InquiryAnswer {
+export interface RecoveryInquiryAnswer {
   readonly term: Term;
   readonly conf: ConfState;
   /** The log index at which `conf` was written. */
@@ -23,7 +23,7 @@ export interface InquiryAnswer {
   readonly isDamaged: boolean;
 }
 
-export function encodeInquiry(partition: PartitionId): Uint8Array {
+export function encodeRecoveryInquiry(partition: PartitionId): Uint8Array {
   const writer = new ByteWriter(16);
   writer.u8(FRAME_KIND.inquiry);
   writer.u8(FRAME_VERSION);
@@ -32,11 +32,11 @@ export function encodeInquiry(partition: PartitionId): Uint8Array {
 }
 
 /** Decodes a recovery inquiry and returns its partition. Throws `DecodeError` if malformed. */
-export function decodeInquiry(frame: Uint8Array): PartitionId {
-  return partitionId(openSideFrame(frame, FRAME_KIND.inquiry).varint());
+export function decodeRecoveryInquiry(frame: Uint8Array): PartitionId {
+  return partitionId(createFrameReader(frame, FRAME_KIND.inquiry).varint());
 }
 
-export function encodeInquiryAnswer(answer: InquiryAnswer | null): Uint8Array {
+export function encodeRecoveryAnswer(answer: RecoveryInquiryAnswer | null): Uint8Array {
   const writer = new ByteWriter(256);
   writer.u8(FRAME_KIND.inquiry);
   writer.u8(FRAME_VERSION);
@@ -54,8 +54,8 @@ export function encodeInquiryAnswer(answer: InquiryAnswer | null): Uint8Array {
 }
 
 /** Decodes the answer to a recovery inquiry. Throws `DecodeError` if it is malformed. */
-export function decodeInquiryAnswer(frame: Uint8Array): InquiryAnswer | null {
-  const reader = openSideFrame(frame, FRAME_KIND.inquiry);
+export function decodeRecoveryAnswer(frame: Uint8Array): RecoveryInquiryAnswer | null {
+  const reader = createFrameReader(frame, FRAME_KIND.inquiry);
   if (reader.u8() === 0) return null;
   const at = term(reader.varint());
   const conf = readConfState(reader);

@@ -15,7 +15,7 @@ import type { Message, MessageKind, MessageOf } from '../../core/index.js';
  */
 
 /** The sender and receiver of a frame, which apply to every message in it. */
-export interface Ends {
+export interface FrameEndpoints {
   readonly from: NodeName;
   readonly to: NodeName;
 }
@@ -23,7 +23,7 @@ export interface Ends {
 interface Codec<K extends MessageKind> {
   readonly code: number;
   write(writer: ByteWriter, message: MessageOf<K>): void;
-  read(reader: ByteReader, ends: Ends, messageTerm: Term): MessageOf<K>;
+  read(reader: ByteReader, ends: FrameEndpoints, messageTerm: Term): MessageOf<K>;
 }
 
 const readIndexOf = (reader: ByteReader): LogIndex => logIndex(reader.varint());
@@ -39,7 +39,7 @@ function writeCandidacy(writer: ByteWriter, message: Candidacy): void {
   writeFlag(writer, message.transfer);
 }
 
-function readCandidacy(reader: ByteReader, { from, to }: Ends, messageTerm: Term) {
+function readCandidacy(reader: ByteReader, { from, to }: FrameEndpoints, messageTerm: Term) {
   const lastIndex = readIndexOf(reader);
   const lastTerm = readTerm(reader);
   return { from, to, term: messageTerm, lastIndex, lastTerm, transfer: readFlag(reader) };
@@ -230,7 +230,7 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
 }
 
 /** Reads what `writeMessage` wrote. Throws `DecodeError` on an unknown kind or a short frame. */
-export function readMessage(reader: ByteReader, ends: Ends): Message {
+export function readMessage(reader: ByteReader, ends: FrameEndpoints): Message {
   const codec = BY_CODE[reader.u8()] ?? reader.fail('an unknown kind of message');
   const messageTerm = term(reader.varint());
   return codec.read(reader, ends, messageTerm);

@@ -1,16 +1,16 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
 import fc from 'fast-check';
-import { ByteReader, ByteWriter, DecodeError, MARK_BYTES } from '../../codec/index.js';
+import { ByteReader, ByteWriter, DecodeError, LOG_MARK_BYTES } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
 import {
-  readBeat,
-  readItems,
-  writeAwakeItem,
-  writeBeat,
+  readFrameHeader,
+  readFrameItems,
+  writeWakeNotice,
+  writeFrameHeader,
   writeMessageItem,
-  writeQuietItem,
-  writeStoppedItem,
+  writeQuiesceNotice,
+  writeReplicaStoppedNotice,
 } from './round-frame.js';
 
 const ends = { from: nodeName('n1'), to: nodeName('n2') };
@@ -110,28 +110,28 @@ const beat = {
   gathers: true,
   leaders: 3,
   load: 1200,
-  mark: new Uint8Array(MARK_BYTES).fill(7),
+  mark: new Uint8Array(LOG_MARK_BYTES).fill(7),
 };
-const witness = { kept: new Uint8Array(MARK_BYTES).fill(9), checked: 5 };
+const witness = { kept: new Uint8Array(LOG_MARK_BYTES).fill(9), checked: 5 };
 
 function write(items: readonly Item[]): Uint8Array {
   const writer = new ByteWriter();
-  writeBeat(writer, beat, witness);
+  writeFrameHeader(writer, beat, witness);
   for (const one of items) {
     const partition = partitionId(one.partition);
     if (one.tag === 'message') writeMessageItem(writer, partition, one.message);
-    else if (one.tag === 'quiet') writeQuietItem(writer, { ...one, partition });
-    else if (one.tag === 'awake') writeAwakeItem(writer, partition);
-    else writeStoppedItem(writer, partition);
+    else if (one.tag === 'quiet') writeQuiesceNotice(writer, { ...one, partition });
+    else if (one.tag === 'awake') writeWakeNotice(writer, partition);
+    else writeReplicaStoppedNotice(writer, partition);
   }
   return writer.copy();
 }
 
 function read(frame: Uint8Array, said = beat): Item[] {
   const reader = new ByteReader(frame);
-  expect(readBeat(reader)).toEqual({ beat: said, witness });
+  expect(readFrameHeader(reader)).toEqual({ beat: said, witness });
   const found: Item[] = [];
-  readItems(reader, ends, {
+  readFrameItems(reader, ends, {
     onMessage: (partition, received) =>
       found.push({ tag: 'message', partition, message: received }),
     onQuiet: (_from, notice) => found.push({ tag: 'quiet', ...notice }),
@@ -172,7 +172,7 @@ describe('a round frame', () => {
   });
 
   it('keeps its wire format compatible', () => {
-    const marks = `${'07'.repeat(MARK_BYTES)}05000000${'09'.repeat(MARK_BYTES)}`;
+    const marks = `${'07'.repeat(LOG_MARK_BYTES)}05000000${'09'.repeat(LOG_MARK_BYTES)}`;
     const items = '0102080700' + '0203070a' + '0304';
     const frame = Buffer.from(`010103efbeadde03b009${marks}${items}`, 'hex');
     // The release that wrote these bytes never concentrates leaders, so its peers do not either.

@@ -1,10 +1,10 @@
 import { logIndex, partitionId, term } from '@metad/foundation';
 import type { LogIndex, PartitionId, Term } from '@metad/foundation';
-import { MARK_BYTES } from '../../codec/index.js';
+import { LOG_MARK_BYTES } from '../../codec/index.js';
 import type { ByteReader, ByteWriter } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
 import { readMessage, writeMessage } from './message-codec.js';
-import type { Ends } from './message-codec.js';
+import type { FrameEndpoints } from './message-codec.js';
 
 /**
  * Version of the frame format. A round frame batches one node's messages to another for all
@@ -18,7 +18,7 @@ export const FRAME_VERSION = 1;
 export const FRAME_KIND = { round: 1, snapshot: 2, inquiry: 3, tail: 4 } as const;
 
 /** The status that a node reports about itself at the start of every round frame. */
-export interface Beat {
+export interface NodeHeartbeat {
   /** A random id chosen at process start. A new value shows that the node has restarted. */
   readonly boot: number;
   readonly draining: boolean;
@@ -32,7 +32,7 @@ export interface Beat {
 }
 
 /** The log marks that two nodes echo to each other to detect a rolled-back disk. */
-export interface Witness {
+export interface LogMarkEcho {
   /** The receiver's latest log mark that the sender has stored, or null if it has none. */
   readonly kept: Uint8Array | null;
   /** Id of the sender's own log mark that the receiver last echoed and the sender has verified. */
@@ -40,7 +40,7 @@ export interface Witness {
 }
 
 /** A leader's notice to a follower that the partition quiesces at this term and commit index. */
-export interface QuietNotice {
+export interface QuiesceNotice {
   readonly partition: PartitionId;
   readonly term: Term;
   readonly commit: LogIndex;
@@ -50,7 +50,11 @@ const TAG = { message: 1, quiet: 2, awake: 3, stopped: 4 } as const;
 
 const FLAG = { draining: 1, marked: 2, gathers: 4 } as const;
 
-export function writeBeat(writer: ByteWriter, beat: Beat, { kept, checked }: Witness): void {
+export function writeFrameHeader(
+  writer: ByteWriter,
+  beat: NodeHeartbeat,
+  { kept, checked }: LogMarkEcho,
+): void {
   writer.u8(FRAME_KIND.round);
   writer.u8(FRAME_VERSION);
   writer.u8(
@@ -76,7 +80,7 @@ export function writeMessageItem(
   writeMessage(writer, message);
 }
 
-export function writeQuietItem(writer: ByteWriter, notice: QuietNotice): void {
+export function writeQuiesceNotice(writer: ByteWriter, notice: QuiesceNotice): void {
   writer.u8(TAG.quiet);
   writer.varint(notice.partition);
   writer.varint(notice.term);
@@ -84,13 +88,13 @@ export function writeQuietItem(writer: ByteWriter, notice: QuietNotice): void {
 }
 
 /** Writes an item with which a follower that cannot quiesce wakes its leader. */
-export function writeAwakeItem(writer: ByteWriter, partition: PartitionId): void {
+export function writeWakeNotice(writer: ByteWriter, partition: PartitionId): void {
   writer.u8(TAG.awake);
   writer.varint(partition);
 }
 
 /** Writes an item that reports a permanently stopped replica on a node that is still running. */
-export function writeStoppedItem(writer: ByteWriter, partition: PartitionId): void {
+export function writeReplicaStoppedNotice(writer: ByteWriter, partition: PartitionId): void {
   writer.u8(TAG.stopped);
   writer.varint(partition);
 }
@@ -98,13 +102,13 @@ export function writeStoppedItem(writer: ByteWriter, partition: PartitionId): vo
 /** Receives the items of a frame in the order in which they were written. */
 interface RoundFrameVisitor {
   onMessage(partition: PartitionId, message: Message): void;
-  onQuiet(from: Ends['from'], notice: QuietNotice): void;
+  onQuiet(from: FrameEndpoints['from'], notice: QuiesceNotice): void;
   onAwake(partition: PartitionId): void;
-  onStopped(from: Ends['from'], partition: PartitionId): void;
+  onStopped(from: FrameEndpoints['from'], partition: PartitionId): void;
 }
 
 /** Reads a frame's header and leaves the reader at the first item. Throws `DecodeError`. */
-export function readBeat(reader: ByteReader): { beat: Beat; witness: Witness } {
+export function readFrameHeader(reader: ByteReader): { beat: NodeHeartbeat; witness: LogMarkEcho } {
   if (reader.u8() !== FRAME_KIND.round) reader.fail('not a round frame');
   if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const flags = reader.u8();
@@ -113,9 +117,9 @@ export function readBeat(reader: ByteReader): { beat: Beat; witness: Witness } {
   const boot = reader.u32();
   const leaders = reader.varint();
   const load = reader.varint();
-  const mark = reader.rawCopy(MARK_BYTES);
+  const mark = reader.rawCopy(LOG_MARK_BYTES);
   const checked = reader.u32();
-  const kept = (flags & FLAG.marked) === 0 ? null : reader.rawCopy(MARK_BYTES);
+  const kept = (flags & FLAG.marked) === 0 ? null : reader.rawCopy(LOG_MARK_BYTES);
   return { beat: { boot, draining, gathers, leaders, load, mark }, witness: { kept, checked } };
 }
 
@@ -123,7 +127,11 @@ export function readBeat(reader: ByteReader): { beat: Beat; witness: Witness } {
  * Passes each item of a frame to the visitor. Throws `DecodeError` at a malformed item, after the
  * earlier items have been delivered.
  */
-export function readItems(reader: ByteReader, ends: Ends, visitor: RoundFrameVisitor): void {
+export function readFrameItems(
+  reader: ByteReader,
+  ends: FrameEndpoints,
+  visitor: RoundFrameVisitor,
+): void {
   while (reader.remaining > 0) {
     const tag = reader.u8();
     const partition = partitionId(reader.varint());

@@ -3,7 +3,7 @@ import type { LogIndex, PartitionId, Term } from '@metad/foundation';
 import { ByteWriter, readEntries, writeEntries } from '../../codec/index.js';
 import type { Entry } from '../../core/index.js';
 import { FRAME_KIND, FRAME_VERSION } from './round-frame.js';
-import { openSideFrame } from './side-frame.js';
+import { createFrameReader } from './side-frame.js';
 
 /** A request for the last entries of a peer's log. See `ReplicaRecovery`. */
 interface TailInquiry {
@@ -18,7 +18,7 @@ export interface LogTail {
   readonly entries: readonly Entry[];
 }
 
-export function encodeTailInquiry({ partition, from }: TailInquiry): Uint8Array {
+export function encodeLogTailRequest({ partition, from }: TailInquiry): Uint8Array {
   const writer = new ByteWriter(16);
   writer.u8(FRAME_KIND.tail);
   writer.u8(FRAME_VERSION);
@@ -28,12 +28,12 @@ export function encodeTailInquiry({ partition, from }: TailInquiry): Uint8Array 
 }
 
 /** Decodes a request for a log tail. Throws `DecodeError` if it is malformed. */
-export function decodeTailInquiry(frame: Uint8Array): TailInquiry {
-  const reader = openSideFrame(frame, FRAME_KIND.tail);
+export function decodeLogTailRequest(frame: Uint8Array): TailInquiry {
+  const reader = createFrameReader(frame, FRAME_KIND.tail);
   return { partition: partitionId(reader.varint()), from: logIndex(reader.varint()) };
 }
 
-export function encodeTail(tail: LogTail | null): Uint8Array {
+export function encodeLogTail(tail: LogTail | null): Uint8Array {
   const writer = new ByteWriter(1_024);
   writer.u8(FRAME_KIND.tail);
   writer.u8(FRAME_VERSION);
@@ -46,8 +46,8 @@ export function encodeTail(tail: LogTail | null): Uint8Array {
 }
 
 /** Decodes the response to a log tail request. Throws `DecodeError` if it is malformed. */
-export function decodeTail(frame: Uint8Array): LogTail | null {
-  const reader = openSideFrame(frame, FRAME_KIND.tail);
+export function decodeLogTail(frame: Uint8Array): LogTail | null {
+  const reader = createFrameReader(frame, FRAME_KIND.tail);
   if (reader.u8() === 0) return null;
   return { termBefore: term(reader.varint()), entries: readEntries(reader) };
 }

@@ -1,18 +1,18 @@
 import { delay, type Clock, type NodeName } from '@metad/foundation';
-import type { DiskIdentity, Disks, MemberList } from '../../storage/identity-port.js';
+import type { DiskIdentity, DiskIdsByNode, MemberList } from '../../storage/identity-port.js';
 
 /**
  * The initial members and partition count of a cluster, from which every partition's log starts.
  */
-export interface Beginning {
+export interface InitialClusterConfig {
   /** The disk identity of each initial member. */
-  readonly disks: Disks;
+  readonly disks: DiskIdsByNode;
   /** How many user partitions the keys are divided among. */
   readonly partitions: number;
 }
 
 /** The status that a node reports to a starting peer, which uses it to join or bootstrap. */
-export interface Hello {
+export interface JoinHandshake {
   readonly node: string;
   readonly cluster: string;
   readonly members: readonly string[];
@@ -22,11 +22,11 @@ export interface Hello {
   /** True if the node's log contains data. A node counts as empty only if this is false. */
   readonly hasLog: boolean;
   /** The disk identities of the cluster's members, or null if the node does not know them. */
-  readonly disks: Disks | null;
+  readonly disks: DiskIdsByNode | null;
   /** Identities of the disks that the node has durably recorded as no longer being members. */
   readonly forgotten: readonly string[];
   /** The cluster's bootstrap settings, or null if the node has not applied them yet. */
-  readonly began: Beginning | null;
+  readonly began: InitialClusterConfig | null;
   /** The index in partition 0 up to which `disks` is current, or 0 if it is unknown. */
   readonly asOf: number;
   /** The cluster incarnation that `asOf` refers to. `former` lists the earlier incarnations. */
@@ -35,10 +35,10 @@ export interface Hello {
 }
 
 interface JoinOptions {
-  readonly hello: Hello;
+  readonly hello: JoinHandshake;
   readonly identity: DiskIdentity;
   /** Requests one peer's status. Resolves with null if the peer does not answer. */
-  readonly ask: (peer: NodeName) => Promise<Hello | null>;
+  readonly ask: (peer: NodeName) => Promise<JoinHandshake | null>;
   readonly clock: Clock;
   /** Called with the reason for waiting, once that reason is the same in two attempts in a row. */
   readonly onWaiting: (reason: string) => void;
@@ -48,7 +48,7 @@ interface JoinOptions {
 interface Joined {
   readonly members: MemberList;
   /** The bootstrap settings if this node was not an initial member, or null otherwise. */
-  readonly began: Beginning | null;
+  readonly began: InitialClusterConfig | null;
 }
 
 /** Thrown when this node must not join the cluster. The message tells the operator what to do. */
@@ -80,8 +80,8 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
   let last = '';
   for (;;) {
     const answers = await Promise.all(peers.map(ask));
-    const heard = answers.filter((answer): answer is Hello => answer !== null);
-    const joined = judge(hello, heard, identity.members?.disks);
+    const heard = answers.filter((answer): answer is JoinHandshake => answer !== null);
+    const joined = decideAdmission(hello, heard, identity.members?.disks);
     if (joined !== null) {
       if (identity.members === null && joined.began === null) {
         await identity.remember(joined.members);
@@ -89,7 +89,7 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
       return joined;
     }
     const silent = peers.filter((_peer, at) => answers[at] === null);
-    const reason = reasonOf(hello, heard, silent);
+    const reason = waitingReason(hello, heard, silent);
     if (reason === last && reason !== told) onWaiting((told = reason));
     last = reason;
     const known = heard.flatMap(({ disks }) => Object.keys(disks ?? {}));
@@ -99,29 +99,30 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
 }
 
 /** Creates a member list whose log index and incarnation are not known yet. */
-export const undated = (disks: Disks): MemberList => ({
+export const unversionedMemberList = (disks: DiskIdsByNode): MemberList => ({
   disks,
   asOf: 0,
   incarnation: null,
   former: [],
 });
 
-const othersOf = ({ node }: Hello, names: readonly string[]): NodeName[] =>
+const othersOf = ({ node }: JoinHandshake, names: readonly string[]): NodeName[] =>
   [...new Set(names)].filter((name) => name !== node) as NodeName[];
 
 /**
  * Decides from the peers' answers which cluster membership this node joins. Returns null if the
  * node must keep waiting. `remembered` is the membership that the node has stored, if any.
  */
-export function judge(
-  self: Hello,
-  heard: readonly Hello[],
-  remembered: Disks | null = null,
+export function decideAdmission(
+  self: JoinHandshake,
+  heard: readonly JoinHandshake[],
+  remembered: DiskIdsByNode | null = null,
 ): Joined | null {
   const hasPart = self.hasLog || remembered !== null;
-  const known = newest(heard.filter((peer) => !goesOnFrom(self, peer)));
-  if (known !== null && goesOnFrom(known, self)) throw new NotAdmitted(leftBehind(self, known));
-  if (!hasPart) for (const peer of heard) refuseOther(self, peer, known !== null);
+  const known = newestMembership(heard.filter((peer) => !supersedes(self, peer)));
+  if (known !== null && supersedes(known, self))
+    throw new NotAdmitted(supersededDiskMessage(self, known));
+  if (!hasPart) for (const peer of heard) checkSameCluster(self, peer, known !== null);
   const { disks = null, began = null, asOf = 0, node = '' } = known ?? {};
   if (disks !== null) {
     const { incarnation = null, former = [] } = known ?? {};
@@ -131,33 +132,38 @@ export function judge(
     if (belongs && began !== null) return { members, began: isAmong(self, began) ? null : began };
     if (!hasPart) return null;
     // A peer that was unreachable may not know yet that this disk was admitted.
-    if (asOf >= self.asOf) throw new NotAdmitted(notOf(self, node, disks));
+    if (asOf >= self.asOf) throw new NotAdmitted(nonMemberDiskMessage(self, node, disks));
   }
-  if (hasPart) return remembered === null ? null : { members: undated(remembered), began: null };
+  if (hasPart)
+    return remembered === null ? null : { members: unversionedMemberList(remembered), began: null };
   const all = [self, ...heard].sort((a, b) => (a.node < b.node ? -1 : 1));
   const areAllThere = all.every(({ node, hasLog }) => self.members.includes(node) && !hasLog);
   if (!areAllThere || all.length !== self.members.length || all[0] !== self) return null;
   const disksOfAll = Object.fromEntries(all.map((one) => [one.node, one.identity]));
-  return { members: undated(disksOfAll), began: null };
+  return { members: unversionedMemberList(disksOfAll), began: null };
 }
 
-const isAmong = ({ node, identity }: Hello, { disks }: Pick<Beginning, 'disks'>): boolean =>
-  Object.hasOwn(disks, node) && disks[node] === identity;
+const isAmong = (
+  { node, identity }: JoinHandshake,
+  { disks }: Pick<InitialClusterConfig, 'disks'>,
+): boolean => Object.hasOwn(disks, node) && disks[node] === identity;
 
 /** The cluster members that a node reports, with the log index and incarnation of that list. */
-export type ToldMembers = Pick<Hello, 'disks' | 'asOf' | 'incarnation' | 'former'>;
+export type ReportedMembership = Pick<JoinHandshake, 'disks' | 'asOf' | 'incarnation' | 'former'>;
 
-type History = Pick<Hello, 'incarnation' | 'former'>;
+type History = Pick<JoinHandshake, 'incarnation' | 'former'>;
 
 /** Returns true if the first node's cluster incarnation has replaced the second node's. */
-const goesOnFrom = ({ former = [] }: History, { incarnation }: History): boolean =>
+const supersedes = ({ former = [] }: History, { incarnation }: History): boolean =>
   former.includes(incarnation ?? '');
 
 /** Returns the most recent member list, comparing incarnations first and then log indexes. */
-export function newest<Told extends ToldMembers>(told: readonly Told[]): Told | null {
+export function newestMembership<Told extends ReportedMembership>(
+  told: readonly Told[],
+): Told | null {
   const known = told.filter(({ disks }) => disks !== null);
   const isNewer = (one: Told, best: Told): boolean =>
-    goesOnFrom(one, best) || (one.asOf > best.asOf && !goesOnFrom(best, one));
+    supersedes(one, best) || (one.asOf > best.asOf && !supersedes(best, one));
   return known.reduce<Told | null>(
     (best, one) => (best === null || isNewer(one, best) ? one : best),
     null,
@@ -165,14 +171,14 @@ export function newest<Told extends ToldMembers>(told: readonly Told[]): Told | 
 }
 
 /** Returns the error message for a disk that was left out of a restore or forced recovery. */
-const leftBehind = ({ node }: Hello, peer: Hello): string =>
+const supersededDiskMessage = ({ node }: JoinHandshake, peer: JoinHandshake): string =>
   `${peer.node} reports that the cluster was restored or recovered without this disk. Data ` +
   'written only to this disk since then is not part of the cluster. To rejoin, move the ' +
   'data directory aside, start the node with an empty one, and run ' +
   `metactl member add ${node}`;
 
 /** Returns the error message for a non-empty disk that was replaced or removed. */
-function notOf({ node }: Hello, peer: string, disks: Disks): string {
+function nonMemberDiskMessage({ node }: JoinHandshake, peer: string, disks: DiskIdsByNode): string {
   return Object.hasOwn(disks, node)
     ? `${peer} reports that ${node} is registered with a different disk. Voting from this disk ` +
         'could lose acknowledged commands. Mount the registered disk; or, to start this node ' +
@@ -183,19 +189,24 @@ function notOf({ node }: Hello, peer: string, disks: Disks): string {
         `back, remove its data directory and run metactl member add ${node}`;
 }
 
-function reasonOf(self: Hello, heard: readonly Hello[], silent: readonly NodeName[]): string {
-  const disks = newest(heard)?.disks;
-  if (!disks) return `all initial members must be running to create the cluster; not responding: ${silent.join(', ') || 'none'}`;
+function waitingReason(
+  self: JoinHandshake,
+  heard: readonly JoinHandshake[],
+  silent: readonly NodeName[],
+): string {
+  const disks = newestMembership(heard)?.disks;
+  if (!disks)
+    return `all initial members must be running to create the cluster; not responding: ${silent.join(', ') || 'none'}`;
   return Object.hasOwn(disks, self.node)
     ? `this disk is empty, but ${self.node} is registered with a different disk. If that disk is ` +
         `lost, run: metactl member replace ${self.node}`
     : `${self.node} is not a member yet; to accept it, run: metactl member add ${self.node}`;
 }
 
-const membersOf = ({ members }: Hello): string => [...members].sort().join(',');
+const membersOf = ({ members }: JoinHandshake): string => [...members].sort().join(',');
 
 /** Throws when the peer was configured for another cluster. */
-function refuseOther(self: Hello, peer: Hello, hasBegun: boolean): void {
+function checkSameCluster(self: JoinHandshake, peer: JoinHandshake, hasBegun: boolean): void {
   const differs = (setting: string, here: string | number, there: string | number): never => {
     const about = `${setting} is ${here} here and ${there} there`;
     throw new NotAdmitted(`${peer.node} is configured for another cluster: ${about}`);

@@ -1,6 +1,6 @@
 import type { NodeName } from '@metad/foundation';
 import type { Message, MessageOf } from '../../core/index.js';
-import type { Activity } from '../activity.js';
+import type { QuiescenceTracker } from '../activity.js';
 import type { Partition } from '../partition/partition.js';
 import type { LivenessChange } from '../peer/liveness.js';
 import type { Peers } from '../peer/peers.js';
@@ -8,7 +8,7 @@ import type { Peers } from '../peer/peers.js';
 /** A vote or pre-vote request. */
 type Candidacy = MessageOf<'preVote' | 'vote'>;
 
-export function isCandidacy(message: Message): message is Candidacy {
+export function isVoteRequest(message: Message): message is Candidacy {
   const { kind } = message;
   return kind === 'preVote' || kind === 'vote';
 }
@@ -43,7 +43,7 @@ export class Failover {
 
   constructor(
     private readonly peers: Peers,
-    private readonly activity: Activity,
+    private readonly activity: QuiescenceTracker,
   ) {}
 
   /** Schedules campaigns for a newly opened replica, which knows no leader yet. */
@@ -80,7 +80,7 @@ export class Failover {
   onCandidate(partition: Partition, candidacy: Candidacy): void {
     const { leader } = partition;
     if (leader === null) {
-      this.makeWay(partition, candidacy);
+      this.yieldToCandidate(partition, candidacy);
     } else if (leader !== candidacy.from && leader !== this.peers.self) {
       this.peers.of(leader).probe();
       this.held.set(partition, candidacy);
@@ -122,7 +122,7 @@ export class Failover {
     if (candidacy !== undefined) {
       this.held.delete(partition);
       partition.replica.step(candidacy);
-      this.makeWay(partition, candidacy);
+      this.yieldToCandidate(partition, candidacy);
     } else if (partition.campaignIn === 0) {
       this.campaign(partition);
     }
@@ -133,7 +133,7 @@ export class Failover {
    * Delays this replica's campaign so that another candidate can win, unless that candidate's log
    * is behind.
    */
-  private makeWay(partition: Partition, candidacy: Candidacy): void {
+  private yieldToCandidate(partition: Partition, candidacy: Candidacy): void {
     if (partition.campaignIn < 0) return;
     if (isBehind(candidacy, partition)) {
       // The candidate cannot get this vote. Campaign now, or at the next tick if already

@@ -2,7 +2,11 @@ import { describe, expect, it } from '@jest/globals';
 import { nodeName, partitionId } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import fc from 'fast-check';
-import { planCountTransfer, planGathering, planLoadTransfer } from './leadership-plan.js';
+import {
+  planLeaderCountTransfer,
+  planLeaderConsolidation,
+  planLoadBalancingTransfer,
+} from './leadership-plan.js';
 
 const [n1, n2, n3] = ['n1', 'n2', 'n3'].map(nodeName) as [NodeName, NodeName, NodeName];
 const share = (node: NodeName, leaders: number, load = 0) => ({ node, leaders, load });
@@ -12,8 +16,8 @@ const led = (id: number, load = 0, candidates = [n1, n2, n3]) => ({
   candidates,
 });
 
-const planTransfer = (...plan: Parameters<typeof planCountTransfer>) =>
-  planCountTransfer(...plan) ?? planLoadTransfer(...plan);
+const planTransfer = (...plan: Parameters<typeof planLeaderCountTransfer>) =>
+  planLeaderCountTransfer(...plan) ?? planLoadBalancingTransfer(...plan);
 
 /** Lets every node plan in turn until no move is left. Returns the moves and the final state. */
 function settle(loads: readonly number[], leaderAt: number[]): { moves: number; leader: number[] } {
@@ -77,11 +81,11 @@ describe('leadership plan', () => {
 
   it('concentrates leaders on the node that has the most, breaking ties by name', () => {
     const shares = [share(n1, 2), share(n2, 3), share(n3, 3)];
-    expect(planGathering(n1, shares, [led(7)])).toEqual({ partition: 7, to: n2 });
-    expect(planGathering(n3, shares, [led(8)])).toEqual({ partition: 8, to: n2 });
-    expect(planGathering(n2, shares, [led(9)])).toBeNull();
+    expect(planLeaderConsolidation(n1, shares, [led(7)])).toEqual({ partition: 7, to: n2 });
+    expect(planLeaderConsolidation(n3, shares, [led(8)])).toEqual({ partition: 8, to: n2 });
+    expect(planLeaderConsolidation(n2, shares, [led(9)])).toBeNull();
     const late = led(7, 0, [n1, n3]);
-    expect(planGathering(n1, shares, [late])).toEqual({ partition: 7, to: n3 });
+    expect(planLeaderConsolidation(n1, shares, [late])).toEqual({ partition: 7, to: n3 });
   });
 
   it('plans nothing for a node that is draining or unknown', () => {

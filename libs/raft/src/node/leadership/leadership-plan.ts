@@ -4,7 +4,7 @@ import type { NodeName, PartitionId } from '@metad/foundation';
  * The leader count and load of a node that is alive and not draining. The load may be in any
  * consistent unit, such as entries per second.
  */
-export interface LeadershipShare {
+export interface NodeLeaderLoad {
   readonly node: NodeName;
   readonly leaders: number;
   readonly load: number;
@@ -39,9 +39,9 @@ const loadHysteresis = 0.5;
  * only its excess over the average, so that nodes planning at the same time do not all overload the
  * node with the fewest leaders.
  */
-export function planCountTransfer(
+export function planLeaderCountTransfer(
   self: NodeName,
-  shares: readonly LeadershipShare[],
+  shares: readonly NodeLeaderLoad[],
   led: readonly LedPartition[],
 ): LeadershipTransfer | null {
   const own = shares.find((share) => share.node === self);
@@ -65,12 +65,12 @@ export function planCountTransfer(
  * Returns the next transfer from `self` that concentrates all leaders on one node, or null. This
  * converges, because every move raises the sum of squared leader counts.
  */
-export function planGathering(
+export function planLeaderConsolidation(
   self: NodeName,
-  shares: readonly LeadershipShare[],
+  shares: readonly NodeLeaderLoad[],
   led: readonly LedPartition[],
 ): LeadershipTransfer | null {
-  for (const { node } of leadingMore(self, shares)) {
+  for (const { node } of nodesWithMoreLeaders(self, shares)) {
     const movable = led.find((entry) => entry.candidates.includes(node));
     if (movable !== undefined) return { partition: movable.partition, to: node };
   }
@@ -80,18 +80,21 @@ export function planGathering(
 /**
  * Returns the nodes that lead more partitions than `self`, most first, with ties broken by name.
  */
-export function leadingMore(self: NodeName, shares: readonly LeadershipShare[]): LeadershipShare[] {
+export function nodesWithMoreLeaders(
+  self: NodeName,
+  shares: readonly NodeLeaderLoad[],
+): NodeLeaderLoad[] {
   const own = shares.find((share) => share.node === self);
   if (own === undefined) return [];
-  const order = (a: LeadershipShare, b: LeadershipShare): number =>
+  const order = (a: NodeLeaderLoad, b: NodeLeaderLoad): number =>
     b.leaders - a.leaders || byName(a.node, b.node);
   return shares.filter((share) => order(share, own) < 0).sort(order);
 }
 
 /** Returns the next transfer that evens out load with a node that leads one partition fewer. */
-export function planLoadTransfer(
+export function planLoadBalancingTransfer(
   self: NodeName,
-  shares: readonly LeadershipShare[],
+  shares: readonly NodeLeaderLoad[],
   led: readonly LedPartition[],
 ): LeadershipTransfer | null {
   const own = shares.find((share) => share.node === self);

@@ -1,10 +1,10 @@
 import type { NodeName } from '@metad/foundation';
 import {
-  leadingMore,
-  planCountTransfer,
-  planGathering,
-  planLoadTransfer,
-  type LeadershipShare,
+  nodesWithMoreLeaders,
+  planLeaderCountTransfer,
+  planLeaderConsolidation,
+  planLoadBalancingTransfer,
+  type NodeLeaderLoad,
   type LeadershipTransfer,
   type LedPartition,
 } from './leadership-plan.js';
@@ -33,7 +33,7 @@ const loadGapMin = 200;
  * they follow an election or restart, when clients retry anyway. Measured load is noisy, so only a
  * lasting difference moves a leader, one at a time, with a long pause after each.
  */
-export class LeadershipSpreader {
+export class LeaderBalancer {
   private patience = 0;
   private rest = 0;
 
@@ -50,8 +50,9 @@ export class LeadershipSpreader {
     const shares = this.shares(led);
     const { self, mayGather } = this.peers;
     if (mayGather) {
-      if (leadingMore(self, shares).length > 0) this.moveSome(led, shares, planGathering);
-    } else if (isCountUneven(self, shares)) this.moveSome(led, shares, planCountTransfer);
+      if (nodesWithMoreLeaders(self, shares).length > 0)
+        this.moveSome(led, shares, planLeaderConsolidation);
+    } else if (isCountUneven(self, shares)) this.moveSome(led, shares, planLeaderCountTransfer);
     else if (this.isLoadUneven(shares)) this.evenLoad(led, shares);
     else this.patience = 0;
   }
@@ -59,7 +60,7 @@ export class LeadershipSpreader {
   private moveSome(
     led: readonly Partition[],
     shares: readonly Share[],
-    planMove: typeof planCountTransfer,
+    planMove: typeof planLeaderCountTransfer,
   ): void {
     const movable = led.map((partition) => this.asLed(partition));
     const movesMax = Math.max(stepMin, Math.floor(led.length * stepPart));
@@ -75,7 +76,7 @@ export class LeadershipSpreader {
 
   private evenLoad(led: readonly Partition[], shares: readonly Share[]): void {
     const movable = led.map((partition) => this.asLed(partition));
-    const plan = planLoadTransfer(this.peers.self, shares, movable);
+    const plan = planLoadBalancingTransfer(this.peers.self, shares, movable);
     this.patience = plan === null ? 0 : this.patience + 1;
     if (plan === null || this.patience < loadPatienceSteps) return;
     this.patience = 0;
@@ -121,7 +122,7 @@ function isCountUneven(self: NodeName, shares: readonly Share[]): boolean {
   return shares.some((share) => own !== undefined && own.leaders - share.leaders >= 2);
 }
 
-type Share = { -readonly [K in keyof LeadershipShare]: LeadershipShare[K] };
+type Share = { -readonly [K in keyof NodeLeaderLoad]: NodeLeaderLoad[K] };
 
 /** Updates the leader counts and loads for a planned transfer, so that later plans include it. */
 function account(shares: readonly Share[], from: NodeName, to: NodeName, load: number): void {

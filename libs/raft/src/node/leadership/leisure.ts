@@ -14,13 +14,13 @@ const REST = 60;
  * that node gets busy. A node that leads nothing never counts as busy, because giving it partitions
  * to lead would not help.
  */
-export class Leisure {
+export class LoadMonitor {
   private rest = 0;
 
   /**
    * Returns true if the node has spare CPU. Call once per second with its recent use of one core.
    */
-  look(use: number, leads: boolean, areTogether: boolean): boolean {
+  sample(use: number, leads: boolean, areTogether: boolean): boolean {
     if (leads && use >= (areTogether ? BUSY : BUSY_APART)) this.rest = REST;
     else if (this.rest > 0) this.rest -= 1;
     return this.rest === 0;

@@ -1,14 +1,14 @@
-import type { Beat } from '../frame/round-frame.js';
-import { Leisure } from './leisure.js';
+import type { NodeHeartbeat } from '../frame/round-frame.js';
+import { LoadMonitor } from './leisure.js';
 import type { Partition } from '../partition/partition.js';
 
 /** Weight of the latest interval in a partition's load average, which spans about ten intervals. */
 const loadSmoothing = 0.1;
 
 /** Maintains the heartbeat that this node sends in every frame, and measures partition loads. */
-export class OwnBeat {
-  current: Beat;
-  private readonly leisure = new Leisure();
+export class LocalHeartbeat {
+  current: NodeHeartbeat;
+  private readonly leisure = new LoadMonitor();
 
   /**
    * `coreUse` reports recent CPU use. If it is null, leaders are never concentrated on one node.
@@ -40,7 +40,7 @@ export class OwnBeat {
       load += partition.load;
     }
     const { coreUse } = this;
-    const gathers = coreUse !== null && this.leisure.look(coreUse(), leaders > 0, areTogether);
+    const gathers = coreUse !== null && this.leisure.sample(coreUse(), leaders > 0, areTogether);
     this.current = { ...this.current, gathers, leaders, load };
   }
 

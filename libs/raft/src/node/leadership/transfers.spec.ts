@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeName } from '@metad/foundation';
 import type { Clock, NodeName } from '@metad/foundation';
-import type { Engine } from '../engine.js';
+import type { RaftEngine } from '../engine.js';
 import type { NodeLimits } from '../node-options.js';
-import { Transfers } from './transfers.js';
+import { LeadershipTransfers } from './transfers.js';
 
 const [n1, n2] = [nodeName('n1'), nodeName('n2')];
 
@@ -32,8 +32,8 @@ class Stage {
     peers: { self: n1, mayLead: () => true, mayReturn: () => false },
     giveTo: (_partition: unknown, to: NodeName) => this.given.push(to),
   };
-  readonly transfers = new Transfers(
-    this.engine as unknown as Engine,
+  readonly transfers = new LeadershipTransfers(
+    this.engine as unknown as RaftEngine,
     { monotonic: () => this.now } as Clock,
     { electionMs: 1_000 } as NodeLimits,
   );

@@ -1,5 +1,5 @@
 import type { Clock, NodeName } from '@metad/foundation';
-import type { Engine } from '../engine.js';
+import type { RaftEngine } from '../engine.js';
 import type { NodeLimits } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
 import { NoLeaderError } from '../raft-node-port.js';
@@ -12,7 +12,7 @@ interface OpenTransfer {
   readonly reject: (error: Error) => void;
 }
 
-interface Farewell {
+interface PendingDrain {
   readonly deadline: number;
   /** Time until which the drain waits for unresponsive peers to return and take over. */
   readonly patience: number;
@@ -21,12 +21,12 @@ interface Farewell {
 }
 
 /** Transfers leadership of one partition on request, or of all partitions when the node drains. */
-export class Transfers {
+export class LeadershipTransfers {
   private open: OpenTransfer[] = [];
-  private farewell: Farewell | null = null;
+  private pendingDrain: PendingDrain | null = null;
 
   constructor(
-    private readonly engine: Engine,
+    private readonly engine: RaftEngine,
     private readonly clock: Clock,
     private readonly limits: NodeLimits,
   ) {
@@ -38,7 +38,11 @@ export class Transfers {
     if (partition.leader === to) return Promise.resolve();
     if (partition.role !== 'leader' || this.engine.stopped) {
       const where = partition.leader ?? 'unknown';
-      return Promise.reject(new NoLeaderError(`only the leader can transfer leadership; the current leader is ${where}`));
+      return Promise.reject(
+        new NoLeaderError(
+          `only the leader can transfer leadership; the current leader is ${where}`,
+        ),
+      );
     }
     this.engine.giveTo(partition, to);
     const deadline = this.clock.monotonic() + 2 * this.limits.electionMs;
@@ -55,19 +59,20 @@ export class Transfers {
     // A leader that hears from no peer for two election timeouts steps down anyway.
     const patience = this.clock.monotonic() + 2 * this.limits.electionMs;
     return new Promise((resolve) => {
-      this.farewell = { deadline, patience, inFlight, resolve };
+      this.pendingDrain = { deadline, patience, inFlight, resolve };
       this.tick();
     });
   }
 
   /** Ends the wait for a drain, and resolves the promise that `giveAllAway` returned. */
   keep(): void {
-    this.farewell?.resolve();
-    this.farewell = null;
+    this.pendingDrain?.resolve();
+    this.pendingDrain = null;
   }
 
   stop(): void {
-    for (const { reject } of this.open.splice(0)) reject(new NoLeaderError('the node is shutting down'));
+    for (const { reject } of this.open.splice(0))
+      reject(new NoLeaderError('the node is shutting down'));
     this.keep();
   }
 
@@ -76,11 +81,11 @@ export class Transfers {
     if (this.open.length > 0) this.open = this.open.filter((transfer) => !settle(transfer, now));
     if (!this.engine.draining) return;
     // Continue after the drain has finished, because a drained node may still win an election.
-    const leading = this.giveAway(now < (this.farewell?.patience ?? 0));
-    if (this.farewell === null) return;
-    const { deadline, inFlight, resolve } = this.farewell;
+    const leading = this.giveAway(now < (this.pendingDrain?.patience ?? 0));
+    if (this.pendingDrain === null) return;
+    const { deadline, inFlight, resolve } = this.pendingDrain;
     if ((leading > 0 || inFlight() > 0) && now < deadline) return;
-    this.farewell = null;
+    this.pendingDrain = null;
     resolve();
   }
 
@@ -134,7 +139,8 @@ export class Transfers {
 function settle(transfer: OpenTransfer, now: number): boolean {
   const { partition, to, deadline } = transfer;
   if (partition.leader === to) transfer.resolve();
-  else if (now >= deadline) transfer.reject(new NoLeaderError(`the leadership transfer to ${to} timed out`));
+  else if (now >= deadline)
+    transfer.reject(new NoLeaderError(`the leadership transfer to ${to} timed out`));
   else return false;
   return true;
 }

@@ -1,4 +1,4 @@
-import { NONE } from '@metad/foundation';
+import { EMPTY_LIST } from '@metad/foundation';
 import type { Entry } from '../../core/index.js';
 
 /**
@@ -6,7 +6,7 @@ import type { Entry } from '../../core/index.js';
  * batch only after the previous one is applied, so the queue usually holds a single batch.
  */
 export class ApplyQueue {
-  private entries: readonly Entry[] = NONE;
+  private entries: readonly Entry[] = EMPTY_LIST;
   private offset = 0;
 
   get isEmpty(): boolean {
@@ -29,7 +29,7 @@ export class ApplyQueue {
   }
 
   clear(): void {
-    this.entries = NONE;
+    this.entries = EMPTY_LIST;
     this.offset = 0;
   }
 }

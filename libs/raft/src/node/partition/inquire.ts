@@ -1,13 +1,13 @@
 import type { NodeName, PartitionId } from '@metad/foundation';
 import { DecodeError } from '../../codec/index.js';
 import type { Transport } from '../../transport/transport-port.js';
-import { decodeInquiryAnswer, encodeInquiry } from '../frame/inquiry-frame.js';
-import type { InquiryAnswer } from '../frame/inquiry-frame.js';
+import { decodeRecoveryAnswer, encodeRecoveryInquiry } from '../frame/inquiry-frame.js';
+import type { RecoveryInquiryAnswer } from '../frame/inquiry-frame.js';
 
 const timeoutMs = 1_000;
 
 /** Sends a recovery request to a peer. Resolves with null if the reply is missing or malformed. */
-export function inquire<T>(
+export function sendRecoveryRequest<T>(
   transport: Transport,
   to: NodeName,
   frame: Uint8Array,
@@ -33,9 +33,9 @@ function decoded<T>(reply: Uint8Array, decode: (reply: Uint8Array) => T | null):
  * Asks a peer for its term and log position. Resolves with null if the peer does not answer or has
  * no replica of the partition.
  */
-export const askReplica = (
+export const queryReplicaStatus = (
   transport: Transport,
   node: NodeName,
   partition: PartitionId,
-): Promise<InquiryAnswer | null> =>
-  inquire(transport, node, encodeInquiry(partition), decodeInquiryAnswer);
+): Promise<RecoveryInquiryAnswer | null> =>
+  sendRecoveryRequest(transport, node, encodeRecoveryInquiry(partition), decodeRecoveryAnswer);

@@ -1,17 +1,17 @@
 import { logIndex } from '@metad/foundation';
 import type { LogIndex, NodeName, PartitionId } from '@metad/foundation';
-import { reaches } from '../../core/index.js';
+import { isAtLeastAsUpToDate } from '../../core/index.js';
 import type { Entry, LogPosition, StoredLog } from '../../core/index.js';
 import type { Transport } from '../../transport/transport-port.js';
-import { decodeTail, encodeTailInquiry } from '../frame/tail-frame.js';
+import { decodeLogTail, encodeLogTailRequest } from '../frame/tail-frame.js';
 import type { LogTail } from '../frame/tail-frame.js';
-import { inquire } from './inquire.js';
+import { sendRecoveryRequest } from './inquire.js';
 
 /** Maximum size of the unapplied log tail that a recovering replica copies from a peer. */
 const tailBytesMax = 16 * 1024 * 1024;
 
 /** Returns the entries from index `from` for a recovering peer, or null if the log lacks them. */
-export function tailOf(stored: StoredLog, from: LogIndex, bytesMax: number): LogTail | null {
+export function readLogTail(stored: StoredLog, from: LogIndex, bytesMax: number): LogTail | null {
   if (from < 1 || from > stored.lastIndex()) return null;
   const termBefore = stored.termAt(logIndex(from - 1));
   const entries = stored.entries(from, logIndex(stored.lastIndex() + 1), bytesMax);
@@ -22,7 +22,7 @@ export function tailOf(stored: StoredLog, from: LogIndex, bytesMax: number): Log
  * Fetches the entries after `applied` from the peer `holder`, at least up to `floor`. Returns null
  * if the peer does not answer or no longer has them, or if they exceed the size limit.
  */
-export async function fetchTail(
+export async function fetchLogTail(
   transport: Transport,
   holder: NodeName,
   partition: PartitionId,
@@ -33,10 +33,13 @@ export async function fetchTail(
   const tail: Entry[] = [];
   let before = { index: applied, term: stored.termAt(applied) };
   let bytes = 0;
-  while (before.term === null || !reaches({ index: before.index, term: before.term }, floor)) {
+  while (
+    before.term === null ||
+    !isAtLeastAsUpToDate({ index: before.index, term: before.term }, floor)
+  ) {
     const from = logIndex(before.index + 1);
-    const inquiry = encodeTailInquiry({ partition, from });
-    const more = await inquire(transport, holder, inquiry, decodeTail);
+    const inquiry = encodeLogTailRequest({ partition, from });
+    const more = await sendRecoveryRequest(transport, holder, inquiry, decodeLogTail);
     const first = more?.entries[0];
     const last = more?.entries.at(-1);
     if (!more || !first || !last || more.termBefore !== before.term || first.index !== from) {

@@ -9,9 +9,9 @@ import { tickTimes, HEARTBEAT_TICKS } from '../node-options.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import { ApplyWaiters } from './apply-waiters.js';
 import { Partition } from './partition.js';
-import { Proposals } from './proposals.js';
-import type { Admission } from './proposals.js';
-import { Reads } from './reads.js';
+import { ProposalTracker } from './proposals.js';
+import type { ProposalBudget } from './proposals.js';
+import { ReadIndexBatcher } from './reads.js';
 
 const FRESH: HardState = { term: term(0), vote: null, commit: logIndex(0) };
 
@@ -24,7 +24,7 @@ export async function openPartition(
   recovered: RecoveredPartition | null,
   options: RaftNodeOptions,
   limits: NodeLimits,
-  admission: Admission,
+  admission: ProposalBudget,
   sharedTo: LogIndex | null = null,
 ): Promise<Partition> {
   const { log } = options;
@@ -33,8 +33,8 @@ export async function openPartition(
   const machine = options.stateMachine(id);
   const restored = await restoreNewest(id, hardState, options, machine.restore.bind(machine));
   let applied = logIndex(Math.max(restored?.index ?? 0, machine.appliedIndex()));
-  let start = raised(hardState, stored.snapshot());
-  const loss = lostBeginning(stored, applied);
+  let start = raiseToSnapshot(hardState, stored.snapshot());
+  const loss = describeMissingSnapshot(stored, applied);
   if (loss !== null) {
     start = await condemn(id, start, restored, options, loss);
     applied = start.commit;
@@ -46,8 +46,8 @@ export async function openPartition(
     replica,
     machine,
     stored,
-    proposals: new Proposals(admission, limits.inFlightPerPartitionMax),
-    reads: new Reads(limits.waitersPerPartitionMax),
+    proposals: new ProposalTracker(admission, limits.inFlightPerPartitionMax),
+    reads: new ReadIndexBatcher(limits.waitersPerPartitionMax),
     waiters: new ApplyWaiters(limits.waitersPerPartitionMax),
   };
   const partition = new Partition(parts, hardState.term, applied);
@@ -103,7 +103,7 @@ async function restoreNewest(
   // The log does not continue from this snapshot.
   if (meta.index + 1 < stored.firstIndex()) return meta;
   if (meta.index > stored.lastIndex() || stored.termAt(meta.index) !== meta.term) {
-    const state = raised(hardState, meta);
+    const state = raiseToSnapshot(hardState, meta);
     await log.append([{ partition: id, hardState: state, snapshot: meta, entries: [] }], true);
   }
   return meta;
@@ -128,7 +128,7 @@ async function canBeRead(
  * Returns an error message if the log was compacted up to a snapshot that is missing or damaged, so
  * that the state cannot be rebuilt locally. Returns null otherwise.
  */
-function lostBeginning(stored: StoredLog, applied: LogIndex): string | null {
+function describeMissingSnapshot(stored: StoredLog, applied: LogIndex): string | null {
   if (stored.firstIndex() <= applied + 1) return null;
   const { index } = stored.snapshot();
   const begins = `its log begins at ${stored.firstIndex()}`;
@@ -145,12 +145,12 @@ async function condemn(
 ): Promise<HardState> {
   const { conf } = options.log.partition(id).snapshot();
   const base = found ?? { index: logIndex(0), term: term(0), conf };
-  await options.log.condemn(id, base, reason);
+  await options.log.markCorrupt(id, base, reason);
   return { term: hardState.term, vote: null, commit: base.index };
 }
 
 /** Raises the hard state to a snapshot's term and index. Raising the term clears the vote. */
-function raised(hardState: HardState, meta: SnapshotMeta): HardState {
+function raiseToSnapshot(hardState: HardState, meta: SnapshotMeta): HardState {
   const commit = logIndex(Math.max(hardState.commit, meta.index));
   if (hardState.term >= meta.term) return { ...hardState, commit };
   return { term: meta.term, vote: null, commit };

@@ -6,9 +6,9 @@ import type { StateMachine } from '../state-machine-port.js';
 import type { AppendBatch } from '../round/append-batch.js';
 import { ApplyQueue } from './apply-queue.js';
 import type { ApplyWaiters } from './apply-waiters.js';
-import type { Proposals } from './proposals.js';
-import type { Reads } from './reads.js';
-import type { Refill } from './refill.js';
+import type { ProposalTracker } from './proposals.js';
+import type { ReadIndexBatcher } from './reads.js';
+import type { ReplicaRecovery } from './refill.js';
 
 /** The components that a partition is constructed from. */
 interface PartitionParts {
@@ -16,8 +16,8 @@ interface PartitionParts {
   readonly replica: Replica;
   readonly machine: StateMachine;
   readonly stored: StoredLog;
-  readonly proposals: Proposals;
-  readonly reads: Reads;
+  readonly proposals: ProposalTracker;
+  readonly reads: ReadIndexBatcher;
   readonly waiters: ApplyWaiters;
 }
 
@@ -52,7 +52,7 @@ export class Partition {
 
   state: PartitionStatus['state'] = 'running';
   /** The running recovery of this replica if it is damaged or newly joined, or null otherwise. */
-  refill: Refill | null = null;
+  refill: ReplicaRecovery | null = null;
 
   /** This replica's role as of the last Ready. */
   role: Role = 'follower';
@@ -84,8 +84,8 @@ export class Partition {
   replica: Replica;
   readonly machine: StateMachine;
   readonly stored: StoredLog;
-  readonly proposals: Proposals;
-  readonly reads: Reads;
+  readonly proposals: ProposalTracker;
+  readonly reads: ReadIndexBatcher;
   readonly waiters: ApplyWaiters;
   term: Term;
   appliedIndex: LogIndex;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { Proposal, ProposalRow } from './proposal-row.js';
+import { Proposal, ProposalList } from './proposal-row.js';
 
 type Op = { readonly place: number } | { readonly take: number } | 'shift' | 'takeAll';
 
@@ -28,7 +28,7 @@ describe('a list of proposals', () => {
   it('behaves as a list sorted by index', () => {
     fc.assert(
       fc.property(fc.array(op, { maxLength: 100 }), (ops) => {
-        const row = new ProposalRow();
+        const row = new ProposalList();
         let model: number[] = [];
         for (const next of ops) {
           if (next === 'shift') {
@@ -53,7 +53,7 @@ describe('a list of proposals', () => {
   });
 
   it('keeps queued proposals in arrival order', () => {
-    const row = new ProposalRow();
+    const row = new ProposalList();
     const [a, b] = [proposalAt(0), proposalAt(0)];
     row.push(a);
     row.push(b);

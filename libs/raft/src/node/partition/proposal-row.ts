@@ -24,7 +24,7 @@ export class Proposal {
  * thousands of partitions that each have one proposal at a time. Appended proposals are sorted by
  * index, and a lookup nearly always finds the first one.
  */
-export class ProposalRow {
+export class ProposalList {
   first: Proposal | null = null;
   size = 0;
   private last: Proposal | null = null;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, term } from '@metad/foundation';
 import { Proposal } from './proposal-row.js';
-import { Proposals } from './proposals.js';
+import { ProposalTracker } from './proposals.js';
 
 const n2 = nodeName('n2');
 const entry = (index: number, at: number) => ({
@@ -14,7 +14,7 @@ const entry = (index: number, at: number) => ({
 
 function table(nodeMax = 100, partitionMax = 100) {
   const admission = { inFlight: 0, inFlightMax: nodeMax };
-  const proposals = new Proposals(admission, partitionMax);
+  const proposals = new ProposalTracker(admission, partitionMax);
   const said: string[] = [];
   const propose = (name: string, deadline = 1_000): boolean => {
     const observer = {

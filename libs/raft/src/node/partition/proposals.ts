@@ -1,12 +1,12 @@
-import { invariant, NONE, withItem } from '@metad/foundation';
+import { invariant, EMPTY_LIST, appendItem } from '@metad/foundation';
 import type { LogIndex, NodeName, Term } from '@metad/foundation';
 import type { Entry } from '../../core/index.js';
 import type { DropReason } from '../state-machine-port.js';
-import { ProposalRow } from './proposal-row.js';
+import { ProposalList } from './proposal-row.js';
 import type { Proposal } from './proposal-row.js';
 
 /** The count of unsettled proposals across all partitions of a node, and its limit. */
-export interface Admission {
+export interface ProposalBudget {
   inFlight: number;
   readonly inFlightMax: number;
 }
@@ -17,13 +17,13 @@ export interface Admission {
  * applied: it succeeded if the term matches, and otherwise can never be committed. Losing
  * leadership settles nothing, because the next leader may still commit the entries.
  */
-export class Proposals {
-  private readonly queue = new ProposalRow();
-  private readonly inLog = new ProposalRow();
+export class ProposalTracker {
+  private readonly queue = new ProposalList();
+  private readonly inLog = new ProposalList();
   private shadowedCount = 0;
 
   constructor(
-    private readonly admission: Admission,
+    private readonly admission: ProposalBudget,
     private readonly inFlightMax: number,
   ) {}
 
@@ -47,12 +47,12 @@ export class Proposals {
 
   /** Returns the data of the oldest queued proposals, within the limits, without dequeuing them. */
   peek(countMax: number, bytesMax: number): readonly Uint8Array[] {
-    let datas: readonly Uint8Array[] = NONE;
+    let datas: readonly Uint8Array[] = EMPTY_LIST;
     let bytes = 0;
     for (let at = this.queue.first; at !== null; at = at.next) {
       bytes += at.data.length;
       if (datas.length === countMax || (datas.length > 0 && bytes > bytesMax)) break;
-      datas = withItem(datas, at.data);
+      datas = appendItem(datas, at.data);
     }
     return datas;
   }
@@ -93,7 +93,10 @@ export class Proposals {
   /** Reports an unknown outcome for proposals up to `index`, which a snapshot has replaced. */
   skippedTo(index: LogIndex): void {
     while (this.inLog.first !== null && this.inLog.first.index <= index) {
-      this.unknown(this.inLog.shift(), 'a snapshot from the leader replaced the log entry before it was applied');
+      this.unknown(
+        this.inLog.shift(),
+        'a snapshot from the leader replaced the log entry before it was applied',
+      );
     }
   }
 

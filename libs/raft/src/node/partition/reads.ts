@@ -26,7 +26,7 @@ const roundsMax = 4;
  * ReadIndex request. A rejected or lost request is retried until the reads' deadlines, because an
  * election may be running. A read never gets an index that was confirmed before it arrived.
  */
-export class Reads {
+export class ReadIndexBatcher {
   private queue = NOBODY;
   private readonly rounds = new Map<number, ReadRound>();
 
@@ -44,7 +44,9 @@ export class Reads {
 
   add(deadline: number): Promise<LogIndex> {
     if (this.queue.length >= this.waitersMax) {
-      return Promise.reject(new NoLeaderError('too many reads are waiting for this partition; retry later'));
+      return Promise.reject(
+        new NoLeaderError('too many reads are waiting for this partition; retry later'),
+      );
     }
     return new Promise((resolve, reject) => {
       if (this.queue === NOBODY) this.queue = [];

@@ -8,15 +8,15 @@ import {
   type NodeName,
 } from '@metad/foundation';
 import type { ConfState, Entry, HardState, LogPosition } from '../../core/index.js';
-import { LogFailure, NEWCOMER } from '../../storage/log-port.js';
+import { LogFailure, JOINING_REPLICA_REASON } from '../../storage/log-port.js';
 import { MemoryLogContent, MemoryNodeLog } from '../../testing/memory/memory-node-log.js';
-import { encodeInquiryAnswer } from '../frame/inquiry-frame.js';
+import { encodeRecoveryAnswer } from '../frame/inquiry-frame.js';
 import { FRAME_KIND } from '../frame/round-frame.js';
-import { decodeTailInquiry, encodeTail } from '../frame/tail-frame.js';
+import { decodeLogTailRequest, encodeLogTail } from '../frame/tail-frame.js';
 import type { RaftNodeOptions } from '../node-options.js';
-import { tailOf } from './log-tail.js';
+import { readLogTail } from './log-tail.js';
 import type { Partition } from './partition.js';
-import { Refill, type RefillHost } from './refill.js';
+import { ReplicaRecovery, type ReplicaRecoveryHost } from './refill.js';
 
 const p1 = partitionId(1);
 const [n1, n2, n3, n4] = ['n1', 'n2', 'n3', 'n4'].map(nodeName) as [
@@ -58,8 +58,8 @@ describe('replica recovery', () => {
   let own: MemoryNodeLog;
   let partition: Partition;
   let options: RaftNodeOptions;
-  let refill: Refill;
-  let host: RefillHost;
+  let refill: ReplicaRecovery;
+  let host: ReplicaRecoveryHost;
   let setTerm: (own: number) => void;
   let leader: NodeName | null;
   let peers: Map<NodeName, Peer>;
@@ -75,15 +75,15 @@ describe('replica recovery', () => {
   };
   const reply = (to: NodeName, frame: Uint8Array): Uint8Array => {
     const peer = peers.get(to);
-    if (peer === undefined) return encodeInquiryAnswer(null);
+    if (peer === undefined) return encodeRecoveryAnswer(null);
     const { log, conf: known, settledIndex: settled = 0 } = peer;
     if (frame[0] === FRAME_KIND.inquiry) {
       const told = { conf: known, confIndex: logIndex(settled), settledIndex: logIndex(settled) };
-      return encodeInquiryAnswer({ term: term(4), ...told, last: endOf(log), isDamaged: false });
+      return encodeRecoveryAnswer({ term: term(4), ...told, last: endOf(log), isDamaged: false });
     }
-    const { from } = decodeTailInquiry(frame);
+    const { from } = decodeLogTailRequest(frame);
     tailsAsked.push(from);
-    return encodeTail(tailOf(log.partition(p1), from, 40)); // A few entries at a time.
+    return encodeLogTail(readLogTail(log.partition(p1), from, 40)); // A few entries at a time.
   };
   const step = async (times = 1): Promise<void> => {
     for (let left = times; left > 0; left -= 1) {
@@ -92,8 +92,8 @@ describe('replica recovery', () => {
     }
   };
 
-  const refillOf = (of: Partition): Refill => {
-    const made = new Refill(of, options, host);
+  const refillOf = (of: Partition): ReplicaRecovery => {
+    const made = new ReplicaRecovery(of, options, host);
     of.refill = made;
     return made;
   };
@@ -155,7 +155,7 @@ describe('replica recovery', () => {
     // First a new replica, then one that crashed and may have lost a vote in the latest term.
     for (const own of [0, 3, 4]) {
       setTerm(own);
-      refill = refillOf({ ...partition, reason: NEWCOMER } as Partition);
+      refill = refillOf({ ...partition, reason: JOINING_REPLICA_REASON } as Partition);
       await step();
       terms.push(restarts.at(-1)?.term ?? 0);
     }

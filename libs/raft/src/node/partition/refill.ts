@@ -1,15 +1,15 @@
 import { logIndex, term } from '@metad/foundation';
 import type { LogIndex, NodeName, Term } from '@metad/foundation';
-import { reaches } from '../../core/index.js';
+import { isAtLeastAsUpToDate } from '../../core/index.js';
 import type { ConfState, Entry, HardState, LogPosition } from '../../core/index.js';
-import { LogFailure, NEWCOMER } from '../../storage/log-port.js';
-import type { InquiryAnswer } from '../frame/inquiry-frame.js';
+import { LogFailure, JOINING_REPLICA_REASON } from '../../storage/log-port.js';
+import type { RecoveryInquiryAnswer } from '../frame/inquiry-frame.js';
 import type { RaftNodeOptions } from '../node-options.js';
-import { askReplica } from './inquire.js';
-import { fetchTail } from './log-tail.js';
+import { queryReplicaStatus } from './inquire.js';
+import { fetchLogTail } from './log-tail.js';
 import type { Partition } from './partition.js';
 
-export interface RefillHost {
+export interface ReplicaRecoveryHost {
   /** Restarts the partition's Raft core from durable state, with `floor` restricting its votes. */
   restart(from: HardState, floor: LogPosition): void;
   /** Called when the replica has fully recovered. */
@@ -30,7 +30,7 @@ const askAgainSteps = 20;
 const termsAbove = 1_000;
 
 /** The highest term and most up-to-date log that a recovering replica's peers reported. */
-interface Forgotten {
+interface PeerKnowledge {
   readonly term: Term;
   readonly floor: LogPosition;
   /** The node whose log ends at `floor`. */
@@ -40,7 +40,7 @@ interface Forgotten {
 }
 
 /** The entries copied from a peer and the commit index with which a recovering replica restarts. */
-interface Part {
+interface RestartPoint {
   readonly tail: readonly Entry[];
   readonly commit: LogIndex;
 }
@@ -71,7 +71,7 @@ interface Part {
  * rises. It still needs the floor: an earlier disk of the same node may have been in a quorum, and
  * a candidate that lacks that disk's entries must not get the empty log's vote.
  */
-export class Refill {
+export class ReplicaRecovery {
   /** The log position that this replica must reach, or null until enough peers have answered. */
   private floor: LogPosition | null = null;
   private asking = false;
@@ -82,9 +82,9 @@ export class Refill {
   constructor(
     private readonly partition: Partition,
     private readonly options: RaftNodeOptions,
-    private readonly host: RefillHost,
+    private readonly host: ReplicaRecoveryHost,
   ) {
-    this.isNewcomer = partition.reason === NEWCOMER;
+    this.isNewcomer = partition.reason === JOINING_REPLICA_REASON;
   }
 
   /** True if the Raft core has restarted and is receiving the missing entries. */
@@ -124,9 +124,9 @@ export class Refill {
     if (forgotten !== null && !this.healing && !this.isStopped) await this.learn(forgotten);
   }
 
-  private async learn(forgotten: Forgotten): Promise<void> {
+  private async learn(forgotten: PeerKnowledge): Promise<void> {
     const { floor, mayLead } = forgotten;
-    const isBehind = !reaches(answerOf(this.partition).last, floor);
+    const isBehind = !isAtLeastAsUpToDate(buildRecoveryAnswer(this.partition).last, floor);
     const isStuck = !mayLead && isBehind;
     if (this.floor !== null) {
       const { leader } = this.partition.replica.status();
@@ -162,7 +162,7 @@ export class Refill {
   }
 
   /** Returns a starting point that keeps the replica's own log and copies no entries. */
-  private ownPart(): Part {
+  private ownPart(): RestartPoint {
     const { stored, appliedIndex } = this.partition;
     return { tail: [], commit: logIndex(Math.max(appliedIndex, stored.snapshot().index)) };
   }
@@ -170,14 +170,14 @@ export class Refill {
   /**
    * Fetches the log tail to copy from a peer. If that fails, a leader may still send the entries.
    */
-  private async tailOf({ term: highest, floor, holder }: Forgotten): Promise<Part> {
+  private async tailOf({ term: highest, floor, holder }: PeerKnowledge): Promise<RestartPoint> {
     const { id, stored, replica } = this.partition;
     const own = this.ownPart();
     // A damaged log may contradict its stored commit index, so fall back to the applied index.
     const known = logIndex(Math.min(replica.status().commit, stored.lastIndex()));
     for (const commit of known > own.commit ? [known, own.commit] : [own.commit]) {
       const { transport } = this.options;
-      const tail = await fetchTail(transport, holder, id, stored, commit, floor);
+      const tail = await fetchLogTail(transport, holder, id, stored, commit, floor);
       // A term above all reported ones means that a new leader exists, which will send the entries.
       if (tail !== null && (tail.at(-1)?.term ?? 0) <= highest) return { tail, commit };
     }
@@ -189,28 +189,28 @@ export class Refill {
    * replica has lost its configuration and does not know whom to ask. In that case it must be
    * removed from the partition and added again.
    */
-  private async askAll(): Promise<Forgotten | null> {
+  private async askAll(): Promise<PeerKnowledge | null> {
     const { self, members } = this.options;
-    const own = answerOf(this.partition);
-    const answers = new Map<NodeName, InquiryAnswer | null>([[self, own]]);
+    const own = buildRecoveryAnswer(this.partition);
+    const answers = new Map<NodeName, RecoveryInquiryAnswer | null>([[self, own]]);
     let next = unasked(answers);
     if (this.isNewcomer) next = (members?.() ?? []).filter((node) => node !== self);
     if (next.length === 0 && own.conf.voters.length === 0) return null;
     while (next.length > 0) {
       const found = await Promise.all(
-        next.map((voter) => askReplica(this.options.transport, voter, this.partition.id)),
+        next.map((voter) => queryReplicaStatus(this.options.transport, voter, this.partition.id)),
       );
       for (const [at, voter] of next.entries()) answers.set(voter, found[at] ?? null);
       next = unasked(answers);
     }
-    if (!knowsEverything(answers, this.isNewcomer ? null : self)) return null;
+    if (!coversAllQuorums(answers, this.isNewcomer ? null : self)) return null;
     let highest = own.term;
     let [holder, most] = [self, own];
     for (const [name, answer] of answers) {
       if (answer === null) continue;
       highest = term(Math.max(highest, answer.term));
-      const isAsMuch = reaches(answer.last, most.last);
-      const isMore = isAsMuch && !reaches(most.last, answer.last);
+      const isAsMuch = isAtLeastAsUpToDate(answer.last, most.last);
+      const isMore = isAsMuch && !isAtLeastAsUpToDate(most.last, answer.last);
       if (isMore || (isAsMuch && !isVoter(holder, most) && isVoter(name, answer))) {
         [holder, most] = [name, answer];
       }
@@ -222,7 +222,11 @@ export class Refill {
     const { stored, state } = this.partition;
     const index = stored.lastIndex();
     const lastTerm = stored.termAt(index);
-    return state === 'corrupt' && lastTerm !== null && reaches({ index, term: lastTerm }, floor);
+    return (
+      state === 'corrupt' &&
+      lastTerm !== null &&
+      isAtLeastAsUpToDate({ index, term: lastTerm }, floor)
+    );
   }
 
   private heal(): void {
@@ -254,7 +258,7 @@ const NO_VOTERS: ConfState = {
  * Builds this replica's answer to a recovering peer. A joining replica reports no voters, because
  * its initial configuration may be long out of date.
  */
-export function answerOf({ replica, refill }: Partition): InquiryAnswer {
+export function buildRecoveryAnswer({ replica, refill }: Partition): RecoveryInquiryAnswer {
   const status = replica.status();
   return {
     term: status.term,
@@ -266,15 +270,15 @@ export function answerOf({ replica, refill }: Partition): InquiryAnswer {
   };
 }
 
-const halvesOf = ({ conf }: InquiryAnswer): (readonly NodeName[])[] => [
+const halvesOf = ({ conf }: RecoveryInquiryAnswer): (readonly NodeName[])[] => [
   conf.voters,
   conf.votersOutgoing,
 ];
 
-const isVoter = (name: NodeName, answer: InquiryAnswer): boolean =>
+const isVoter = (name: NodeName, answer: RecoveryInquiryAnswer): boolean =>
   halvesOf(answer).some((voters) => voters.includes(name));
 
-type Answers = ReadonlyMap<NodeName, InquiryAnswer | null>;
+type Answers = ReadonlyMap<NodeName, RecoveryInquiryAnswer | null>;
 
 const unasked = (answers: Answers): NodeName[] => {
   const told = [...answers.values()].flatMap((answer) => (answer === null ? [] : halvesOf(answer)));
@@ -286,7 +290,7 @@ const unasked = (answers: Answers): NodeName[] => {
  * joining replica passes null and checks all quorums. Configurations older than a committed one are
  * ignored, because every log with the later configuration has their committed entries.
  */
-function knowsEverything(answers: Answers, self: NodeName | null): boolean {
+function coversAllQuorums(answers: Answers, self: NodeName | null): boolean {
   const told = [...answers.values()].filter((answer) => answer !== null);
   const whole = told.filter(({ isDamaged }) => !isDamaged);
   const settled = Math.max(0, ...whole.map(({ settledIndex }) => settledIndex));

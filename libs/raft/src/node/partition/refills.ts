@@ -1,19 +1,19 @@
 import type { NodeName, PartitionId } from '@metad/foundation';
 import { DecodeError } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
-import { decodeInquiry, encodeInquiryAnswer } from '../frame/inquiry-frame.js';
+import { decodeRecoveryInquiry, encodeRecoveryAnswer } from '../frame/inquiry-frame.js';
 import { FRAME_KIND } from '../frame/round-frame.js';
-import { decodeTailInquiry, encodeTail } from '../frame/tail-frame.js';
+import { decodeLogTailRequest, encodeLogTail } from '../frame/tail-frame.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import { startReplica } from './open-partition.js';
 import type { Partition } from './partition.js';
-import { answerOf, Refill } from './refill.js';
-import { tailOf } from './log-tail.js';
+import { buildRecoveryAnswer, ReplicaRecovery } from './refill.js';
+import { readLogTail } from './log-tail.js';
 
 /** Ticks between two steps of a replica's recovery. */
 const stepTicks = 5;
 
-interface RefillsHost {
+interface RecoveryManagerHost {
   partition(id: PartitionId): Partition | null;
   /** Called when a replica stops participating until it has learned its vote floor. */
   onSuspended(partition: Partition): void;
@@ -26,21 +26,21 @@ interface RefillsHost {
 }
 
 /** Runs the recovery of this node's damaged replicas, and answers recovering peers. */
-export class Refills {
-  private readonly open = new Map<Partition, Refill>();
+export class RecoveryManager {
+  private readonly open = new Map<Partition, ReplicaRecovery>();
   private ticks = 0;
   private isCondemning = false;
 
   constructor(
     private readonly options: RaftNodeOptions,
     private readonly limits: NodeLimits,
-    private readonly host: RefillsHost,
+    private readonly host: RecoveryManagerHost,
   ) {}
 
   /** Marks a partition as damaged and starts its recovery. */
   begin(partition: Partition, reason: string): void {
     partition.reason = reason;
-    const refill = new Refill(partition, this.options, {
+    const refill = new ReplicaRecovery(partition, this.options, {
       restart: (hardState, floor) => {
         const { appliedIndex } = partition;
         const { options, limits } = this;
@@ -67,13 +67,13 @@ export class Refills {
    * has. A joining replica is then treated as damaged too, because its disk was rolled back.
    */
   onForgotten(partition: Partition, { from }: Message): void {
-    if (isMendedAlready(partition)) return;
+    if (isAlreadyRecovering(partition)) return;
     const { lastIndex } = partition.replica.status();
     const reason = `${from} expects acknowledged entries that are missing from this log, which ends at index ${lastIndex}`;
     this.options.onForgotten?.(partition.id, reason);
     this.begin(partition, reason);
     this.options.log
-      .condemn(partition.id, null, reason)
+      .markCorrupt(partition.id, null, reason)
       .catch((error: unknown) => this.host.onLogFailed(error));
   }
 
@@ -90,11 +90,11 @@ export class Refills {
     const reason = `${from} has seen a later state of this node's log: the disk was rolled back or has lost data`;
     this.options.onForgotten?.('all', reason);
     for (const partition of partitions) {
-      if (!isMendedAlready(partition) && partition.state !== 'stopped') {
+      if (!isAlreadyRecovering(partition) && partition.state !== 'stopped') {
         this.begin(partition, reason);
       }
     }
-    log.condemnAll(mark, reason).then(
+    log.markAllCorrupt(mark, reason).then(
       () => {
         this.isCondemning = false;
       },
@@ -124,23 +124,23 @@ export class Refills {
 
   /** Encodes this replica's term, configuration and log position for a recovering peer. */
   private answerTo(frame: Uint8Array): Uint8Array {
-    const partition = this.host.partition(decodeInquiry(frame));
-    if (partition === null || partition.state === 'stopped') return encodeInquiryAnswer(null);
+    const partition = this.host.partition(decodeRecoveryInquiry(frame));
+    if (partition === null || partition.state === 'stopped') return encodeRecoveryAnswer(null);
     this.host.onAsked(partition);
-    return encodeInquiryAnswer(answerOf(partition));
+    return encodeRecoveryAnswer(buildRecoveryAnswer(partition));
   }
 
   private tailFor(frame: Uint8Array): Uint8Array {
-    const { partition: id, from } = decodeTailInquiry(frame);
+    const { partition: id, from } = decodeLogTailRequest(frame);
     const partition = this.host.partition(id);
-    if (partition === null || partition.state === 'stopped') return encodeTail(null);
+    if (partition === null || partition.state === 'stopped') return encodeLogTail(null);
     try {
       const bytesMax = this.options.transport.frameBytesMax >> 1;
-      return encodeTail(tailOf(partition.stored, from, bytesMax));
+      return encodeLogTail(readLogTail(partition.stored, from, bytesMax));
     } catch (error) {
       // The log is unreadable, so stop the partition as any other failed read would.
       this.host.onFailed(partition, error);
-      return encodeTail(null);
+      return encodeLogTail(null);
     }
   }
 
@@ -155,4 +155,5 @@ export class Refills {
   }
 }
 
-const isMendedAlready = ({ refill }: Partition): boolean => refill !== null && !refill.isNewcomer;
+const isAlreadyRecovering = ({ refill }: Partition): boolean =>
+  refill !== null && !refill.isNewcomer;

@@ -1,10 +1,10 @@
 import type { NodeName } from '@metad/foundation';
-import { nextStep } from '../../core/index.js';
-import type { NextStep, WantedReplicas } from '../../core/index.js';
+import { nextMembershipStep } from '../../core/index.js';
+import type { MembershipStep, WantedReplicas } from '../../core/index.js';
 import type { Transport } from '../../transport/transport-port.js';
 import type { NodeLimits } from '../node-options.js';
 import type { Peers } from '../peer/peers.js';
-import { askReplica } from './inquire.js';
+import { queryReplicaStatus } from './inquire.js';
 import type { Partition } from './partition.js';
 
 /**
@@ -12,16 +12,16 @@ import type { Partition } from './partition.js';
  * after it confirms that it has finished recovering. If it restarted during recovery, it could not
  * vote while another member is down.
  */
-export async function stepTowards(
+export async function planMembershipStep(
   wanted: WantedReplicas,
   partition: Partition,
   peers: Peers,
   transport: Transport,
   limits: NodeLimits,
-): Promise<NextStep> {
-  const stepWhere = (isWhole: (node: NodeName) => boolean): NextStep => {
+): Promise<MembershipStep> {
+  const stepWhere = (isWhole: (node: NodeName) => boolean): MembershipStep => {
     const { confInForce, progress, commit } = partition.replica.status();
-    return nextStep(confInForce, wanted, {
+    return nextMembershipStep(confInForce, wanted, {
       isDown: (node) => peers.isDown(node),
       isReady: (node) => {
         if (node === partition.leader) return true;
@@ -37,7 +37,7 @@ export async function stepTowards(
   const promoted = steps.filter(({ action }) => action === 'addVoter').map(({ node }) => node);
   if (promoted.length === 0) return step;
   const answers = await Promise.all(
-    promoted.map((node) => askReplica(transport, node, partition.id)),
+    promoted.map((node) => queryReplicaStatus(transport, node, partition.id)),
   );
   const whole = promoted.filter((_node, at) => answers[at]?.isDamaged === false);
   return stepWhere((node) => whole.includes(node));

@@ -1,8 +1,8 @@
-import type { Rounds } from '../round/rounds.js';
+import type { RaftLoop } from '../round/rounds.js';
 import type { Partition } from './partition.js';
 
 /** The partitions that have pending proposals, reads or apply waiters with a deadline. */
-export class Watched {
+export class DeadlineSweeper {
   private readonly partitions = new Set<Partition>();
 
   add(partition: Partition): void {
@@ -10,7 +10,7 @@ export class Watched {
   }
 
   /** Expires the requests whose deadline has passed, and schedules a retry of the others. */
-  sweep(now: number, rounds: Pick<Rounds, 'touch' | 'touchProposals'>): void {
+  sweep(now: number, rounds: Pick<RaftLoop, 'touch' | 'touchProposals'>): void {
     for (const partition of this.partitions) {
       const { proposals, reads, waiters } = partition;
       proposals.expire(now);

@@ -10,7 +10,7 @@ const appendCountsForTicks = 4;
  * new ReadIndex round. If the append or its response is lost, detecting that is delayed by a few
  * ticks.
  */
-export class LatelySent {
+export class HeartbeatSuppressor {
   private now = 0;
   /**
    * Tick of the last append, indexed by partition number. Partition numbers are small and dense.

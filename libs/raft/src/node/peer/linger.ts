@@ -10,7 +10,7 @@ const suspendedPeriods = 10;
  * under load. After an idle period, two frames are sent at once, for a single command's append and
  * commit notice. After that, one frame is sent every `lingerMs`.
  */
-export class Linger {
+export class LingerTimer {
   /** True if the outbox contains a message that may be delayed. */
   private isPending = false;
   private isTimerSet = false;

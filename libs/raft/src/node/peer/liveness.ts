@@ -1,4 +1,4 @@
-import type { Beat } from '../frame/round-frame.js';
+import type { NodeHeartbeat } from '../frame/round-frame.js';
 
 /** The state of a peer's process as this node sees it. */
 type PeerState = 'unknown' | 'alive' | 'silent' | 'gone';
@@ -11,9 +11,9 @@ export type LivenessChange = 'none' | 'up' | 'restarted' | 'down';
  * loop turn, so a node that was itself busy or paused does not blame its peers. A peer whose
  * subject has no subscriber is `gone` immediately.
  */
-export class Liveness {
+export class PeerLiveness {
   state: PeerState = 'unknown';
-  beat: Beat | null = null;
+  beat: NodeHeartbeat | null = null;
   ticksSinceHeard = 0;
 
   constructor(private readonly silenceTicks: number) {}
@@ -22,7 +22,7 @@ export class Liveness {
     return this.state === 'silent' || this.state === 'gone';
   }
 
-  heard(beat: Beat): LivenessChange {
+  heard(beat: NodeHeartbeat): LivenessChange {
     const restarted = this.beat !== null && this.beat.boot !== beat.boot;
     const wasAlive = this.state === 'alive';
     this.beat = beat;

@@ -1,5 +1,5 @@
 import type { NodeLog } from '../../storage/log-port.js';
-import type { OwnBeat } from '../leadership/own-beat.js';
+import type { LocalHeartbeat } from '../leadership/own-beat.js';
 import type { Peers } from './peers.js';
 
 /**
@@ -7,14 +7,14 @@ import type { Peers } from './peers.js';
  * cannot know that it lost votes and entries, but it finds out from the first frame of a peer that
  * has a later mark. The marks are persisted periodically so that they survive a restart.
  */
-export class Marks {
+export class PeerLogMarks {
   private ticks = 0;
   private kept = '';
 
   constructor(
     private readonly log: NodeLog,
     private readonly peers: Peers,
-    private readonly beat: OwnBeat,
+    private readonly beat: LocalHeartbeat,
     private readonly keepTicks: number,
   ) {}
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
 import { ByteReader, ByteWriter } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
-import { readItems } from '../frame/round-frame.js';
+import { readFrameItems } from '../frame/round-frame.js';
 import { FrameContents, Outbox } from './outbox.js';
 
 const ends = { from: nodeName('n1'), to: nodeName('n2') };
@@ -36,7 +36,7 @@ function outbox(bytesMax = 10_000) {
     const contents = new FrameContents();
     box.fill(writer, target, max, contents);
     const messages: Message[] = [];
-    readItems(new ByteReader(writer.copy()), ends, {
+    readFrameItems(new ByteReader(writer.copy()), ends, {
       onMessage: (_partition, message) => messages.push(message),
       onQuiet: () => {},
       onAwake: () => {},

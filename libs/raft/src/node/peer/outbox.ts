@@ -3,13 +3,13 @@ import type { ByteWriter } from '../../codec/index.js';
 import { entryBytes } from '../../core/index.js';
 import type { Message } from '../../core/index.js';
 import {
-  writeAwakeItem,
+  writeWakeNotice,
   writeMessageItem,
-  writeQuietItem,
-  writeStoppedItem,
+  writeQuiesceNotice,
+  writeReplicaStoppedNotice,
 } from '../frame/round-frame.js';
-import type { QuietNotice } from '../frame/round-frame.js';
-import { LatelySent } from './lately-sent.js';
+import type { QuiesceNotice } from '../frame/round-frame.js';
+import { HeartbeatSuppressor } from './lately-sent.js';
 
 /** Called when an append is dropped, so that the Raft core probes the peer again. */
 type AppendDropped = (partition: PartitionId, peer: NodeName) => void;
@@ -26,10 +26,10 @@ const messageBytes = 48;
 export class Outbox {
   private readonly heartbeats = new Map<PartitionId, Message>();
   private readonly heartbeatResponses = new Map<PartitionId, Message>();
-  private readonly quiets = new Map<PartitionId, QuietNotice>();
+  private readonly quiets = new Map<PartitionId, QuiesceNotice>();
   private readonly awakes = new Set<PartitionId>();
   private readonly stopped = new Set<PartitionId>();
-  private readonly lately = new LatelySent();
+  private readonly lately = new HeartbeatSuppressor();
   private partitions: PartitionId[] = [];
   private messages: Message[] = [];
   /** Index of the first element of `messages` that has not been written to a frame. */
@@ -84,7 +84,7 @@ export class Outbox {
     this.lately.tick();
   }
 
-  postQuiet(notice: QuietNotice): void {
+  postQuiet(notice: QuiesceNotice): void {
     this.quiets.set(notice.partition, notice);
   }
 
@@ -174,18 +174,18 @@ export class Outbox {
   private fillNotices(writer: ByteWriter, target: number, sent: FrameContents): void {
     for (const [partition, notice] of this.quiets) {
       if (writer.length >= target) return;
-      writeQuietItem(writer, notice);
+      writeQuiesceNotice(writer, notice);
       sent.quieted.push(partition);
       this.quiets.delete(partition);
     }
     for (const partition of this.awakes) {
       if (writer.length >= target) return;
-      writeAwakeItem(writer, partition);
+      writeWakeNotice(writer, partition);
       this.awakes.delete(partition);
     }
     for (const partition of this.stopped) {
       if (writer.length >= target) return;
-      writeStoppedItem(writer, partition);
+      writeReplicaStoppedNotice(writer, partition);
       sent.stopped.push(partition);
       this.stopped.delete(partition);
     }

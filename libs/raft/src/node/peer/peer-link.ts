@@ -2,16 +2,16 @@ import type { Clock, NodeName, PartitionId } from '@metad/foundation';
 import { ByteWriter, isOlderMark, markId } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
 import type { SendFailure, Transport } from '../../transport/transport-port.js';
-import { writeBeat } from '../frame/round-frame.js';
-import type { Beat } from '../frame/round-frame.js';
-import type { Ends } from '../frame/message-codec.js';
+import { writeFrameHeader } from '../frame/round-frame.js';
+import type { NodeHeartbeat } from '../frame/round-frame.js';
+import type { FrameEndpoints } from '../frame/message-codec.js';
 import type { AppendBatch } from '../round/append-batch.js';
-import { Linger } from './linger.js';
-import { Liveness } from './liveness.js';
+import { LingerTimer } from './linger.js';
+import { PeerLiveness } from './liveness.js';
 import { FrameContents, Outbox } from './outbox.js';
 
 /** The settings and callbacks that a peer link needs from its node. */
-export interface LinkHost {
+export interface PeerLinkHost {
   readonly self: NodeName;
   readonly clock: Clock;
   readonly lingerMs: number;
@@ -22,7 +22,7 @@ export interface LinkHost {
   readonly silenceTicks: number;
   /** Ticks of silence after which the peer is sent a liveness probe. */
   readonly beatTicks: number;
-  beat(): Beat;
+  beat(): NodeHeartbeat;
   /** Called when delayed messages are due to be sent. */
   onDue(): void;
   onReply(link: PeerLink, frame: Uint8Array): void;
@@ -53,12 +53,12 @@ const writer = new ByteWriter(256 * 1024);
  * when they fill a frame, or when the `LingerTimer` fires.
  */
 export class PeerLink {
-  readonly ends: Ends;
-  readonly liveness: Liveness;
+  readonly ends: FrameEndpoints;
+  readonly liveness: PeerLiveness;
   /** The log marks that every frame to this peer echoes. */
   private readonly witness: { kept: Uint8Array | null; checked: number };
   private readonly outbox: Outbox;
-  private readonly linger: Linger;
+  private readonly linger: LingerTimer;
   private readonly held: HeldRequest[] = [];
   /** The contents of the request frames that have not been answered yet. */
   private readonly outstanding = new Set<FrameContents>();
@@ -68,14 +68,14 @@ export class PeerLink {
 
   constructor(
     readonly peer: NodeName,
-    private readonly host: LinkHost,
+    private readonly host: PeerLinkHost,
     private readonly transport: Transport,
     kept: Uint8Array | null,
   ) {
     this.witness = { kept, checked: 0 };
     this.ends = { from: peer, to: host.self };
-    this.liveness = new Liveness(host.silenceTicks);
-    this.linger = new Linger(host.clock, host.lingerMs, () => host.onDue());
+    this.liveness = new PeerLiveness(host.silenceTicks);
+    this.linger = new LingerTimer(host.clock, host.lingerMs, () => host.onDue());
     this.outbox = new Outbox(peer, host.gatheredBytesMax, (partition, name) =>
       host.onAppendDropped(partition, name),
     );
@@ -90,7 +90,7 @@ export class PeerLink {
    * Stores a peer's new log mark, but only after the peer has verified the previous one, which may
    * be the evidence that it lost data.
    */
-  hear(mark: Uint8Array, checked: number): void {
+  receiveMark(mark: Uint8Array, checked: number): void {
     const { kept } = this.witness;
     const isAnswered = kept === null || checked === markId(kept);
     if (isAnswered && (kept === null || !isOlderMark(mark, kept))) this.witness.kept = mark;
@@ -229,7 +229,7 @@ export class PeerLink {
 
   private buildFrame(contents: FrameContents): Uint8Array {
     writer.reset();
-    writeBeat(writer, this.host.beat(), this.witness);
+    writeFrameHeader(writer, this.host.beat(), this.witness);
     const { frameBytesTarget } = this.host;
     this.outbox.fill(writer, frameBytesTarget, this.transport.frameBytesMax, contents);
     if (this.outbox.isEmpty) this.linger.sent();

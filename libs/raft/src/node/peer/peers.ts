@@ -2,21 +2,21 @@ import type { NodeName, PartitionId } from '@metad/foundation';
 import { ByteReader, DecodeError } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
 import type { SendFailure, Transport } from '../../transport/transport-port.js';
-import { FRAME_KIND, readBeat, readItems } from '../frame/round-frame.js';
-import type { Beat, QuietNotice } from '../frame/round-frame.js';
+import { FRAME_KIND, readFrameHeader, readFrameItems } from '../frame/round-frame.js';
+import type { NodeHeartbeat, QuiesceNotice } from '../frame/round-frame.js';
 import { tickTimes, type NodeLimits, type RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
 import type { AppendBatch } from '../round/append-batch.js';
 import type { LivenessChange } from './liveness.js';
 import type { FrameContents } from './outbox.js';
 import { PeerLink } from './peer-link.js';
-import type { LinkHost } from './peer-link.js';
+import type { PeerLinkHost } from './peer-link.js';
 
 /** Callbacks through which peer traffic reaches the rest of the node. */
 interface PeerEvents {
-  beat(): Beat;
+  beat(): NodeHeartbeat;
   onMessage(partition: PartitionId, message: Message): void;
-  onQuiet(from: NodeName, notice: QuietNotice): void;
+  onQuiet(from: NodeName, notice: QuiesceNotice): void;
   onAwake(partition: PartitionId): void;
   /** Called when a peer's replica has stopped permanently although the peer is still running. */
   onStopped(from: NodeName, partition: PartitionId): void;
@@ -44,7 +44,7 @@ interface PeerEvents {
  */
 export class Peers {
   private readonly links = new Map<NodeName, PeerLink>();
-  private readonly host: LinkHost;
+  private readonly host: PeerLinkHost;
   private readonly reader = new ByteReader(new Uint8Array(0));
   readonly self: NodeName;
   private readonly transport: Transport;
@@ -187,12 +187,12 @@ export class Peers {
     const { reader, events } = this;
     try {
       reader.reset(frame);
-      const { beat, witness } = readBeat(reader);
+      const { beat, witness } = readFrameHeader(reader);
       const { kept, checked } = witness;
       if (kept !== null && events.isAnswered(link.peer, kept)) link.answered(kept);
-      link.hear(beat.mark, checked);
+      link.receiveMark(beat.mark, checked);
       this.changed(link.peer, link.liveness.heard(beat));
-      readItems(reader, link.ends, events);
+      readFrameItems(reader, link.ends, events);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       events.onMalformed(link.peer, error);
@@ -201,16 +201,16 @@ export class Peers {
 
   private onLost(link: PeerLink, failure: SendFailure, contents: FrameContents): void {
     if (failure === 'closed') return;
-    this.forgo(contents, link.peer);
+    this.handleLostFrame(contents, link.peer);
     if (failure === 'gone') {
-      for (const lost of link.abandonOutstanding()) this.forgo(lost, link.peer);
+      for (const lost of link.abandonOutstanding()) this.handleLostFrame(lost, link.peer);
       this.changed(link.peer, link.liveness.gone());
     }
     this.events.onInput();
   }
 
   /** Handles a frame that is presumed lost, so that its appends and notices are sent again. */
-  private forgo(contents: FrameContents, peer: NodeName): void {
+  private handleLostFrame(contents: FrameContents, peer: NodeName): void {
     for (const partition of contents.appends) this.events.onUnreachable(partition, peer);
     for (const partition of contents.quieted) this.events.onQuietLost(partition);
     for (const partition of contents.stopped) this.of(peer).postStopped(partition);

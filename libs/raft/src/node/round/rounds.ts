@@ -4,7 +4,7 @@ import type { HardState, Ready, ReadState } from '../../core/index.js';
 import type { NodeLog } from '../../storage/log-port.js';
 import type { NodeStats } from '../node-stats.js';
 import type { Partition } from '../partition/partition.js';
-import type { Turns } from '../turns.js';
+import type { TurnScheduler } from '../turns.js';
 import { AppendBatch } from './append-batch.js';
 import type { Applier } from './applier.js';
 
@@ -30,7 +30,7 @@ interface RoundHost {
 interface RoundParts {
   readonly log: NodeLog;
   readonly applier: Applier;
-  readonly turns: Turns;
+  readonly turns: TurnScheduler;
   readonly clock: Clock;
   readonly stats: NodeStats;
 }
@@ -47,7 +47,7 @@ interface RoundParts {
  * collected for the next write. Proposals stay queued until the write ends, so higher load produces
  * larger batches. A turn visits only the partitions that had input.
  */
-export class Rounds {
+export class RaftLoop {
   private dirty: Partition[] = [];
   private proposing: Partition[] = [];
   private gathering = new AppendBatch();

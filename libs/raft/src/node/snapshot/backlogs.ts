@@ -23,7 +23,7 @@ type Image = AsyncIterable<Uint8Array>;
  * one was restored. Meanwhile the partition is `installing`: it votes and appends, but applies no
  * new entries. If the replayer fails, this class applies the entries itself.
  */
-export class Backlogs {
+export class StartupReplay {
   private shared: ReadonlyMap<PartitionId, LogIndex> = new Map();
   private readonly waiting: Backlog[] = [];
   private isWorking = false;
@@ -77,7 +77,7 @@ export class Backlogs {
     try {
       return await replayer.replay({ partition: id, from: appliedIndex, to });
     } catch (error) {
-      this.tell(id, error);
+      this.reportReplay(id, error);
       return null;
     }
   }
@@ -100,10 +100,10 @@ export class Backlogs {
     invariant(term !== null, 'the entries after the snapshot must be in the log');
     try {
       await machine.restore({ index: to, term, conf: replica.status().conf }, image);
-      this.tell(id, null);
+      this.reportReplay(id, null);
       return true;
     } catch (error) {
-      this.tell(id, error);
+      this.reportReplay(id, error);
       return false;
     }
   }
@@ -119,7 +119,7 @@ export class Backlogs {
     }
   }
 
-  private tell(partition: PartitionId, fault: unknown): void {
+  private reportReplay(partition: PartitionId, fault: unknown): void {
     if (!this.isStopped) this.options.onReplayed?.(partition, fault);
   }
 }

@@ -35,7 +35,7 @@ export interface SnapshotAnswer {
 
 const OPS = ['offer', 'chunk', 'finish'] as const;
 
-export function encodeRequest(request: SnapshotRequest): Uint8Array {
+export function encodeSnapshotRequest(request: SnapshotRequest): Uint8Array {
   const writer = new ByteWriter(request.op === 'chunk' ? request.bytes.length + 64 : 512);
   writer.u8(FRAME_KIND.snapshot);
   writer.u8(FRAME_VERSION);
@@ -62,7 +62,7 @@ export function encodeRequest(request: SnapshotRequest): Uint8Array {
 }
 
 /** Decodes a snapshot transfer request. Throws `DecodeError` if it is malformed. */
-export function decodeRequest(frame: Uint8Array): SnapshotRequest {
+export function decodeSnapshotRequest(frame: Uint8Array): SnapshotRequest {
   const reader = new ByteReader(frame, 1);
   if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const op = OPS[reader.u8()] ?? reader.fail('an unknown snapshot request');
@@ -86,7 +86,7 @@ export function decodeRequest(frame: Uint8Array): SnapshotRequest {
   }
 }
 
-export function encodeAnswer(answer: SnapshotAnswer): Uint8Array {
+export function encodeSnapshotAnswer(answer: SnapshotAnswer): Uint8Array {
   const writer = new ByteWriter(16);
   writer.u8(FRAME_KIND.snapshot);
   writer.u8(FRAME_VERSION);
@@ -96,7 +96,7 @@ export function encodeAnswer(answer: SnapshotAnswer): Uint8Array {
 }
 
 /** Decodes the reply to a snapshot transfer request. Throws `DecodeError` if it is malformed. */
-export function decodeAnswer(frame: Uint8Array): SnapshotAnswer {
+export function decodeSnapshotAnswer(frame: Uint8Array): SnapshotAnswer {
   const reader = new ByteReader(frame);
   if (reader.u8() !== FRAME_KIND.snapshot) reader.fail('not a snapshot answer');
   if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');

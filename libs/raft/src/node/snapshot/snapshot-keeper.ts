@@ -20,7 +20,7 @@ interface SnapshotHost {
 }
 
 /** Takes, sends, receives and installs the snapshots of one node. */
-export class SnapshotKeeper {
+export class SnapshotManager {
   private readonly writer: SnapshotWriter;
   private readonly sender: SnapshotSender;
   private readonly receiver: SnapshotReceiver;

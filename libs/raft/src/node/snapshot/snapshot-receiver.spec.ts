@@ -3,8 +3,8 @@ import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
 import type { StoredSnapshot } from '../../storage/snapshot-port.js';
 import { MemorySnapshotStore } from '../../testing/memory/memory-snapshot-store.js';
 import {
-  decodeAnswer,
-  encodeRequest,
+  decodeSnapshotAnswer,
+  encodeSnapshotRequest,
   type SnapshotAnswer,
   type SnapshotRequest,
 } from './snapshot-frames.js';
@@ -29,8 +29,8 @@ describe('a snapshot receiver', () => {
 
   const ask = (request: SnapshotRequest): Promise<SnapshotAnswer> =>
     new Promise((resolve) => {
-      const respond = (reply: Uint8Array): void => resolve(decodeAnswer(reply));
-      receiver.onFrame(n2, encodeRequest(request), respond);
+      const respond = (reply: Uint8Array): void => resolve(decodeSnapshotAnswer(reply));
+      receiver.onFrame(n2, encodeSnapshotRequest(request), respond);
     });
   const offer = async (partition: number, index: number): Promise<string> => {
     const snapshot = snapshotAt(index);

@@ -1,11 +1,11 @@
 import type { NodeName, PartitionId } from '@metad/foundation';
 import type { MessageOf } from '../../core/index.js';
 import type {
-  SnapshotReceipt,
+  IncomingSnapshot,
   SnapshotStore,
   StoredSnapshot,
 } from '../../storage/snapshot-port.js';
-import { decodeRequest, encodeAnswer } from './snapshot-frames.js';
+import { decodeSnapshotRequest, encodeSnapshotAnswer } from './snapshot-frames.js';
 import type { SnapshotAnswer, SnapshotRequest } from './snapshot-frames.js';
 
 /** Maximum snapshots received concurrently. Further offers are rejected and retried later. */
@@ -15,7 +15,7 @@ const passedOverMax = 16;
 
 interface OpenReceipt {
   readonly snapshot: StoredSnapshot;
-  readonly receipt: SnapshotReceipt;
+  readonly receipt: IncomingSnapshot;
   next: number;
   /** Number of other offers that this transfer has blocked since its last chunk. */
   passedOver: number;
@@ -44,11 +44,11 @@ export class SnapshotReceiver {
   ) {}
 
   onFrame(from: NodeName, frame: Uint8Array, respond: (reply: Uint8Array) => void): void {
-    const request = decodeRequest(frame);
+    const request = decodeSnapshotRequest(frame);
     const { partition } = request;
     // A sender waits for each reply, so a concurrent request is a duplicate or from another node.
     if (this.busy.has(partition)) {
-      respond(encodeAnswer(REFUSED));
+      respond(encodeSnapshotAnswer(REFUSED));
       return;
     }
     this.busy.add(partition);
@@ -56,7 +56,7 @@ export class SnapshotReceiver {
       .catch(() => this.giveUp(partition))
       .then((answer) => {
         this.busy.delete(partition);
-        respond(encodeAnswer(answer));
+        respond(encodeSnapshotAnswer(answer));
       });
   }
 

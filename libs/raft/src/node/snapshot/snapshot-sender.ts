@@ -3,7 +3,7 @@ import type { MessageOf } from '../../core/index.js';
 import type { StoredSnapshot } from '../../storage/snapshot-port.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
-import { decodeAnswer, encodeRequest } from './snapshot-frames.js';
+import { decodeSnapshotAnswer, encodeSnapshotRequest } from './snapshot-frames.js';
 import type { SnapshotAnswer, SnapshotRequest } from './snapshot-frames.js';
 
 /** Number of attempts to send a snapshot before the failure is reported to the Raft core. */
@@ -104,10 +104,10 @@ export class SnapshotSender {
     const { transport } = this.options;
     const timeoutMs = 5 * this.limits.electionMs; // The receiver syncs to disk before it replies.
     const reply = await new Promise<Uint8Array | null>((resolve) => {
-      transport.request(to, encodeRequest(request), timeoutMs, (_failure, answer) =>
+      transport.request(to, encodeSnapshotRequest(request), timeoutMs, (_failure, answer) =>
         resolve(answer),
       );
     });
-    return reply === null ? null : decodeAnswer(reply);
+    return reply === null ? null : decodeSnapshotAnswer(reply);
   }
 }

@@ -86,7 +86,10 @@ export class SnapshotWriter {
       const { index } = image;
       partition.snapshotEntriesWorth = image.entriesWorth ?? 0;
       const term = partition.stored.termAt(index);
-      invariant(index === applied && term !== null, 'a snapshot must be taken at the applied index');
+      invariant(
+        index === applied && term !== null,
+        'a snapshot must be taken at the applied index',
+      );
       const meta = { index, term, conf };
       const chunks = this.inSlices(image.chunks());
       await snapshots.write(partition.id, meta, chunks);

@@ -28,7 +28,7 @@ const BLOCK_BYTES_MAX = 64 * 1024 * 1024;
 const COMPRESSION_LEVEL = 3;
 const MAGIC = Uint8Array.from('METADARC', (letter) => letter.charCodeAt(0));
 
-const digits = (value: number): string => String(value).padStart(15, '0');
+const padIndex = (value: number): string => String(value).padStart(15, '0');
 
 /** The index range of an archive file, and its write time in milliseconds on the node's clock. */
 interface ArchivedRange extends ArchiveRange {
@@ -36,11 +36,11 @@ interface ArchivedRange extends ArchiveRange {
   readonly writtenAt: number;
 }
 
-export const archiveName = ({ partition, first, last, writtenAt }: ArchivedRange): string =>
-  `p${partition}.${digits(first)}-${digits(last)}.${writtenAt}.arc`;
+export const archiveFileName = ({ partition, first, last, writtenAt }: ArchivedRange): string =>
+  `p${partition}.${padIndex(first)}-${padIndex(last)}.${writtenAt}.arc`;
 
 /** Parses the name of an archive file. Returns null if the name is not that of an archive file. */
-export function archivedIn(name: string): ArchivedRange | null {
+export function parseArchiveFileName(name: string): ArchivedRange | null {
   const match = /^p(\d+)\.(\d+)-(\d+)\.(\d+)\.arc$/.exec(name);
   if (match === null) return null;
   const [partition = 0, first = 0, last = 0, writtenAt = 0] = match.slice(1).map(Number);
@@ -55,7 +55,7 @@ export function archivedIn(name: string): ArchivedRange | null {
 const deflate = promisify<Uint8Array, { level: number }, Buffer>(deflateRaw);
 const inflate = promisify<Uint8Array, { maxOutputLength: number }, Buffer>(inflateRaw);
 
-export function archiveHeader(partition: PartitionId): Uint8Array {
+export function encodeArchiveHeader(partition: PartitionId): Uint8Array {
   const writer = new ByteWriter(HEADER_BYTES);
   writer.raw(MAGIC);
   writer.u16(ARCHIVE_VERSION);
@@ -66,7 +66,10 @@ export function archiveHeader(partition: PartitionId): Uint8Array {
 /**
  * Compresses entries into one block. The scratch buffer `raw` is in use until the promise resolves.
  */
-export async function packBlock(entries: readonly Entry[], raw: ByteWriter): Promise<Uint8Array> {
+export async function compressArchiveBlock(
+  entries: readonly Entry[],
+  raw: ByteWriter,
+): Promise<Uint8Array> {
   raw.reset();
   writeEntries(raw, entries);
   const body = await deflate(raw.view(), { level: COMPRESSION_LEVEL });
@@ -80,7 +83,7 @@ export async function packBlock(entries: readonly Entry[], raw: ByteWriter): Pro
 }
 
 /** The path of an archive file, with the partition and index range that its name declares. */
-interface ArchiveName extends ArchiveRange {
+interface ArchiveFileInfo extends ArchiveRange {
   readonly path: string;
   readonly partition: PartitionId;
 }
@@ -91,28 +94,29 @@ interface ArchiveName extends ArchiveRange {
  */
 export async function* readArchiveFile(
   file: DiskFile,
-  { path, partition, first, last }: ArchiveName,
+  { path, partition, first, last }: ArchiveFileInfo,
 ): AsyncGenerator<readonly Entry[]> {
   const size = file.size();
   const header = readExactly(file, path, 0, HEADER_BYTES);
-  const expected = archiveHeader(partition);
-  if (!expected.every((byte, at) => header[at] === byte)) throw damaged(path, 0);
+  const expected = encodeArchiveHeader(partition);
+  if (!expected.every((byte, at) => header[at] === byte)) throw corruptionError(path, 0);
   let next: number = first;
   let offset = HEADER_BYTES;
   while (offset < size) {
     const head = readExactly(file, path, offset, BLOCK_HEADER_BYTES);
     const reader = new ByteReader(head);
     const [packed, unpacked, sum] = [reader.u32(), reader.u32(), reader.u32()];
-    if (packed > BLOCK_BYTES_MAX || unpacked > BLOCK_BYTES_MAX) throw damaged(path, offset);
+    if (packed > BLOCK_BYTES_MAX || unpacked > BLOCK_BYTES_MAX) throw corruptionError(path, offset);
     const body = readExactly(file, path, offset + BLOCK_HEADER_BYTES, packed);
-    if (checksum(body, 0, packed, checksum(head, 0, 8)) !== sum) throw damaged(path, offset);
+    if (checksum(body, 0, packed, checksum(head, 0, 8)) !== sum)
+      throw corruptionError(path, offset);
     const run = await unpack(body, unpacked, path, offset);
-    if (run[0]?.index !== next) throw damaged(path, offset);
+    if (run[0]?.index !== next) throw corruptionError(path, offset);
     next += run.length;
     yield run;
     offset += BLOCK_HEADER_BYTES + packed;
   }
-  if (next !== last + 1) throw damaged(path, offset);
+  if (next !== last + 1) throw corruptionError(path, offset);
 }
 
 async function unpack(
@@ -126,15 +130,15 @@ async function unpack(
     return readEntries(new ByteReader(raw));
   } catch (fault) {
     const known = fault instanceof DecodeError || (fault as { code?: unknown }).code !== undefined;
-    throw known ? damaged(path, offset) : fault;
+    throw known ? corruptionError(path, offset) : fault;
   }
 }
 
 function readExactly(file: DiskFile, path: string, offset: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
-  if (file.read(bytes, offset) < length) throw damaged(path, offset);
+  if (file.read(bytes, offset) < length) throw corruptionError(path, offset);
   return bytes;
 }
 
-const damaged = (path: string, offset: number): ArchiveCorruption =>
+const corruptionError = (path: string, offset: number): ArchiveCorruption =>
   new ArchiveCorruption(`the archive file ${path} is damaged at offset ${offset}`);

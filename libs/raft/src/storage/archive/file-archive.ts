@@ -7,10 +7,10 @@ import type { Archive, ArchiveRange, ArchiveStats } from '../archive-port.js';
 import { realFileSystem } from '../disk/real-file-system.js';
 import type { DiskFile, FileSystem } from '../file-system-port.js';
 import {
-  archivedIn,
-  archiveHeader,
-  archiveName,
-  packBlock,
+  parseArchiveFileName,
+  encodeArchiveHeader,
+  archiveFileName,
+  compressArchiveBlock,
   readArchiveFile,
 } from './archive-file.js';
 
@@ -49,33 +49,33 @@ class FileArchive implements Archive {
   ) {
     this.directory = `${options.directory}/archive`;
     for (const name of fileSystem.list(this.directory)) {
-      const found = archivedIn(name);
+      const found = parseArchiveFileName(name);
       if (found === null) continue;
       const file = this.fileSystem.open(`${this.directory}/${name}`, 'read');
       const bytes = file.size();
       file.close();
-      this.note(found.partition, { name, bytes, ...found });
+      this.addFile(found.partition, { name, bytes, ...found });
     }
   }
 
-  private note(partition: PartitionId, file: ArchivedFile): void {
+  private addFile(partition: PartitionId, file: ArchivedFile): void {
     const files = this.files.get(partition) ?? [];
     files.push(file);
     files.sort((a, b) => a.first - b.first);
     this.files.set(partition, files);
   }
 
-  private of(partition: PartitionId): readonly ArchivedFile[] {
+  private filesOf(partition: PartitionId): readonly ArchivedFile[] {
     return this.files.get(partition) ?? [];
   }
 
   lastIndex(partition: PartitionId): LogIndex {
-    return logIndex(this.of(partition).reduce((last, file) => Math.max(last, file.last), 0));
+    return logIndex(this.filesOf(partition).reduce((last, file) => Math.max(last, file.last), 0));
   }
 
   ranges(partition: PartitionId): readonly ArchiveRange[] {
     const ranges: { first: LogIndex; last: LogIndex }[] = [];
-    for (const { first, last } of this.of(partition)) {
+    for (const { first, last } of this.filesOf(partition)) {
       const before = ranges.at(-1);
       if (before === undefined || first > before.last + 1) ranges.push({ first, last });
       else if (last > before.last) before.last = last;
@@ -84,43 +84,43 @@ class FileArchive implements Archive {
   }
 
   async write(partition: PartitionId, runs: AsyncIterable<readonly Entry[]>): Promise<void> {
-    if (this.temporaries === 0) this.sweep();
+    if (this.temporaries === 0) this.removeTemporaryFiles();
     this.temporaries += 1;
     const temporary = `${this.directory}/p${partition}.${this.temporaries}.tmp`;
     const file = this.fileSystem.open(temporary, 'create');
     try {
-      const written = await this.fill(file, partition, runs);
+      const written = await this.writeBlocks(file, partition, runs);
       file.close();
       if (written === null) {
         this.fileSystem.remove(temporary);
         return;
       }
       const writtenAt = Math.max(0, Math.floor(this.options.clock.now()));
-      const name = archiveName({ partition, writtenAt, ...written });
+      const name = archiveFileName({ partition, writtenAt, ...written });
       this.fileSystem.rename(temporary, `${this.directory}/${name}`);
       await this.fileSystem.syncDirectory(this.directory);
-      this.note(partition, { name, writtenAt, ...written });
-    } catch (fault) {
+      this.addFile(partition, { name, writtenAt, ...written });
+    } catch (error) {
       file.close();
       this.fileSystem.remove(temporary);
-      throw fault;
+      throw error;
     }
   }
 
   /** Deletes temporary files that a previous process left in the archive directory. */
-  private sweep(): void {
+  private removeTemporaryFiles(): void {
     this.fileSystem.ensureDirectory(this.directory);
     for (const name of this.fileSystem.list(this.directory)) {
       if (name.endsWith('.tmp')) this.fileSystem.remove(`${this.directory}/${name}`);
     }
   }
 
-  private async fill(
+  private async writeBlocks(
     file: DiskFile,
     partition: PartitionId,
     runs: AsyncIterable<readonly Entry[]>,
   ): Promise<{ first: LogIndex; last: LogIndex; bytes: number } | null> {
-    const header = archiveHeader(partition);
+    const header = encodeArchiveHeader(partition);
     file.write(header, 0);
     let offset = header.length;
     let first: LogIndex | null = null;
@@ -132,7 +132,7 @@ class FileArchive implements Archive {
       invariant(first === null || head.index === last + 1, 'an archive file has no holes');
       first ??= head.index;
       last = logIndex(head.index + run.length - 1);
-      const block = await packBlock(run, scratch);
+      const block = await compressArchiveBlock(run, scratch);
       file.write(block, offset);
       offset += block.length;
     }
@@ -143,7 +143,7 @@ class FileArchive implements Archive {
 
   async *read(partition: PartitionId, from: LogIndex): AsyncGenerator<readonly Entry[]> {
     let next: number = from;
-    for (const found of [...this.of(partition)]) {
+    for (const found of [...this.filesOf(partition)]) {
       if (found.last < next) continue;
       if (found.first > next) throw new ArchiveGap(partition, logIndex(next), found.first);
       const path = `${this.directory}/${found.name}`;

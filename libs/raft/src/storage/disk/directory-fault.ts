@@ -1,9 +1,9 @@
 import { DirectoryError } from './directory-stamp.js';
-import type { DirectoryFault } from './directory-stamp.js';
+import type { DirectoryErrorCode } from './directory-stamp.js';
 
-type Known = readonly [code: DirectoryFault, what: string, remedy: string];
+type KnownError = readonly [code: DirectoryErrorCode, what: string, remedy: string];
 
-const KNOWN: Readonly<Record<string, Known>> = {
+const KNOWN_ERRORS: Readonly<Record<string, KnownError>> = {
   ENOSPC: ['NO_SPACE', 'its file system is full', 'free some space, then start again'],
   EDQUOT: ['NO_SPACE', 'its quota is used up', 'free some space, then start again'],
   EACCES: ['NO_ACCESS', 'permission was denied', 'check owner and permissions'],
@@ -15,24 +15,24 @@ const KNOWN: Readonly<Record<string, Known>> = {
 };
 
 /** Returns the Node.js error code (such as ENOSPC) of an error or of its cause. */
-function codeOf(fault: unknown): string | null {
-  if (typeof fault !== 'object' || fault === null) return null;
-  const { code, cause } = fault as NodeJS.ErrnoException;
-  return typeof code === 'string' ? code : codeOf(cause);
+function errorCodeOf(error: unknown): string | null {
+  if (typeof error !== 'object' || error === null) return null;
+  const { code, cause } = error as NodeJS.ErrnoException;
+  return typeof code === 'string' ? code : errorCodeOf(cause);
 }
 
 /**
  * Converts a system error from opening a data directory (disk full, no permission and so on) into a
  * `DirectoryError` that tells the operator what to do. Returns other errors unchanged.
  */
-export function directoryFault(fault: unknown, directory: string): unknown {
-  const known = KNOWN[codeOf(fault) ?? ''];
-  if (known === undefined || fault instanceof DirectoryError) return fault;
+export function toDirectoryError(error: unknown, directory: string): unknown {
+  const known = KNOWN_ERRORS[errorCodeOf(error) ?? ''];
+  if (known === undefined || error instanceof DirectoryError) return error;
   const [code, what, remedy] = known;
-  const detail = (fault as Error).message;
+  const detail = (error as Error).message;
   return new DirectoryError(
     code,
     `the data directory ${directory} cannot be opened: ${what} (${detail}). To fix this, ${remedy}`,
-    { cause: fault },
+    { cause: error },
   );
 }

@@ -1,5 +1,5 @@
 import { checksum } from '../wal/format/checksum.js';
-import { readWhole, writeWhole, type FileSystem } from '../file-system-port.js';
+import { readWholeFile, writeFileAtomically, type FileSystem } from '../file-system-port.js';
 
 /**
  * The contents of the file `metad.stamp`, which names the cluster and node that own a data
@@ -13,7 +13,7 @@ export interface DirectoryStamp {
   readonly salt: number;
 }
 
-export type DirectoryFault =
+export type DirectoryErrorCode =
   | 'OTHER_CLUSTER'
   | 'OTHER_NODE'
   | 'OTHER_FORMAT'
@@ -32,7 +32,7 @@ export class DirectoryError extends Error {
   override readonly name = 'DirectoryError';
 
   constructor(
-    readonly code: DirectoryFault,
+    readonly code: DirectoryErrorCode,
     message: string,
     options?: ErrorOptions,
   ) {
@@ -40,7 +40,7 @@ export class DirectoryError extends Error {
   }
 }
 
-export const STAMP_FORMAT = 1;
+export const STAMP_FORMAT_VERSION = 1;
 const NAMES = ['metad.stamp', 'metad.stamp.copy'] as const;
 
 function encode(stamp: DirectoryStamp): Uint8Array {
@@ -65,12 +65,12 @@ interface FoundStamp {
 }
 
 /** Reads the directory's stamp file from the first of its two copies that is intact. */
-export function readStamp(fileSystem: FileSystem, directory: string): FoundStamp {
+export function readDirectoryStamp(fileSystem: FileSystem, directory: string): FoundStamp {
   let stamp: DirectoryStamp | null = null;
   let present = 0;
   let damaged = 0;
   for (const name of NAMES) {
-    const bytes = readWhole(fileSystem, `${directory}/${name}`);
+    const bytes = readWholeFile(fileSystem, `${directory}/${name}`);
     if (bytes === null) continue;
     present += 1;
     const found = decode(bytes);
@@ -80,43 +80,43 @@ export function readStamp(fileSystem: FileSystem, directory: string): FoundStamp
   return { stamp, present, damaged };
 }
 
-export async function writeStamp(
+export async function writeDirectoryStamp(
   fileSystem: FileSystem,
   directory: string,
   stamp: DirectoryStamp,
 ): Promise<void> {
-  for (const name of NAMES) await writeWhole(fileSystem, directory, name, encode(stamp));
+  for (const name of NAMES) await writeFileAtomically(fileSystem, directory, name, encode(stamp));
 }
 
-export interface Owner {
+export interface DirectoryOwner {
   readonly cluster: string;
   readonly node: string;
 }
 
 /** Advice appended to errors about lost files in a data directory, which cannot be regenerated. */
-export const UNTIL_RESTORED =
+export const LOST_FILE_ADVICE =
   'Until then, leave the node stopped; the other nodes keep serving while they are a majority. ' +
   'If you cannot restore it, remove the directory, start the node, and run ' +
   'metactl member replace <node>';
 
-const RESTORE_STAMP =
+const RESTORE_STAMP_ADVICE =
   'restore the file metad.stamp from the original disk or from any copy of the directory (it ' +
-  `never changes). ${UNTIL_RESTORED}`;
+  `never changes). ${LOST_FILE_ADVICE}`;
 
 /**
  * Creates the error for a directory that has a log but no readable stamp file. The owner of such a
  * log is unknown and must not be guessed.
  */
-export function lostStamp(found: FoundStamp, directory: string): DirectoryError {
+export function missingStampError(found: FoundStamp, directory: string): DirectoryError {
   if (found.damaged > 0) {
     return new DirectoryError(
       'STAMP_DAMAGED',
-      `both copies of the stamp file in ${directory} are damaged: ${RESTORE_STAMP}`,
+      `both copies of the stamp file in ${directory} are damaged: ${RESTORE_STAMP_ADVICE}`,
     );
   }
   return new DirectoryError(
     'NO_STAMP',
-    `${directory} holds a log but no stamp file to identify its owner: ${RESTORE_STAMP}`,
+    `${directory} holds a log but no stamp file to identify its owner: ${RESTORE_STAMP_ADVICE}`,
   );
 }
 
@@ -124,13 +124,13 @@ export function lostStamp(found: FoundStamp, directory: string): DirectoryError 
  * Creates the error for a directory that has a stamp file but no log. The stamp is written after
  * the first segment, so the log must have existed.
  */
-export function lostLog({ node }: DirectoryStamp, directory: string): DirectoryError {
+export function missingLogError({ node }: DirectoryStamp, directory: string): DirectoryError {
   return new DirectoryError(
     'LOG_LOST',
     `${directory} belongs to node ${node}, but its log is gone, and with it the node's votes ` +
       'and acknowledged writes. Restore log/ from the original disk, or restore the whole ' +
       'directory from a copy taken after the node last stopped; an older copy lacks later ' +
-      `votes and writes. ${UNTIL_RESTORED}`,
+      `votes and writes. ${LOST_FILE_ADVICE}`,
   );
 }
 
@@ -138,11 +138,15 @@ export function lostLog({ node }: DirectoryStamp, directory: string): DirectoryE
  * Throws `DirectoryError` if the stamp has an unsupported format, or names a different cluster or
  * node than `owner`. Fields that `owner` omits are not checked.
  */
-export function checkStamp(stamp: DirectoryStamp, owner: Partial<Owner>, directory: string): void {
-  if (stamp.format !== STAMP_FORMAT) {
+export function checkDirectoryOwner(
+  stamp: DirectoryStamp,
+  owner: Partial<DirectoryOwner>,
+  directory: string,
+): void {
+  if (stamp.format !== STAMP_FORMAT_VERSION) {
     throw new DirectoryError(
       'OTHER_FORMAT',
-      `${directory} has format ${stamp.format}, but this version supports format ${STAMP_FORMAT}: ` +
+      `${directory} has format ${stamp.format}, but this version supports format ${STAMP_FORMAT_VERSION}: ` +
         'start the version that wrote it',
     );
   }

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import { readWhole, writeWhole } from '../file-system-port.js';
+import { readWholeFile, writeFileAtomically } from '../file-system-port.js';
 import type { FileSystem } from '../file-system-port.js';
 import type { DiskIdentity, MemberList } from '../identity-port.js';
-import { directoryFault } from './directory-fault.js';
-import { DirectoryError, UNTIL_RESTORED } from './directory-stamp.js';
+import { toDirectoryError } from './directory-fault.js';
+import { DirectoryError, LOST_FILE_ADVICE } from './directory-stamp.js';
 import { realFileSystem } from './real-file-system.js';
 
 const NAME = 'identity';
@@ -19,7 +19,7 @@ const SHAPE = /^[0-9a-f]{24}\n([A-Za-z0-9_-]{1,64} [0-9a-f]{24}\n)*(![0-9a-f]{24
  * One line per member follows, then one line starting with `!` per disk that has been removed from
  * the cluster.
  */
-export class FileIdentity implements DiskIdentity {
+export class FileDiskIdentity implements DiskIdentity {
   private constructor(
     private readonly directory: string,
     private readonly fileSystem: FileSystem,
@@ -36,25 +36,25 @@ export class FileIdentity implements DiskIdentity {
    * Reads the identity file, or returns null if it does not exist. Throws `DirectoryError` if the
    * file is damaged or unreadable.
    */
-  static read(directory: string, fileSystem: FileSystem = realFileSystem): FileIdentity | null {
-    const text = textIn(directory, NAME, fileSystem);
+  static read(directory: string, fileSystem: FileSystem = realFileSystem): FileDiskIdentity | null {
+    const text = readTextFile(directory, NAME, fileSystem);
     if (text === null) return null;
     if (!SHAPE.test(text)) {
       const message =
         `${directory}/${NAME} is damaged: its first line must hold 24 hex digits. Restore the file ` +
         'from the original disk or from any copy of the directory (that line never changes); ' +
-        `metactl log verify shows the expected value. ${UNTIL_RESTORED}`;
+        `metactl log verify shows the expected value. ${LOST_FILE_ADVICE}`;
       throw new DirectoryError('IDENTITY_DAMAGED', message);
     }
     const [own = '', ...lines] = text.trimEnd().split('\n');
     const forgotten = lines.filter((line) => line.startsWith('!')).map((line) => line.slice(1));
     const known = lines.slice(0, lines.length - forgotten.length);
     const disks = Object.fromEntries(known.map((line) => line.split(' ') as [string, string]));
-    const age = (textIn(directory, AS_OF, fileSystem) ?? '').split(' ');
+    const age = (readTextFile(directory, AS_OF, fileSystem) ?? '').split(' ');
     const [asOf, incarnation, ...former] = age;
     const list = { disks, asOf: Number(asOf) || 0, incarnation: incarnation || null, former };
     const members = known.length === 0 ? null : list;
-    return new FileIdentity(directory, fileSystem, own, members, new Set(forgotten));
+    return new FileDiskIdentity(directory, fileSystem, own, members, new Set(forgotten));
   }
 
   /**
@@ -62,62 +62,70 @@ export class FileIdentity implements DiskIdentity {
    * `DirectoryError` if the directory already has a log: the other nodes know that disk by an
    * identity that must not be guessed.
    */
-  static async make(
+  static async create(
     directory: string,
     hasLog: boolean,
     fileSystem: FileSystem = realFileSystem,
-  ): Promise<FileIdentity> {
+  ): Promise<FileDiskIdentity> {
     if (hasLog) {
       const message = `${directory}/${NAME} is missing, although the directory holds a log`;
-      const remedy = `restore the file; metactl log verify shows the expected value. ${UNTIL_RESTORED}`;
+      const remedy = `restore the file; metactl log verify shows the expected value. ${LOST_FILE_ADVICE}`;
       throw new DirectoryError('IDENTITY_DAMAGED', `${message}: ${remedy}`);
     }
     const own = randomBytes(12).toString('hex');
-    const identity = new FileIdentity(directory, fileSystem, own, null);
+    const identity = new FileDiskIdentity(directory, fileSystem, own, null);
     await identity.write(null, identity.forgotten);
     return identity;
   }
 
-  async remember(told: MemberList, forgotten: readonly string[] = []): Promise<void> {
+  async remember(reported: MemberList, forgotten: readonly string[] = []): Promise<void> {
     const { known } = this;
     const gone = new Set([...this.forgotten, ...forgotten]);
-    const isOlder = known?.incarnation === told.incarnation && told.asOf < known.asOf;
-    const members = isOlder ? known : told;
-    if (linesOf(members) !== linesOf(known) || gone.size !== this.forgotten.size) {
+    const isOlder = known?.incarnation === reported.incarnation && reported.asOf < known.asOf;
+    const members = isOlder ? known : reported;
+    if (
+      formatMemberLines(members) !== formatMemberLines(known) ||
+      gone.size !== this.forgotten.size
+    ) {
       await this.write(members, gone);
     }
     this.forgotten = gone;
-    if (ageOf(members) !== ageOf(known)) {
+    if (formatListVersion(members) !== formatListVersion(known)) {
       // Write the index after the member list, so that it never overstates how recent the list is.
-      await writeWhole(this.fileSystem, this.directory, AS_OF, Buffer.from(ageOf(members)));
+      await writeFileAtomically(
+        this.fileSystem,
+        this.directory,
+        AS_OF,
+        Buffer.from(formatListVersion(members)),
+      );
     }
     this.known = members;
   }
 
   private write(members: MemberList | null, forgotten: ReadonlySet<string>): Promise<void> {
     const gone = [...forgotten].map((disk) => `!${disk}\n`).join('');
-    const bytes = Buffer.from(`${this.own}\n${linesOf(members)}${gone}`);
-    return writeWhole(this.fileSystem, this.directory, NAME, bytes);
+    const bytes = Buffer.from(`${this.own}\n${formatMemberLines(members)}${gone}`);
+    return writeFileAtomically(this.fileSystem, this.directory, NAME, bytes);
   }
 }
 
-const linesOf = (members: MemberList | null): string =>
+const formatMemberLines = (members: MemberList | null): string =>
   Object.entries(members?.disks ?? {})
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map((disk) => `${disk.join(' ')}\n`)
     .join('');
 
 /** Formats the index and incarnations of a member list; returns '' if they are unknown. */
-const ageOf = (members: MemberList | null): string =>
+const formatListVersion = (members: MemberList | null): string =>
   members === null || members.asOf === 0
     ? ''
     : [members.asOf, members.incarnation, ...members.former].join(' ');
 
-function textIn(directory: string, name: string, fileSystem: FileSystem): string | null {
+function readTextFile(directory: string, name: string, fileSystem: FileSystem): string | null {
   try {
-    const bytes = readWhole(fileSystem, `${directory}/${name}`);
+    const bytes = readWholeFile(fileSystem, `${directory}/${name}`);
     return bytes === null ? null : Buffer.from(bytes).toString('utf8');
-  } catch (fault) {
-    throw directoryFault(fault, directory);
+  } catch (error) {
+    throw toDirectoryError(error, directory);
   }
 }

@@ -10,7 +10,7 @@ import { LockedError } from '../file-system-port.js';
  * id and start time. A holder on another host (on a shared volume) cannot be checked. It is assumed
  * to be alive, and the error message names the file to remove.
  */
-interface Holder {
+interface LockHolder {
   readonly pid: number;
   readonly started: string;
   readonly host: string;
@@ -18,7 +18,7 @@ interface Holder {
 }
 
 /** Returns a process's start time as given in /proc, or '' if /proc is not available. */
-function startOf(pid: number): string {
+function processStartTime(pid: number): string {
   try {
     const stat = fs.readFileSync(`/proc/${pid}/stat`, 'utf8');
     return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '';
@@ -27,19 +27,19 @@ function startOf(pid: number): string {
   }
 }
 
-function isAlive(holder: Holder): boolean {
+function isAlive(holder: LockHolder): boolean {
   if (holder.host !== hostname()) return true;
   try {
     process.kill(holder.pid, 0);
-  } catch (fault) {
-    if ((fault as NodeJS.ErrnoException).code === 'ESRCH') return false;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
   }
-  return holder.started === '' || holder.started === startOf(holder.pid);
+  return holder.started === '' || holder.started === processStartTime(holder.pid);
 }
 
-function readHolder(path: string): Holder | null {
+function readHolder(path: string): LockHolder | null {
   try {
-    const holder = JSON.parse(fs.readFileSync(path, 'utf8')) as Partial<Holder>;
+    const holder = JSON.parse(fs.readFileSync(path, 'utf8')) as Partial<LockHolder>;
     const { pid, started, host, nonce } = holder;
     const whole = typeof pid === 'number' && typeof started === 'string';
     if (!whole || typeof host !== 'string' || typeof nonce !== 'string') return null;
@@ -49,19 +49,19 @@ function readHolder(path: string): Holder | null {
   }
 }
 
-const named = ({ pid, host }: Holder): string => `process ${pid} on ${host}`;
+const describeHolder = ({ pid, host }: LockHolder): string => `process ${pid} on ${host}`;
 
 /** Describes the live process that holds the lock file, or returns null if there is none. */
-export function lockHolder(path: string): string | null {
+export function describeLockHolder(path: string): string | null {
   const holder = readHolder(path);
-  return holder !== null && isAlive(holder) ? named(holder) : null;
+  return holder !== null && isAlive(holder) ? describeHolder(holder) : null;
 }
 
 /** Acquires the lock file or throws `LockedError`. Returns a function that releases the lock. */
-export function lockWithFile(path: string): () => void {
+export function acquireLockFile(path: string): () => void {
   const self = {
     pid: process.pid,
-    started: startOf(process.pid),
+    started: processStartTime(process.pid),
     host: hostname(),
     nonce: randomUUID(),
   };
@@ -83,18 +83,20 @@ function claim(path: string, own: string, nonce: string): void {
     try {
       fs.linkSync(own, path);
       return;
-    } catch (fault) {
-      if ((fault as NodeJS.ErrnoException).code !== 'EEXIST') throw fault;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     }
     const holder = readHolder(path);
-    if (holder !== null && isAlive(holder)) throw locked(path, holder);
-    putAside(path, holder, `${path}.stale.${nonce}`);
+    if (holder !== null && isAlive(holder)) throw lockedError(path, holder);
+    removeStaleLock(path, holder, `${path}.stale.${nonce}`);
   }
-  throw new LockedError(`cannot acquire the lock file ${path} because other processes keep taking it: try again`);
+  throw new LockedError(
+    `cannot acquire the lock file ${path} because other processes keep taking it: try again`,
+  );
 }
 
 /** Removes a dead process's lock file, unless another process has replaced it meanwhile. */
-function putAside(path: string, dead: Holder | null, aside: string): void {
+function removeStaleLock(path: string, dead: LockHolder | null, aside: string): void {
   try {
     fs.renameSync(path, aside);
   } catch {
@@ -105,7 +107,7 @@ function putAside(path: string, dead: Holder | null, aside: string): void {
   fs.rmSync(aside, { force: true });
 }
 
-const locked = (path: string, holder: Holder): LockedError =>
+const lockedError = (path: string, holder: LockHolder): LockedError =>
   new LockedError(
-    `the data directory is in use by ${named(holder)}; if that process is gone, remove ${path}`,
+    `the data directory is in use by ${describeHolder(holder)}; if that process is gone, remove ${path}`,
   );

@@ -1,15 +1,15 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import type { DiskFile, FileSystem } from '../file-system-port.js';
-import { lockHolder, lockWithFile } from './lock-file.js';
+import { describeLockHolder, acquireLockFile } from './lock-file.js';
 
 const ZEROS = new Uint8Array(1024 * 1024);
 const OPEN_FLAGS = { create: 'w+', write: 'r+', read: 'r' } as const;
 
 /** Wraps one callback-style call of `node:fs` in a promise. */
-function done(call: (callback: (fault: Error | null) => void) => void): Promise<void> {
+function promisifyCall(call: (callback: (error: Error | null) => void) => void): Promise<void> {
   return new Promise((resolve, reject) => {
-    call((fault) => (fault === null ? resolve() : reject(fault)));
+    call((error) => (error === null ? resolve() : reject(error)));
   });
 }
 
@@ -56,14 +56,14 @@ class RealFile implements DiskFile {
     const { descriptor } = this;
     for (let at = 0; at < bytes; at += ZEROS.length) {
       const length = Math.min(ZEROS.length, bytes - at);
-      await done((callback) => fs.write(descriptor, ZEROS, 0, length, at, callback));
+      await promisifyCall((callback) => fs.write(descriptor, ZEROS, 0, length, at, callback));
     }
-    await done((callback) => fs.fsync(descriptor, callback));
+    await promisifyCall((callback) => fs.fsync(descriptor, callback));
   }
 
   sync(): Promise<void> {
     const { descriptor } = this;
-    return done((callback) => fs.fdatasync(descriptor, callback));
+    return promisifyCall((callback) => fs.fdatasync(descriptor, callback));
   }
 
   syncBlocking(): void {
@@ -85,9 +85,9 @@ export const realFileSystem: FileSystem = {
   list(path) {
     try {
       return fs.readdirSync(path).sort();
-    } catch (fault) {
-      if ((fault as NodeJS.ErrnoException).code === 'ENOENT') return [];
-      throw fault;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
+      throw error;
     }
   },
   open(path, mode) {
@@ -102,7 +102,7 @@ export const realFileSystem: FileSystem = {
   async syncDirectory(path) {
     const descriptor = fs.openSync(path, 'r');
     try {
-      await done((callback) => fs.fsync(descriptor, callback));
+      await promisifyCall((callback) => fs.fsync(descriptor, callback));
     } finally {
       fs.closeSync(descriptor);
     }
@@ -112,9 +112,9 @@ export const realFileSystem: FileSystem = {
     return bavail * bsize;
   },
   lock(path) {
-    return lockWithFile(join(path, 'lock'));
+    return acquireLockFile(join(path, 'lock'));
   },
   holder(path) {
-    return lockHolder(join(path, 'lock'));
+    return describeLockHolder(join(path, 'lock'));
   },
 };

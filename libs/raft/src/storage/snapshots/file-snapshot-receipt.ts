@@ -1,11 +1,11 @@
 import type { PartitionId } from '@metad/foundation';
-import type { SnapshotReceipt, StoredSnapshot } from '../snapshot-port.js';
+import type { IncomingSnapshot, StoredSnapshot } from '../snapshot-port.js';
 import type { FileSnapshotStore } from './file-snapshot-store.js';
 import { SnapshotCorruption } from '../snapshot-port.js';
 import type { SnapshotWriter } from './snapshot-writer.js';
 
 /** Receives a snapshot chunk by chunk, in order. Received chunks survive a restart of this node. */
-export class FileSnapshotReceipt implements SnapshotReceipt {
+export class IncomingSnapshotFile implements IncomingSnapshot {
   constructor(
     private readonly store: FileSnapshotStore,
     private readonly writer: SnapshotWriter,

@@ -3,18 +3,18 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
 import { realFileSystem } from '../disk/real-file-system.js';
 import type { FileSystem } from '../file-system-port.js';
-import type { SnapshotReceipt, SnapshotStore, StoredSnapshot } from '../snapshot-port.js';
+import type { IncomingSnapshot, SnapshotStore, StoredSnapshot } from '../snapshot-port.js';
 import { SnapshotCorruption } from '../snapshot-port.js';
-import { FileSnapshotReceipt } from './file-snapshot-receipt.js';
+import { IncomingSnapshotFile } from './file-snapshot-receipt.js';
 import {
   CHUNK_HEADER_BYTES,
-  digits,
+  padLogIndex,
   readChunkAt,
-  readFooter,
+  readSnapshotFooter,
   readSnapshot,
   SNAPSHOT_HEADER_BYTES,
-  snapshotName,
-  snapshotOf,
+  snapshotFileName,
+  parseSnapshotFileName,
 } from './snapshot-file.js';
 import type { SnapshotFooter } from './snapshot-file.js';
 import { SnapshotWriter } from './snapshot-writer.js';
@@ -52,13 +52,13 @@ export class FileSnapshotStore implements SnapshotStore {
     fileSystem.ensureDirectory(this.directory);
     for (const name of fileSystem.list(this.directory)) {
       if (name.endsWith('.tmp')) fileSystem.remove(`${this.directory}/${name}`);
-      const found = snapshotOf(name);
-      if (found !== null) this.note(found.partition, found.index);
+      const found = parseSnapshotFileName(name);
+      if (found !== null) this.addIndex(found.partition, found.index);
     }
     for (const partition of this.indexes.keys()) this.findNewest(partition);
   }
 
-  private note(partition: PartitionId, index: number): void {
+  private addIndex(partition: PartitionId, index: number): void {
     const indexes = this.indexes.get(partition) ?? [];
     if (!indexes.includes(index)) indexes.push(index);
     indexes.sort((a, b) => a - b);
@@ -72,9 +72,9 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   /** Renames a damaged snapshot file so that it is never used again but can still be examined. */
-  private setAside(partition: PartitionId, index: number, fault: SnapshotCorruption): void {
+  private setAside(partition: PartitionId, index: number, error: SnapshotCorruption): void {
     const path = this.pathOf(partition, index);
-    this.findings.push(`${fault.message}; the file was renamed with the suffix .damaged`);
+    this.findings.push(`${error.message}; the file was renamed with the suffix .damaged`);
     this.fileSystem.rename(path, `${path}.damaged`);
     const indexes = this.indexes.get(partition) ?? [];
     indexes.splice(indexes.indexOf(index), 1);
@@ -82,7 +82,7 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   private pathOf(partition: PartitionId, index: number): string {
-    return `${this.directory}/${snapshotName(partition, index)}`;
+    return `${this.directory}/${snapshotFileName(partition, index)}`;
   }
 
   private footerOf(partition: PartitionId, index: LogIndex): SnapshotFooter {
@@ -90,7 +90,7 @@ export class FileSnapshotStore implements SnapshotStore {
     if (this.footer?.path === path) return this.footer.footer;
     const file = this.fileSystem.open(path, 'read');
     try {
-      const footer = readFooter(file, { path, partition, index });
+      const footer = readSnapshotFooter(file, { path, partition, index });
       this.footer = { path, footer };
       return footer;
     } finally {
@@ -109,9 +109,9 @@ export class FileSnapshotStore implements SnapshotStore {
       if (index === undefined) return null;
       try {
         return this.footerOf(partition, logIndex(index)).stored;
-      } catch (fault) {
-        if (!(fault instanceof SnapshotCorruption)) throw fault;
-        this.setAside(partition, index, fault);
+      } catch (error) {
+        if (!(error instanceof SnapshotCorruption)) throw error;
+        this.setAside(partition, index, error);
       }
     }
   }
@@ -126,9 +126,9 @@ export class FileSnapshotStore implements SnapshotStore {
     const writer = SnapshotWriter.begin(this.fileSystem, this.directory, temporary, partition);
     try {
       for await (const chunk of chunks) await writer.add(chunk);
-    } catch (fault) {
+    } catch (error) {
       writer.abandon(false);
-      throw fault;
+      throw error;
     }
     return this.publish(writer, partition, meta);
   }
@@ -140,8 +140,8 @@ export class FileSnapshotStore implements SnapshotStore {
     meta: SnapshotMeta,
   ): Promise<StoredSnapshot> {
     this.footer = null;
-    const stored = await writer.publish(meta, snapshotName(partition, meta.index));
-    this.note(partition, meta.index);
+    const stored = await writer.publish(meta, snapshotFileName(partition, meta.index));
+    this.addIndex(partition, meta.index);
     if (meta.index >= (this.newest.get(partition)?.meta.index ?? 0)) {
       this.newest.set(partition, stored);
     }
@@ -174,10 +174,10 @@ export class FileSnapshotStore implements SnapshotStore {
     }
   }
 
-  async receive(partition: PartitionId, snapshot: StoredSnapshot): Promise<SnapshotReceipt> {
+  async receive(partition: PartitionId, snapshot: StoredSnapshot): Promise<IncomingSnapshot> {
     const { meta, checksum, chunks } = snapshot;
     const prefix = `p${partition}.`;
-    const name = `${prefix}${digits(meta.index)}.${checksum.toString(16)}.${chunks}.part`;
+    const name = `${prefix}${padLogIndex(meta.index)}.${checksum.toString(16)}.${chunks}.part`;
     let writer: SnapshotWriter | null = null;
     for (const other of this.fileSystem.list(this.directory)) {
       if (!other.endsWith('.part') || !other.startsWith(prefix)) continue;
@@ -186,7 +186,7 @@ export class FileSnapshotStore implements SnapshotStore {
       else this.fileSystem.remove(`${this.directory}/${other}`);
     }
     writer ??= SnapshotWriter.begin(this.fileSystem, this.directory, name, partition);
-    return new FileSnapshotReceipt(this, writer, partition, snapshot);
+    return new IncomingSnapshotFile(this, writer, partition, snapshot);
   }
 
   async prune(partition: PartitionId, keep: number): Promise<void> {

@@ -24,13 +24,15 @@ const CHUNK_SEED = 0x6d65_7461;
 const MAGIC = Uint8Array.from('METADSNP', (letter) => letter.charCodeAt(0));
 
 /** Pads a log index with zeros, so that file names sort in index order. */
-export const digits = (value: number): string => String(value).padStart(15, '0');
+export const padLogIndex = (value: number): string => String(value).padStart(15, '0');
 
-export const snapshotName = (partition: PartitionId, index: number): string =>
-  `p${partition}.${digits(index)}.snap`;
+export const snapshotFileName = (partition: PartitionId, index: number): string =>
+  `p${partition}.${padLogIndex(index)}.snap`;
 
 /** Parses a snapshot file name into partition and index. Returns null for any other name. */
-export function snapshotOf(name: string): { partition: PartitionId; index: LogIndex } | null {
+export function parseSnapshotFileName(
+  name: string,
+): { partition: PartitionId; index: LogIndex } | null {
   const match = /^p(\d+)\.(\d+)\.snap$/.exec(name);
   if (match === null) return null;
   return { partition: partitionId(Number(match[1])), index: logIndex(Number(match[2])) };
@@ -44,7 +46,7 @@ export interface SnapshotFooter {
   readonly chunkLengths: readonly number[];
 }
 
-export function snapshotHeader(partition: PartitionId): Uint8Array {
+export function encodeSnapshotHeader(partition: PartitionId): Uint8Array {
   const writer = new ByteWriter(SNAPSHOT_HEADER_BYTES);
   writer.raw(MAGIC);
   writer.u16(SNAPSHOT_VERSION);
@@ -52,7 +54,7 @@ export function snapshotHeader(partition: PartitionId): Uint8Array {
   return writer.copy();
 }
 
-export function chunkHeader(bytes: Uint8Array): Uint8Array {
+export function encodeChunkHeader(bytes: Uint8Array): Uint8Array {
   const writer = new ByteWriter(CHUNK_HEADER_BYTES);
   writer.u32(bytes.length);
   writer.u32(checksum(bytes, 0, bytes.length, CHUNK_SEED));
@@ -60,7 +62,7 @@ export function chunkHeader(bytes: Uint8Array): Uint8Array {
 }
 
 /** Encodes the footer of a snapshot file, followed by the footer's length and checksum. */
-export function snapshotFooter(
+export function encodeSnapshotFooter(
   stored: StoredSnapshot,
   chunkLengths: readonly number[],
 ): Uint8Array {
@@ -78,7 +80,7 @@ export function snapshotFooter(
 }
 
 /** The path of a snapshot file, with the partition and index that its name declares. */
-export interface SnapshotName {
+export interface SnapshotFileInfo {
   readonly path: string;
   readonly partition: PartitionId;
   readonly index: LogIndex;
@@ -88,29 +90,32 @@ export interface SnapshotName {
  * Reads the header and footer of a snapshot file. Throws `SnapshotCorruption` if they are damaged
  * or do not match the partition and index in the file name.
  */
-export function readFooter(
+export function readSnapshotFooter(
   file: DiskFile,
-  { path, partition, index }: SnapshotName,
+  { path, partition, index }: SnapshotFileInfo,
 ): SnapshotFooter {
   const fail = (what: string): never => {
     throw new SnapshotCorruption(`cannot use the snapshot file ${path}: ${what}`);
   };
   const size = file.size();
   const header = readAt(file, 0, SNAPSHOT_HEADER_BYTES) ?? fail('its header is missing');
-  if (!MAGIC.every((byte, at) => header[at] === byte)) fail('it does not begin with the snapshot signature');
+  if (!MAGIC.every((byte, at) => header[at] === byte))
+    fail('it does not begin with the snapshot signature');
   const headerReader = new ByteReader(header, MAGIC.length);
   const version = headerReader.u16();
   if (version !== SNAPSHOT_VERSION) fail(`its format version ${version} is not supported`);
   const of = headerReader.u32();
   if (of !== partition) fail(`it belongs to partition ${of}, which does not match its name`);
-  const trailer = readAt(file, size - TRAILER_BYTES, TRAILER_BYTES) ?? fail('its trailer is missing');
+  const trailer =
+    readAt(file, size - TRAILER_BYTES, TRAILER_BYTES) ?? fail('its trailer is missing');
   const trailerReader = new ByteReader(trailer);
   const length = trailerReader.u32();
   const body = readAt(file, size - TRAILER_BYTES - length, length) ?? fail('its footer is missing');
   if (checksum(body, 0, length) !== trailerReader.u32()) fail('its footer is damaged');
   const reader = new ByteReader(body);
   const meta = readSnapshotMeta(reader);
-  if (meta.index !== index) fail(`it was taken at index ${meta.index}, which does not match its name`);
+  if (meta.index !== index)
+    fail(`it was taken at index ${meta.index}, which does not match its name`);
   const [bytes, chunks] = [reader.varint(), reader.varint()];
   const stored = { meta, bytes, chunks, checksum: reader.u32() };
   const chunkLengths = Array.from({ length: chunks }, () => reader.varint());
@@ -118,10 +123,13 @@ export function readFooter(
 }
 
 /** Opens a snapshot file and yields its verified chunks. Throws `SnapshotCorruption`. */
-export function* readSnapshot(fileSystem: FileSystem, name: SnapshotName): Generator<Uint8Array> {
+export function* readSnapshot(
+  fileSystem: FileSystem,
+  name: SnapshotFileInfo,
+): Generator<Uint8Array> {
   const file = fileSystem.open(name.path, 'read');
   try {
-    yield* chunksOf(file, name.path, readFooter(file, name));
+    yield* readSnapshotChunks(file, name.path, readSnapshotFooter(file, name));
   } finally {
     file.close();
   }
@@ -131,7 +139,7 @@ export function* readSnapshot(fileSystem: FileSystem, name: SnapshotName): Gener
  * Yields the chunks of an open snapshot file. Throws `SnapshotCorruption` at a damaged chunk, or
  * after the last chunk if the checksum of the whole body does not match.
  */
-export function* chunksOf(
+export function* readSnapshotChunks(
   file: DiskFile,
   path: string,
   { chunkLengths, stored }: SnapshotFooter,
@@ -149,7 +157,9 @@ export function* chunksOf(
   }
   // The checksum of the whole body detects chunks that are intact but in the wrong position.
   if (sum !== stored.checksum) {
-    throw new SnapshotCorruption(`the snapshot file ${path} is damaged: the checksum of its body does not match`);
+    throw new SnapshotCorruption(
+      `the snapshot file ${path} is damaged: the checksum of its body does not match`,
+    );
   }
 }
 

@@ -5,12 +5,12 @@ import { checksum } from '../wal/format/checksum.js';
 import type { StoredSnapshot } from '../snapshot-port.js';
 import {
   CHUNK_HEADER_BYTES,
-  chunkHeader,
+  encodeChunkHeader,
   readChunkAt,
   SNAPSHOT_CHUNK_BYTES_MAX,
   SNAPSHOT_HEADER_BYTES,
-  snapshotFooter,
-  snapshotHeader,
+  encodeSnapshotFooter,
+  encodeSnapshotHeader,
 } from './snapshot-file.js';
 
 /** A snapshot file is synced after this many bytes, so that the final sync is short. */
@@ -38,7 +38,7 @@ export class SnapshotWriter {
     partition: PartitionId,
   ): SnapshotWriter {
     const file = fileSystem.open(`${directory}/${temporary}`, 'create');
-    file.write(snapshotHeader(partition), 0);
+    file.write(encodeSnapshotHeader(partition), 0);
     return new SnapshotWriter(fileSystem, directory, temporary, file);
   }
 
@@ -51,7 +51,7 @@ export class SnapshotWriter {
   ): SnapshotWriter {
     const file = fileSystem.open(`${directory}/${temporary}`, 'write');
     // A crash may have kept the chunks but lost the header.
-    file.write(snapshotHeader(partition), 0);
+    file.write(encodeSnapshotHeader(partition), 0);
     const writer = new SnapshotWriter(fileSystem, directory, temporary, file);
     for (;;) {
       const chunk = readChunkAt(file, writer.offset);
@@ -72,7 +72,7 @@ export class SnapshotWriter {
         `a snapshot chunk of ${chunk.length} bytes exceeds the limit of ${SNAPSHOT_CHUNK_BYTES_MAX} bytes`,
       );
     }
-    this.file.write(chunkHeader(chunk), this.offset);
+    this.file.write(encodeChunkHeader(chunk), this.offset);
     this.file.write(chunk, this.offset + CHUNK_HEADER_BYTES);
     this.count(chunk);
     this.unsynced += chunk.length;
@@ -96,7 +96,7 @@ export class SnapshotWriter {
   /** Writes the footer, syncs the snapshot file, and durably renames it to `name`. */
   async publish(meta: SnapshotMeta, name: string): Promise<StoredSnapshot> {
     const stored = this.summary(meta);
-    this.file.write(snapshotFooter(stored, this.lengths), this.offset);
+    this.file.write(encodeSnapshotFooter(stored, this.lengths), this.offset);
     await this.file.sync();
     this.file.close();
     this.fileSystem.rename(`${this.directory}/${this.temporary}`, `${this.directory}/${name}`);

@@ -55,7 +55,7 @@ export class Archiver {
       const [log, upTo] = next.value;
       this.wanted.delete(log);
       try {
-        await this.pass(log, upTo);
+        await this.archiveUpTo(log, upTo);
         this.fault = null;
       } catch (fault) {
         this.fault = fault instanceof Error ? fault.message : String(fault);
@@ -73,7 +73,7 @@ export class Archiver {
     });
   }
 
-  private async pass(log: PartitionLog, upTo: LogIndex): Promise<void> {
+  private async archiveUpTo(log: PartitionLog, upTo: LogIndex): Promise<void> {
     const { restarts } = log;
     const archived = this.archive.lastIndex(log.partition);
     const from = logIndex(Math.max(archived + 1, log.firstIndex()));

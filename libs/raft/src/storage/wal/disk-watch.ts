@@ -12,14 +12,14 @@ const MEASURE_EVERY_MS = 1000;
 /**
  * A full disk counts as full until usage falls to this fraction of the limit, to avoid flapping.
  */
-const RELIEF = 0.9;
+const RESUME_FRACTION = 0.9;
 
 /**
  * Reports the disk as full well before writes fail, so that commands that grow the state can be
  * rejected. The remaining space is for deletes, administration, snapshots and compaction, which
  * free space.
  */
-export class DiskWatch {
+export class DiskSpaceMonitor {
   private full = false;
   private measuredAt = -Infinity;
 
@@ -37,7 +37,7 @@ export class DiskWatch {
     if (now - this.measuredAt < MEASURE_EVERY_MS) return this.full;
     this.measuredAt = now;
     const { logBytesMax, freeBytesMin } = this.limits;
-    const relief = this.full ? RELIEF : 1;
+    const relief = this.full ? RESUME_FRACTION : 1;
     const free = this.fileSystem.freeBytes(this.directory);
     const overLog = logBytesMax > 0 && this.logBytes() > logBytesMax * relief;
     this.full = overLog || free * relief < freeBytesMin;

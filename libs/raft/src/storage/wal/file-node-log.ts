@@ -2,9 +2,9 @@ import { invariant } from '@metad/foundation';
 import type { Clock, LogIndex, PartitionId, Term } from '@metad/foundation';
 import type { HardState, SnapshotMeta, StoredLog } from '../../core/index.js';
 import type { Archive } from '../archive-port.js';
-import { LOST } from '../log-port.js';
+import { RECORDS_LOST_REASON } from '../log-port.js';
 import type {
-  EntryPlaces,
+  EntryLocations,
   LogStats,
   NodeLog,
   PartitionWrite,
@@ -13,33 +13,33 @@ import type {
 } from '../log-port.js';
 import type { BatchWriter } from './write/batch-writer.js';
 import { Archiver } from './archiver.js';
-import type { DiskWatch } from './disk-watch.js';
-import type { KeptMarks } from './kept-marks.js';
-import type { LogMarks } from './log-marks.js';
+import type { DiskSpaceMonitor } from './disk-watch.js';
+import type { PeerDurabilityMarkStore } from './kept-marks.js';
+import type { DurabilityMarks } from './log-marks.js';
 import { PartitionLog } from './partition/partition-log.js';
 import type { RecordEncoder } from './write/record-encoder.js';
 import type { RecordReader } from './record-reader.js';
 import type { SegmentCleaner } from './segment-cleaner.js';
-import type { SegmentUse } from './partition/segment-use.js';
-import type { Segments } from './segments.js';
-import type { SyncPace } from './write/sync-pace.js';
-import type { TailBudget } from './partition/tail-budget.js';
+import type { SegmentUsageTracker } from './partition/segment-use.js';
+import type { SegmentFiles } from './segments.js';
+import type { FsyncStrategy } from './write/sync-pace.js';
+import type { EntryCacheBudget } from './partition/tail-budget.js';
 
 /** The components of a `FileNodeLog`, which `openNodeLog` creates. */
 interface LogParts {
-  readonly segments: Segments;
-  readonly use: SegmentUse;
-  readonly budget: TailBudget;
+  readonly segments: SegmentFiles;
+  readonly use: SegmentUsageTracker;
+  readonly budget: EntryCacheBudget;
   readonly reader: RecordReader;
   readonly writer: BatchWriter;
   readonly encoder: RecordEncoder;
   readonly cleaner: SegmentCleaner;
-  readonly pace: SyncPace;
+  readonly pace: FsyncStrategy;
   readonly logs: Map<PartitionId, PartitionLog>;
   readonly report: RecoveryReport;
-  readonly marks: LogMarks;
-  readonly kept: KeptMarks;
-  readonly disk: DiskWatch;
+  readonly marks: DurabilityMarks;
+  readonly kept: PeerDurabilityMarkStore;
+  readonly disk: DiskSpaceMonitor;
   readonly clock: Clock;
   /** The archive for compacted entries, or null if compacted entries are discarded. */
   readonly archive: Archive | null;
@@ -89,9 +89,9 @@ export class FileNodeLog implements NodeLog {
     invariant(!logs.has(partition), 'a partition is created once');
     const log = new PartitionLog(partition, reader, budget, use);
     log.restart(snapshot);
-    log.damage = this.mayHaveLost ? LOST : damage;
+    log.damage = this.mayHaveLost ? RECORDS_LOST_REASON : damage;
     logs.set(partition, log);
-    encoder.restate(log, log.damage !== null);
+    encoder.writeStateRecord(log, log.damage !== null);
     writer.start();
   }
 
@@ -99,7 +99,7 @@ export class FileNodeLog implements NodeLog {
     return this.log(partition);
   }
 
-  places(partition: PartitionId, from: LogIndex, to: LogIndex): EntryPlaces {
+  entryLocations(partition: PartitionId, from: LogIndex, to: LogIndex): EntryLocations {
     const { directory, salt } = this.parts.segments;
     return { directory, salt, partition, records: this.log(partition).slots.copyOf(from, to) };
   }
@@ -108,13 +108,13 @@ export class FileNodeLog implements NodeLog {
     return this.log(partition).damage;
   }
 
-  condemn(partition: PartitionId, base: SnapshotMeta | null, reason: string): Promise<void> {
+  markCorrupt(partition: PartitionId, base: SnapshotMeta | null, reason: string): Promise<void> {
     const log = this.log(partition);
     if (base !== null) log.restart(base);
     const { term, commit } = log.hardState;
     log.hardState = { term, vote: null, commit: base?.index ?? commit };
     log.damage = reason;
-    this.parts.encoder.restate(log, true);
+    this.parts.encoder.writeStateRecord(log, true);
     return this.parts.writer.flushed(true);
   }
 
@@ -126,16 +126,18 @@ export class FileNodeLog implements NodeLog {
     return this.parts.marks.lostBatch(mark) !== null;
   }
 
-  async condemnAll(mark: Uint8Array, reason: string): Promise<void> {
+  async markAllCorrupt(mark: Uint8Array, reason: string): Promise<void> {
     const { logs, marks, writer } = this.parts;
     const lost = marks.lostBatch(mark);
     if (lost === null) return;
     this.mayHaveLost = true;
-    await Promise.all([...logs.keys()].map((partition) => this.condemn(partition, null, reason)));
+    await Promise.all(
+      [...logs.keys()].map((partition) => this.markCorrupt(partition, null, reason)),
+    );
     // Record the loss as handled only after the partitions are marked corrupt. If power fails
     // before this write, the peers report the loss again.
-    await writer.forgive(lost);
-    marks.forgive(lost);
+    await writer.recordHandledLoss(lost);
+    marks.recordHandledLoss(lost);
   }
 
   keptMarks(): ReadonlyMap<string, Uint8Array> {
@@ -150,7 +152,7 @@ export class FileNodeLog implements NodeLog {
     const log = this.log(partition);
     log.damage = null;
     log.hardState = hardState;
-    this.parts.encoder.restate(log, true);
+    this.parts.encoder.writeStateRecord(log, true);
     await this.parts.writer.flushed(true);
   }
 
@@ -177,7 +179,7 @@ export class FileNodeLog implements NodeLog {
       return;
     }
     log.snapshotMeta = snapshot;
-    this.parts.encoder.restate(log, false);
+    this.parts.encoder.writeStateRecord(log, false);
     this.parts.writer.start();
     if (upTo >= log.firstIndex()) this.archiver?.enqueue(log, upTo);
   }
@@ -185,7 +187,7 @@ export class FileNodeLog implements NodeLog {
   private drop(log: PartitionLog, snapshot: SnapshotMeta, upTo: LogIndex): void {
     if (this.parts.writer.failure !== null) return;
     log.compact(snapshot, upTo);
-    this.parts.encoder.restate(log, false);
+    this.parts.encoder.writeStateRecord(log, false);
     this.parts.writer.start();
     this.parts.cleaner.wake();
   }

@@ -1,8 +1,18 @@
-import { DirectoryError, readStamp } from '../disk/directory-stamp.js';
+import { DirectoryError, readDirectoryStamp } from '../disk/directory-stamp.js';
 import { realFileSystem } from '../disk/real-file-system.js';
 import type { FileSystem } from '../file-system-port.js';
-import { readHeader, RecordHeader, RecordType, seedOf } from './format/record.js';
-import { listSegments, readSegmentHeader, SEGMENT_HEADER_BYTES, segmentName } from './segments.js';
+import {
+  readRecordHeader,
+  RecordHeader,
+  RecordType,
+  segmentChecksumSeed,
+} from './format/record.js';
+import {
+  listSegments,
+  readSegmentHeader,
+  SEGMENT_HEADER_BYTES,
+  segmentFileName,
+} from './segments.js';
 
 /** Body length of a `batch` record in release 12c62f1d. Later releases write a longer body. */
 const OLD_BATCH_BODY_BYTES = 12;
@@ -21,15 +31,15 @@ const SEARCHED_BYTES = 64 * 1024;
  * checksum, which damage does not produce. Every segment is examined, because release 3d220426
  * added segments of the current format to such directories.
  */
-export function rejectFirstRelease(
+export function rejectFirstReleaseDirectory(
   directory: string,
   fileSystem: FileSystem = realFileSystem,
 ): void {
-  const { stamp } = readStamp(fileSystem, directory);
+  const { stamp } = readDirectoryStamp(fileSystem, directory);
   for (const sequence of listSegments(fileSystem, `${directory}/log`)) {
-    const bytes = readStart(fileSystem, `${directory}/log/${segmentName(sequence)}`);
+    const bytes = readStart(fileSystem, `${directory}/log/${segmentFileName(sequence)}`);
     const salt = stamp?.salt ?? readSegmentHeader(bytes)?.salt;
-    if (salt === undefined || !hasOldBatch(bytes, seedOf(salt, sequence))) continue;
+    if (salt === undefined || !hasOldBatch(bytes, segmentChecksumSeed(salt, sequence))) continue;
     throw new DirectoryError(
       'OTHER_FORMAT',
       `${directory} was written by metad release 12c62f1d, whose data format this version cannot ` +
@@ -42,7 +52,7 @@ function hasOldBatch(bytes: Uint8Array, seed: number): boolean {
   const header = new RecordHeader();
   let at = bytes.indexOf(OLD_BATCH_BODY_BYTES, SEGMENT_HEADER_BYTES);
   while (at >= 0) {
-    const isRecord = readHeader(bytes, at, bytes.length, seed, header);
+    const isRecord = readRecordHeader(bytes, at, bytes.length, seed, header);
     if (isRecord && header.type === RecordType.batch && header.bodyBytes === OLD_BATCH_BODY_BYTES) {
       return true;
     }

@@ -1,26 +1,26 @@
 import { createHmac, randomInt } from 'node:crypto';
-import { ByteWriter, MARK_AT, MARK_BYTES, u32At, u48At } from '../../codec/index.js';
+import { ByteWriter, LOG_MARK_OFFSETS, LOG_MARK_BYTES, u32At, u48At } from '../../codec/index.js';
 
 /**
  * Identifies a log session, which lasts from one opening of the log to the next, and one of its
  * batches. `life` is the session's random id and `from` is the batch number.
  */
-export interface LogLife {
+export interface LogSession {
   readonly from: number;
   readonly life: number;
 }
 
 /** The earlier log sessions that recovery found when the log was opened. */
-export interface LogPast {
+export interface LogSessionHistory {
   readonly lastBatch: number;
   /** The sessions that have batches in the log, each with its first such batch, oldest first. */
-  readonly lives: LogLife[];
+  readonly lives: LogSession[];
   /** The lost sessions whose loss has been handled, each with its last known batch. */
-  readonly forgiven: LogLife[];
+  readonly forgiven: LogSession[];
 }
 
 /** Returns a random id for a new log session. */
-export const newLife = (): number => randomInt(1, 0x1_0000_0000);
+export const newLogSessionId = (): number => randomInt(1, 0x1_0000_0000);
 
 /**
  * Creates and checks the durability marks of one log. A mark names a batch and the log session that
@@ -30,14 +30,14 @@ export const newLife = (): number => randomInt(1, 0x1_0000_0000);
  * Marks are signed with the log's salt, which never leaves the data directory, so a forged mark
  * cannot make a node treat its log as corrupt.
  */
-export class LogMarks {
+export class DurabilityMarks {
   private newest: { batch: number; mark: Uint8Array } = { batch: -1, mark: new Uint8Array(0) };
 
   /** `life` is the id of the current log session, which has not written a batch yet. */
   constructor(
     private readonly salt: number,
     private readonly life: number,
-    private readonly past: LogPast,
+    private readonly past: LogSessionHistory,
   ) {}
 
   /** Returns the mark which states that the log is durable up to `batch`. */
@@ -50,17 +50,17 @@ export class LogMarks {
    * Returns the batch that a mark names if this log issued the mark and has lost the batch.
    * Otherwise returns null.
    */
-  lostBatch(mark: Uint8Array): LogLife | null {
-    const [life, from] = [u32At(mark, MARK_AT.life), u48At(mark, MARK_AT.batch)];
+  lostBatch(mark: Uint8Array): LogSession | null {
+    const [life, from] = [u32At(mark, LOG_MARK_OFFSETS.life), u48At(mark, LOG_MARK_OFFSETS.batch)];
     if (life === this.life || this.isKnown(life, from)) return null;
-    const seal = this.sealOf(mark.subarray(0, MARK_AT.seal));
-    return seal.equals(mark.subarray(MARK_AT.seal)) ? { from, life } : null;
+    const seal = this.signatureOf(mark.subarray(0, LOG_MARK_OFFSETS.seal));
+    return seal.equals(mark.subarray(LOG_MARK_OFFSETS.seal)) ? { from, life } : null;
   }
 
   /**
    * Records that a loss has been handled, so that marks up to that batch are no longer reported.
    */
-  forgive(lost: LogLife): void {
+  recordHandledLoss(lost: LogSession): void {
     this.past.forgiven.push(lost);
   }
 
@@ -74,15 +74,15 @@ export class LogMarks {
   }
 
   private make(batch: number): Uint8Array {
-    const writer = new ByteWriter(MARK_BYTES);
+    const writer = new ByteWriter(LOG_MARK_BYTES);
     writer.u32(this.life);
     writer.u48(batch);
-    writer.raw(this.sealOf(writer.view()));
+    writer.raw(this.signatureOf(writer.view()));
     return writer.copy();
   }
 
-  private sealOf(bytes: Uint8Array): Buffer {
+  private signatureOf(bytes: Uint8Array): Buffer {
     const seal = createHmac('sha256', String(this.salt)).update(bytes).digest();
-    return seal.subarray(0, MARK_BYTES - MARK_AT.seal);
+    return seal.subarray(0, LOG_MARK_BYTES - LOG_MARK_OFFSETS.seal);
   }
 }

@@ -12,41 +12,41 @@ import { randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { Clock, PartitionId } from '@metad/foundation';
 import {
-  checkStamp,
-  lostLog,
-  lostStamp,
-  readStamp,
-  STAMP_FORMAT,
-  writeStamp,
+  checkDirectoryOwner,
+  missingLogError,
+  missingStampError,
+  readDirectoryStamp,
+  STAMP_FORMAT_VERSION,
+  writeDirectoryStamp,
 } from '../disk/directory-stamp.js';
-import type { DirectoryStamp, Owner } from '../disk/directory-stamp.js';
-import { directoryFault } from '../disk/directory-fault.js';
+import type { DirectoryStamp, DirectoryOwner } from '../disk/directory-stamp.js';
+import { toDirectoryError } from '../disk/directory-fault.js';
 import { realFileSystem } from '../disk/real-file-system.js';
 import type { Archive } from '../archive-port.js';
 import type { FileSystem } from '../file-system-port.js';
 import type { NodeLog } from '../log-port.js';
 import { BatchWriter } from './write/batch-writer.js';
-import type { Position } from './write/batch-writer.js';
-import { DiskWatch } from './disk-watch.js';
+import type { SegmentPosition } from './write/batch-writer.js';
+import { DiskSpaceMonitor } from './disk-watch.js';
 import type { DiskLimits } from './disk-watch.js';
 import { FileNodeLog } from './file-node-log.js';
-import { rejectFirstRelease } from './first-release.js';
-import { KeptMarks } from './kept-marks.js';
-import { LogMarks, newLife } from './log-marks.js';
+import { rejectFirstReleaseDirectory } from './first-release.js';
+import { PeerDurabilityMarkStore } from './kept-marks.js';
+import { DurabilityMarks, newLogSessionId } from './log-marks.js';
 import { PartitionLog } from './partition/partition-log.js';
 import { RecordEncoder } from './write/record-encoder.js';
 import { RecordReader } from './record-reader.js';
-import { replayInto } from './recovery/replay.js';
+import { replayLogSegments } from './recovery/replay.js';
 import type { ReplayResult } from './recovery/replay.js';
 import type { ReplayedPartition } from './recovery/replayed-partition.js';
 import { SegmentCleaner } from './segment-cleaner.js';
-import { SegmentUse } from './partition/segment-use.js';
-import { isBlankSegment, listSegments, segmentName, Segments } from './segments.js';
-import { SyncPace } from './write/sync-pace.js';
+import { SegmentUsageTracker } from './partition/segment-use.js';
+import { isBlankSegment, listSegments, segmentFileName, SegmentFiles } from './segments.js';
+import { FsyncStrategy } from './write/sync-pace.js';
 import type { SyncMode } from './write/sync-pace.js';
-import { TailBudget } from './partition/tail-budget.js';
+import { EntryCacheBudget } from './partition/tail-budget.js';
 
-export interface NodeLogOptions extends Owner {
+export interface NodeLogOptions extends DirectoryOwner {
   /** The node's data directory; the log lives in `log/` below it. */
   readonly directory: string;
   readonly clock: Clock;
@@ -76,14 +76,14 @@ export async function openNodeLog(options: NodeLogOptions): Promise<NodeLog> {
   try {
     const fileSystem = options.fileSystem ?? realFileSystem;
     fileSystem.ensureDirectory(options.directory);
-    rejectFirstRelease(options.directory, fileSystem);
-    return await openUnder(fileSystem.lock(options.directory), options, fileSystem);
+    rejectFirstReleaseDirectory(options.directory, fileSystem);
+    return await openOrReleaseLock(fileSystem.lock(options.directory), options, fileSystem);
   } catch (fault) {
-    throw directoryFault(fault, options.directory);
+    throw toDirectoryError(fault, options.directory);
   }
 }
 
-async function openUnder(
+async function openOrReleaseLock(
   release: () => void,
   options: NodeLogOptions,
   fileSystem: FileSystem,
@@ -104,36 +104,36 @@ async function openLocked(
   const directory = `${options.directory}/log`;
   const sequences = listSegments(fileSystem, directory);
   const { stamp, isNew, repaired } = await claimDirectory(options, fileSystem, sequences);
-  const use = new SegmentUse();
-  const budget = new TailBudget(options.tailBytesMax ?? TAIL_BYTES_MAX);
+  const use = new SegmentUsageTracker();
+  const budget = new EntryCacheBudget(options.tailBytesMax ?? TAIL_BYTES_MAX);
   const segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
-  const segments = new Segments(fileSystem, directory, segmentBytes, stamp.salt);
+  const segments = new SegmentFiles(fileSystem, directory, segmentBytes, stamp.salt);
   const reader = new RecordReader(segments);
   const found = new Map<PartitionId, ReplayedPartition>();
   const make = (partition: PartitionId): PartitionLog =>
     new PartitionLog(partition, reader, budget, use);
-  const result = replayInto(found, fileSystem, directory, stamp.salt, make);
+  const result = replayLogSegments(found, fileSystem, directory, stamp.salt, make);
   for (const name of fileSystem.list(directory)) {
     if (name.endsWith('.tmp')) fileSystem.remove(`${directory}/${name}`);
   }
-  const durable = await settleSegments(result, segments, fileSystem, directory);
-  const life = newLife();
-  const pace = new SyncPace(options.syncMode ?? 'adaptive');
+  const durable = await applyRecoveryResult(result, segments, fileSystem, directory);
+  const life = newLogSessionId();
+  const pace = new FsyncStrategy(options.syncMode ?? 'adaptive');
   const writer = new BatchWriter(segments, options.clock, pace, durable, result.lastBatch, life);
   const encoder = new RecordEncoder(writer);
   const lost = result.unattributed || result.past.forgiven.length > 0;
-  const { logs, unattributed } = takeOver(found.values(), lost, encoder);
+  const { logs, unattributed } = finishRecovery(found.values(), lost, encoder);
   const cleaner = new SegmentCleaner(segments, use, writer, encoder, reader, logs);
   segments.neededFrom = result.neededFrom || durable.segment + 1;
   await segments.prepare(durable.segment + 1);
-  if (isNew || repaired) await writeStamp(fileSystem, options.directory, stamp);
+  if (isNew || repaired) await writeDirectoryStamp(fileSystem, options.directory, stamp);
   if (result.segments.length > 0) {
     await writer.confirm();
-    cutTail(result, segments);
+    truncateLastSegment(result, segments);
   }
   const limits = { logBytesMax: 0, freeBytesMin: FREE_BYTES_MIN, ...options.disk };
   const logBytes = (): number => segments.bytesOnDisk;
-  const disk = new DiskWatch(fileSystem, directory, options.clock, limits, logBytes);
+  const disk = new DiskSpaceMonitor(fileSystem, directory, options.clock, limits, logBytes);
   const report = {
     fresh: isNew,
     segments: result.segments.length,
@@ -155,8 +155,8 @@ async function openLocked(
     pace,
     logs,
     report,
-    marks: new LogMarks(stamp.salt, life, result.past),
-    kept: new KeptMarks(fileSystem, options.directory),
+    marks: new DurabilityMarks(stamp.salt, life, result.past),
+    kept: new PeerDurabilityMarkStore(fileSystem, options.directory),
     disk,
     clock: options.clock,
     archive: options.archive ?? null,
@@ -168,7 +168,7 @@ async function openLocked(
  * Finishes the recovery of each partition and returns the partition logs. Newly found damage is
  * recorded in the first batch.
  */
-function takeOver(
+function finishRecovery(
   found: Iterable<ReplayedPartition>,
   lost: boolean,
   encoder: RecordEncoder,
@@ -178,19 +178,19 @@ function takeOver(
   for (const replayed of found) {
     const { log } = replayed;
     const damaged = replayed.finish();
-    if (replayed.isBeheaded) {
+    if (replayed.lacksStateRecord) {
       // Drop a partition whose state record is lost. It is created again later, with a membership
       // supplied by the caller, and starts as corrupt.
       unattributed = true;
       continue;
     }
-    if (damaged) encoder.restate(log, true);
+    if (damaged) encoder.writeStateRecord(log, true);
     logs.set(log.partition, log);
   }
   return { logs, unattributed };
 }
 
-interface Claim {
+interface StampCheck {
   readonly stamp: DirectoryStamp;
   /** True if the directory is unused. Its stamp file must be written after the first segment. */
   readonly isNew: boolean;
@@ -203,38 +203,38 @@ async function claimDirectory(
   options: NodeLogOptions,
   fileSystem: FileSystem,
   sequences: readonly number[],
-): Promise<Claim> {
+): Promise<StampCheck> {
   const { directory, cluster, node } = options;
-  const found = readStamp(fileSystem, directory);
+  const found = readDirectoryStamp(fileSystem, directory);
   if (found.stamp !== null) {
-    checkStamp(found.stamp, options, directory);
-    if (sequences.length === 0) throw lostLog(found.stamp, directory);
+    checkDirectoryOwner(found.stamp, options, directory);
+    if (sequences.length === 0) throw missingLogError(found.stamp, directory);
     const repaired = found.present < 2 || found.damaged > 0;
     return { stamp: found.stamp, isNew: false, repaired };
   }
   const log = `${directory}/log`;
   if (sequences.some((one) => !isBlankSegment(fileSystem, log, one))) {
-    throw lostStamp(found, directory);
+    throw missingStampError(found, directory);
   }
-  const stamp = { format: STAMP_FORMAT, cluster, node, salt: randomInt(0x1_0000_0000) };
-  await anchor(fileSystem, directory);
+  const stamp = { format: STAMP_FORMAT_VERSION, cluster, node, salt: randomInt(0x1_0000_0000) };
+  await createDurableDirectories(fileSystem, directory);
   return { stamp, isNew: true, repaired: false };
 }
 
 /** Error codes from syncing a directory which imply that this process cannot have modified it. */
-const FOREIGN = new Set(['EACCES', 'EPERM', 'EROFS', 'EINVAL']);
+const UNWRITABLE_DIRECTORY_CODES = new Set(['EACCES', 'EPERM', 'EROFS', 'EINVAL']);
 
 /**
  * Creates the data directory's subdirectories and syncs its ancestors up to the root, because a
  * synced file is lost if its directory's entry was not synced. The subdirectories become durable
  * when the stamp file is written afterwards, so a directory with both stamp copies is complete.
  */
-async function anchor(fileSystem: FileSystem, directory: string): Promise<void> {
+async function createDurableDirectories(fileSystem: FileSystem, directory: string): Promise<void> {
   for (const folder of DATA_FOLDERS) fileSystem.ensureDirectory(`${directory}/${folder}`);
   for (let path = directory; path !== dirname(path);) {
     path = dirname(path);
     await fileSystem.syncDirectory(path).catch((fault: NodeJS.ErrnoException) => {
-      if (!FOREIGN.has(fault.code ?? '')) throw fault;
+      if (!UNWRITABLE_DIRECTORY_CODES.has(fault.code ?? '')) throw fault;
     });
   }
 }
@@ -243,23 +243,23 @@ async function anchor(fileSystem: FileSystem, directory: string): Promise<void> 
  * Applies the result of recovery to the segment files: deletes leftover files and syncs the
  * recovered data, because the next batch will declare it durable. Returns the end of the log.
  */
-async function settleSegments(
+async function applyRecoveryResult(
   result: ReplayResult,
-  segments: Segments,
+  segments: SegmentFiles,
   fileSystem: FileSystem,
   directory: string,
-): Promise<Position> {
+): Promise<SegmentPosition> {
   // Remove the newest first and sync each removal, because a gap would look like a lost segment. In
   // an empty log, segment 1 stays until it is replaced, because a directory with a stamp file must
   // always have a segment.
   const first = result.segments.length > 0 ? null : 1;
   for (const sequence of [...result.leftovers].reverse()) {
     if (sequence === first) continue;
-    fileSystem.remove(`${directory}/${segmentName(sequence)}`);
+    fileSystem.remove(`${directory}/${segmentFileName(sequence)}`);
     await fileSystem.syncDirectory(directory);
   }
   for (const { sequence, end } of result.segments) {
-    const file = fileSystem.open(`${directory}/${segmentName(sequence)}`, 'write');
+    const file = fileSystem.open(`${directory}/${segmentFileName(sequence)}`, 'write');
     const segment = { sequence, file, end };
     segments.adopt(segment);
     if (sequence === result.segments.at(-1)?.sequence) await file.sync();
@@ -271,7 +271,7 @@ async function settleSegments(
 }
 
 /** Truncates the last recovered segment to free its unused space. */
-function cutTail(result: ReplayResult, segments: Segments): void {
+function truncateLastSegment(result: ReplayResult, segments: SegmentFiles): void {
   const newest = result.segments.at(-1);
   if (newest === undefined) return;
   const { file } = segments.get(newest.sequence);

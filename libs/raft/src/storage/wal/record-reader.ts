@@ -2,17 +2,17 @@ import type { PartitionId } from '@metad/foundation';
 import type { Entry } from '../../core/index.js';
 import { ByteReader, readEntries } from '../../codec/index.js';
 import { LogCorruption } from './log-corruption.js';
-import type { RecordSource } from './partition/partition-log.js';
+import type { LogRecordSource } from './partition/partition-log.js';
 import {
-  bodyIsSound,
-  readHeader,
+  isRecordBodyIntact,
+  readRecordHeader,
   RECORD_HEADER_BYTES,
   RecordHeader,
   RecordType,
-  seedOf,
+  segmentChecksumSeed,
 } from './format/record.js';
-import type { Slot } from './partition/record-slots.js';
-import type { Segments } from './segments.js';
+import type { RecordLocation } from './partition/record-slots.js';
+import type { SegmentFiles } from './segments.js';
 
 const WINDOW_BYTES = 256 * 1024;
 /**
@@ -28,7 +28,7 @@ const GAP_BYTES_MAX = 8 * 1024;
  * many partitions are interleaved, it reads only the requested record, because otherwise each
  * partition would read the whole log. The window covers only written bytes, which never change.
  */
-export class RecordReader implements RecordSource {
+export class RecordReader implements LogRecordSource {
   private window = new Uint8Array(0);
   private windowSegment = -1;
   private windowFrom = 0;
@@ -38,15 +38,21 @@ export class RecordReader implements RecordSource {
   private readonly header = new RecordHeader();
   private readonly reader = new ByteReader(new Uint8Array(0));
 
-  constructor(private readonly segments: Segments) {}
+  constructor(private readonly segments: SegmentFiles) {}
 
-  entriesAt(slot: Slot, partition: PartitionId): readonly Entry[] {
+  entriesAt(slot: RecordLocation, partition: PartitionId): readonly Entry[] {
     const at = this.load(slot);
     const end = at + slot.length;
     const { header, window } = this;
     const sound =
-      readHeader(window, at, end, seedOf(this.segments.salt, slot.segment), header) &&
-      bodyIsSound(window, at, end, header) &&
+      readRecordHeader(
+        window,
+        at,
+        end,
+        segmentChecksumSeed(this.segments.salt, slot.segment),
+        header,
+      ) &&
+      isRecordBodyIntact(window, at, end, header) &&
       (header.type === RecordType.entries || header.type === RecordType.moved) &&
       header.partition === partition &&
       header.index === slot.first;
@@ -55,14 +61,14 @@ export class RecordReader implements RecordSource {
     return readEntries(this.reader);
   }
 
-  private corruption(slot: Slot): LogCorruption {
+  private corruption(slot: RecordLocation): LogCorruption {
     this.windowSegment = -1;
     const file = this.segments.pathOf(slot.segment);
     return new LogCorruption(file, slot.offset, 'a record is damaged');
   }
 
   /** Loads a record into the read window if necessary, and returns its offset in the window. */
-  private load(slot: Slot): number {
+  private load(slot: RecordLocation): number {
     const held =
       slot.segment === this.windowSegment &&
       slot.offset >= this.windowFrom &&
@@ -72,7 +78,7 @@ export class RecordReader implements RecordSource {
     return slot.offset - this.windowFrom;
   }
 
-  private fill(slot: Slot): void {
+  private fill(slot: RecordLocation): void {
     const segment = this.segments.get(slot.segment);
     const gap = slot.offset - this.recordTo;
     const isNear = slot.segment === this.windowSegment && gap >= 0 && gap <= GAP_BYTES_MAX;

@@ -4,9 +4,9 @@ import type { BatchWriter } from './write/batch-writer.js';
 import type { PartitionLog } from './partition/partition-log.js';
 import type { RecordEncoder } from './write/record-encoder.js';
 import type { RecordReader } from './record-reader.js';
-import { Slot } from './partition/record-slots.js';
-import type { SegmentUse } from './partition/segment-use.js';
-import type { Segments } from './segments.js';
+import { RecordLocation } from './partition/record-slots.js';
+import type { SegmentUsageTracker } from './partition/segment-use.js';
+import type { SegmentFiles } from './segments.js';
 
 /** Number of segments of extra space tolerated before live records are copied to free old ones. */
 const SLACK_SEGMENTS = 4;
@@ -20,13 +20,13 @@ const MOVE_BYTES = 1024 * 1024;
 export class SegmentCleaner {
   private running: Promise<void> | null = null;
   private again = false;
-  private readonly slot = new Slot();
+  private readonly slot = new RecordLocation();
   /** The error that stopped segment cleaning, or null. The log keeps working but is not trimmed. */
   fault: string | null = null;
 
   constructor(
-    private readonly segments: Segments,
-    private readonly use: SegmentUse,
+    private readonly segments: SegmentFiles,
+    private readonly use: SegmentUsageTracker,
     private readonly writer: BatchWriter,
     private readonly encoder: RecordEncoder,
     private readonly reader: RecordReader,
@@ -78,7 +78,7 @@ export class SegmentCleaner {
 
   private async moveOut(log: PartitionLog, segment: number): Promise<void> {
     if (log.standingSegment === segment) {
-      this.encoder.restate(log, false);
+      this.encoder.writeStateRecord(log, false);
       this.writer.start();
     }
     let moved = 0;

@@ -2,13 +2,13 @@ import { invariant } from '@metad/foundation';
 import { ByteReader, ByteWriter } from '../../codec/index.js';
 import type { DiskFile, FileSystem } from '../file-system-port.js';
 import { checksum } from './format/checksum.js';
-import { FORMAT_VERSION } from './format/record.js';
+import { LOG_FORMAT_VERSION } from './format/record.js';
 
 export const SEGMENT_HEADER_BYTES = 64;
 const MAGIC = Uint8Array.from('METADLOG', (letter) => letter.charCodeAt(0));
 const SUFFIX = '.log';
 
-export const segmentName = (sequence: number): string =>
+export const segmentFileName = (sequence: number): string =>
   `${String(sequence).padStart(12, '0')}${SUFFIX}`;
 
 /** Parses the segment number from a file name. Returns null if the file is not a segment. */
@@ -58,7 +58,7 @@ export function isBlankSegment(
   directory: string,
   sequence: number,
 ): boolean {
-  const file = fileSystem.open(`${directory}/${segmentName(sequence)}`, 'read');
+  const file = fileSystem.open(`${directory}/${segmentFileName(sequence)}`, 'read');
   try {
     const bytes = new Uint8Array(SEGMENT_HEADER_BYTES);
     return bytes.subarray(0, file.read(bytes, 0)).every((byte) => byte === 0);
@@ -85,7 +85,7 @@ const SPARES_MAX = 2;
  * which avoids writing every byte twice. Its old records cannot be mistaken for new ones, because
  * header checksums are seeded with the segment number.
  */
-export class Segments {
+export class SegmentFiles {
   /** Number of the oldest segment that is still needed. Every batch records this number. */
   neededFrom = 0;
   private readonly bySequence = new Map<number, Segment>();
@@ -118,7 +118,7 @@ export class Segments {
   }
 
   pathOf(sequence: number): string {
-    return `${this.directory}/${segmentName(sequence)}`;
+    return `${this.directory}/${segmentFileName(sequence)}`;
   }
 
   get(sequence: number): Segment {
@@ -173,7 +173,7 @@ export class Segments {
   async take(sequence: number): Promise<Segment> {
     const file = await this.prepare(sequence);
     this.prepared = null;
-    file.write(writeSegmentHeader({ version: FORMAT_VERSION, sequence, salt: this.salt }), 0);
+    file.write(writeSegmentHeader({ version: LOG_FORMAT_VERSION, sequence, salt: this.salt }), 0);
     const segment = { sequence, file, end: SEGMENT_HEADER_BYTES };
     this.adopt(segment);
     return segment;

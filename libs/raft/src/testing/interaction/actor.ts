@@ -5,8 +5,8 @@ import type { Entry, HardState, LogPosition, Message } from '../../core/index.js
 import type { Ready, Replica } from '../../core/index.js';
 import type { ReplicaOptions } from '../../core/index.js';
 import type { MemoryLog } from '../memory-log.js';
-import { replicaOptions } from '../replica-group.js';
-import { raftOf } from '../simulation/nodes/raft-of.js';
+import { testReplicaOptions } from '../replica-group.js';
+import { internalRaftState } from '../simulation/nodes/raft-of.js';
 
 const FRESH: HardState = { term: term(0), vote: null, commit: logIndex(0) };
 
@@ -14,7 +14,7 @@ const FRESH: HardState = { term: term(0), vote: null, commit: logIndex(0) };
  * One node in an interaction script: its durable state, its pending writes and, while it runs, its
  * Raft replica. Writes complete immediately unless the script holds them.
  */
-export class Actor {
+export class ScriptNode {
   replica: Replica | null = null;
   writesHeld = false;
   applied: Entry[] = [];
@@ -33,7 +33,7 @@ export class Actor {
     const { index, conf } = this.log.snapshot();
     const overrides = { ...this.overrides, hardState, conf, applied: index };
     this.applied = [];
-    this.replica = createReplica(replicaOptions(this.name, this.log, overrides));
+    this.replica = createReplica(testReplicaOptions(this.name, this.log, overrides));
   }
 
   /**
@@ -77,7 +77,7 @@ export class Actor {
 
   /** Returns the term at `index`, or null if it is known only to a snapshot still being written. */
   termAt(index: LogIndex): Term | null {
-    const pending = this.replica && raftOf(this.replica).log.lastPending();
+    const pending = this.replica && internalRaftState(this.replica).log.lastPending();
     return pending?.index === index ? pending.term : this.log.termAt(index);
   }
 

@@ -2,13 +2,13 @@ import { invariant, logIndex, nodeName, term } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import type { ConfChange, ConfStep, Entry, LogPosition } from '../../core/index.js';
 import type { Message, ProposeResult } from '../../core/index.js';
-import { showConf, showEntry, showMessage } from './format.js';
-import { raftOf } from '../simulation/nodes/raft-of.js';
-import type { Stage } from './stage.js';
-import type { WireRule } from './wires.js';
+import { formatConfState, formatEntry, formatMessage } from './format.js';
+import { internalRaftState } from '../simulation/nodes/raft-of.js';
+import type { ScriptCluster } from './stage.js';
+import type { MessageFilter } from './wires.js';
 
 /** One command of an interaction script. It changes the scripted cluster and may print output. */
-type Command = (stage: Stage, args: readonly string[]) => void;
+type Command = (stage: ScriptCluster, args: readonly string[]) => void;
 
 const encoder = new TextEncoder();
 const ACTIONS = { '+': 'addVoter', '~': 'addLearner', '-': 'remove' } as const;
@@ -20,18 +20,18 @@ function pairs(args: readonly string[]): Record<string, string> {
 }
 
 /** Parses a message filter: `n1>n2`, `n1>*`, `*>n2` or `*>*`, then an optional message kind. */
-function ruleOf(args: readonly string[]): WireRule {
+function ruleOf(args: readonly string[]): MessageFilter {
   const [from, to] = (args[0] ?? '*>*').split('>');
   const name = (text: string | undefined): NodeName | null =>
     text === undefined || text === '*' ? null : nodeName(text);
   return { from: name(from), to: name(to), kind: args[1] ?? null };
 }
 
-const names = (stage: Stage, arg: string | undefined): readonly NodeName[] =>
+const names = (stage: ScriptCluster, arg: string | undefined): readonly NodeName[] =>
   arg === undefined || arg === 'all' ? [...stage.actors.keys()] : [nodeName(arg)];
 
-function tellResult(stage: Stage, name: string | undefined, result: ProposeResult): void {
-  stage.tell(
+function printResult(stage: ScriptCluster, name: string | undefined, result: ProposeResult): void {
+  stage.print(
     result.accepted
       ? `${name} appends ${result.index}@${result.term}`
       : `${name} refuses: ${result.reason}`,
@@ -46,7 +46,7 @@ function changeOf(args: readonly string[]): ConfChange {
   return { steps, autoLeave: !args.includes('manual') };
 }
 
-function open(stage: Stage, args: readonly string[]): void {
+function open(stage: ScriptCluster, args: readonly string[]): void {
   const options = pairs(args);
   const learners = (options['learners'] ?? '').split(',').filter((name) => name !== '');
   const overrides: Record<string, number | boolean> = {};
@@ -58,7 +58,7 @@ function open(stage: Stage, args: readonly string[]): void {
 }
 
 /** Splits the network into groups that cannot reach each other, written as `n1 | n2 n3`. */
-function split(stage: Stage, args: readonly string[]): void {
+function split(stage: ScriptCluster, args: readonly string[]): void {
   const parts = args.join(' ').split('|');
   const groups = parts.map((part) => part.trim().split(/\s+/).map(nodeName));
   for (const group of groups) {
@@ -79,7 +79,7 @@ function position(text = '0@0'): LogPosition {
  * Builds a Raft message from script arguments such as `append from=n1 to=n2 term=3 prev=4@2
  * commit=5 entries=5@3:x`.
  */
-function forge(stage: Stage, args: readonly string[]): Message {
+function forge(stage: ScriptCluster, args: readonly string[]): Message {
   const p = pairs(args);
   const at = (text = '0@0'): [number, number] => text.split('@').map(Number) as [number, number];
   const envelope = {
@@ -116,7 +116,7 @@ function forge(stage: Stage, args: readonly string[]): Message {
   };
 }
 
-function snapshot(stage: Stage, [name, trailing]: readonly string[]): void {
+function snapshot(stage: ScriptCluster, [name, trailing]: readonly string[]): void {
   const { log } = stage.actor(name);
   const replica = stage.replica(name);
   const { applied, conf } = replica.status();
@@ -125,19 +125,19 @@ function snapshot(stage: Stage, [name, trailing]: readonly string[]): void {
   const upTo = logIndex(Math.max(log.firstIndex() - 1, applied - Number(trailing ?? 0)));
   log.compact({ index: applied, term: at, conf }, upTo);
   replica.compacted();
-  stage.tell(`${name} has snapshot ${applied}@${at}, first=${log.firstIndex()}`);
+  stage.print(`${name} has snapshot ${applied}@${at}, first=${log.firstIndex()}`);
 }
 
 /** Creates a command that acts on one replica or on all, and then processes their pending work. */
 const each =
-  (act: (stage: Stage, name: NodeName, args: readonly string[]) => void): Command =>
+  (act: (stage: ScriptCluster, name: NodeName, args: readonly string[]) => void): Command =>
   (stage, args) => {
     for (const name of names(stage, args[0])) act(stage, name, args);
     stage.work();
   };
 
 /** The commands available in interaction scripts, by name. */
-export const COMMANDS: Readonly<Record<string, Command>> = {
+export const SCRIPT_COMMANDS: Readonly<Record<string, Command>> = {
   open,
   add: (stage, args) => args.forEach((name) => stage.add(nodeName(name))),
   trace: (stage, [on]) => void (stage.tracing = on !== 'off'),
@@ -155,11 +155,11 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
   forget: each((stage, name) => stage.replica(name).forgetLeader()),
   propose: (stage, [name, ...words]) => {
     const result = stage.replica(name).propose(words.map((word) => encoder.encode(word)));
-    tellResult(stage, name, result);
+    printResult(stage, name, result);
     stage.work();
   },
   conf: (stage, [name, ...args]) => {
-    tellResult(stage, name, stage.replica(name).proposeConfChange(changeOf(args)));
+    printResult(stage, name, stage.replica(name).proposeConfChange(changeOf(args)));
     stage.work();
   },
   read: (stage, [name, ...contexts]) => {
@@ -211,28 +211,28 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
   },
   status: (stage, args) => {
     const shown = args.length === 0 ? names(stage, 'all') : args.map(nodeName);
-    for (const name of shown) stage.tell(stage.status(name));
+    for (const name of shown) stage.print(stage.status(name));
   },
   applied: each((stage, name) => {
     const commands = stage.actor(name).applied.filter((entry) => entry.kind !== 'noop');
-    stage.tell(`${name} applied ${commands.map(showEntry).join(', ') || 'nothing'}`);
+    stage.print(`${name} applied ${commands.map(formatEntry).join(', ') || 'nothing'}`);
   }),
   log: each((stage, name) => {
     const { log } = stage.actor(name);
     const entries = log.entries(log.firstIndex(), logIndex(log.lastIndex() + 1), Infinity) ?? [];
-    stage.tell(`${name} stores ${entries.map(showEntry).join(', ') || 'nothing'}`);
+    stage.print(`${name} stores ${entries.map(formatEntry).join(', ') || 'nothing'}`);
   }),
   members: each((stage, name) => {
     const { conf, confInForce } = stage.replica(name).status();
-    const pending = conf === confInForce ? '' : `; in force ${showConf(confInForce)}`;
-    stage.tell(`${name} knows ${showConf(conf)}${pending}`);
+    const pending = conf === confInForce ? '' : `; in force ${formatConfState(confInForce)}`;
+    stage.print(`${name} knows ${formatConfState(conf)}${pending}`);
   }),
   quiet: each((stage, name) => {
-    stage.tell(`${name} ${stage.replica(name).canQuiesce() ? 'may' : 'must not'} go quiet`);
+    stage.print(`${name} ${stage.replica(name).canQuiesce() ? 'may' : 'must not'} go quiet`);
   }),
   uncommitted: each((stage, name) => {
-    const bytes = raftOf(stage.replica(name)).leadership?.uncommittedBytes ?? 0;
-    stage.tell(`${name} holds ${bytes} uncommitted bytes`);
+    const bytes = internalRaftState(stage.replica(name)).leadership?.uncommittedBytes ?? 0;
+    stage.print(`${name} holds ${bytes} uncommitted bytes`);
   }),
-  waiting: (stage) => stage.wires.queue.forEach((message) => stage.tell(showMessage(message))),
+  waiting: (stage) => stage.wires.queue.forEach((message) => stage.print(formatMessage(message))),
 };

@@ -12,13 +12,13 @@ function showChange(change: ConfChange): string {
   return change.steps.length > 1 && !change.autoLeave ? `${steps} manual` : steps;
 }
 
-export function showEntry(entry: Entry): string {
+export function formatEntry(entry: Entry): string {
   const at = `${entry.index}@${entry.term}`;
   if (entry.change !== null) return `${at} conf(${showChange(entry.change)})`;
   return entry.kind === 'noop' ? `${at} noop` : `${at} ${decoder.decode(entry.data)}`;
 }
 
-export function showConf(conf: ConfState): string {
+export function formatConfState(conf: ConfState): string {
   const parts = [conf.voters.join(' ')];
   if (conf.votersOutgoing.length > 0) parts.push(`leaving ${conf.votersOutgoing.join(' ')}`);
   if (conf.learners.length > 0) parts.push(`learners ${conf.learners.join(' ')}`);
@@ -37,7 +37,7 @@ function showBody(message: Message): string {
     case 'preVoteResponse':
       return message.granted ? ' granted' : ' refused';
     case 'append': {
-      const entries = message.entries.map(showEntry).join(', ');
+      const entries = message.entries.map(formatEntry).join(', ');
       const after = `${message.prevIndex}@${message.prevTerm}`;
       return ` after=${after} commit=${message.commit} [${entries}]`;
     }
@@ -53,7 +53,7 @@ function showBody(message: Message): string {
       return showRound(message.readRound);
     case 'installSnapshot': {
       const { index, term, conf } = message.snapshot;
-      return ` ${index}@${term} (${showConf(conf)})`;
+      return ` ${index}@${term} (${formatConfState(conf)})`;
     }
     case 'readIndex':
       return ` context=${message.context}`;
@@ -64,10 +64,10 @@ function showBody(message: Message): string {
   }
 }
 
-export const showMessage = (message: Message): string =>
+export const formatMessage = (message: Message): string =>
   `${message.from}→${message.to} ${message.kind} term=${message.term}${showBody(message)}`;
 
-export function showStatus(status: ReplicaStatus, lastTerm: number | null): string {
+export function formatReplicaStatus(status: ReplicaStatus, lastTerm: number | null): string {
   const progress = [...status.progress]
     .filter(([name]) => name !== status.self)
     .map(([name, { match, next, state, learner }]) => {

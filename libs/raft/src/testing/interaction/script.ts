@@ -1,5 +1,5 @@
-import { COMMANDS } from './commands.js';
-import { Stage } from './stage.js';
+import { SCRIPT_COMMANDS } from './commands.js';
+import { ScriptCluster } from './stage.js';
 
 // An interaction script is its own golden file. It starts with a comment that explains its purpose.
 // Blocks separated by empty lines follow, each with commands, `---` and the expected output.
@@ -26,22 +26,22 @@ function parse(text: string): readonly Block[] {
     });
 }
 
-function perform(stage: Stage, line: string): void {
+function perform(stage: ScriptCluster, line: string): void {
   const [word, ...args] = line.trim().split(/\s+/);
-  const command = COMMANDS[word ?? ''];
+  const command = SCRIPT_COMMANDS[word ?? ''];
   if (command === undefined) throw new Error(`unknown script command: ${line}`);
   try {
     command(stage, args);
   } catch (error) {
-    stage.tell(`stopped: ${(error as Error).message}`);
+    stage.print(`stopped: ${(error as Error).message}`);
   }
 }
 
 /**
  * Runs an interaction script and returns its text with the actual output in place of the expected.
  */
-export function runScript(text: string): string {
-  const stage = new Stage();
+export function runInteractionScript(text: string): string {
+  const stage = new ScriptCluster();
   const blocks = parse(text).map(({ commands }) => {
     for (const line of commands) if (!isComment(line)) perform(stage, line);
     const happened = stage.takeLines();
@@ -51,7 +51,7 @@ export function runScript(text: string): string {
 }
 
 /** Returns the opening comment of an interaction script, which states the script's purpose. */
-export const purposeOf = (text: string): string =>
+export const readScriptPurpose = (text: string): string =>
   text
     .split('\n')
     .slice(

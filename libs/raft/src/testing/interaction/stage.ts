@@ -2,24 +2,24 @@ import { nodeName } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import type { ConfState, Message, Replica, ReplicaOptions } from '../../core/index.js';
 import { MemoryLog } from '../memory-log.js';
-import { confOf } from '../replica-group.js';
-import { Actor } from './actor.js';
-import { showMessage, showStatus } from './format.js';
-import { Wires } from './wires.js';
+import { createConfState } from '../replica-group.js';
+import { ScriptNode } from './actor.js';
+import { formatMessage, formatReplicaStatus } from './format.js';
+import { ScriptNetwork } from './wires.js';
 
 /** Number of message delivery rounds after which a script fails for not settling. */
 const settleRoundsMax = 1_000;
 
 /** The replicas, network and collected output of one interaction script. */
-export class Stage {
-  readonly actors = new Map<NodeName, Actor>();
-  readonly wires = new Wires();
+export class ScriptCluster {
+  readonly actors = new Map<NodeName, ScriptNode>();
+  readonly wires = new ScriptNetwork();
   tracing = false;
   private lines: string[] = [];
-  bootstrap: ConfState = confOf([]);
+  bootstrap: ConfState = createConfState([]);
   private overrides: Partial<ReplicaOptions> = {};
 
-  readonly tell = (line: string): void => {
+  readonly print = (line: string): void => {
     this.lines.push(line);
   };
 
@@ -28,7 +28,7 @@ export class Stage {
   }
 
   open(voters: readonly NodeName[], learners: readonly NodeName[], overrides: object): void {
-    this.bootstrap = confOf(voters, learners);
+    this.bootstrap = createConfState(voters, learners);
     this.overrides = overrides;
     for (const name of [...voters, ...learners]) this.add(name);
   }
@@ -37,12 +37,12 @@ export class Stage {
   add(name: NodeName): void {
     const seed = this.actors.size + 1;
     const log = new MemoryLog(this.bootstrap);
-    const actor = new Actor(name, log, { ...this.overrides, seed }, this.tell);
+    const actor = new ScriptNode(name, log, { ...this.overrides, seed }, this.print);
     actor.start();
     this.actors.set(name, actor);
   }
 
-  actor(name: string | undefined): Actor {
+  actor(name: string | undefined): ScriptNode {
     const actor = this.actors.get(nodeName(name ?? ''));
     if (actor === undefined) throw new Error(`the script has no replica named ${name}`);
     return actor;
@@ -61,9 +61,9 @@ export class Stage {
 
   deliver(messages: readonly Message[]): void {
     for (const message of messages) {
-      if (this.tracing) this.tell(`  ${showMessage(message)}`);
+      if (this.tracing) this.print(`  ${formatMessage(message)}`);
       const refusal = this.actors.get(message.to)?.replica?.step(message) ?? null;
-      if (refusal !== null) this.tell(`${message.to} refuses: ${refusal}`);
+      if (refusal !== null) this.print(`${message.to} refuses: ${refusal}`);
       this.work();
     }
   }
@@ -76,13 +76,15 @@ export class Stage {
       if (free.length === 0) return;
       this.deliver(free);
     }
-    throw new Error(`the replicas still exchange messages after ${settleRoundsMax} delivery rounds`);
+    throw new Error(
+      `the replicas still exchange messages after ${settleRoundsMax} delivery rounds`,
+    );
   }
 
   status(name: NodeName): string {
     const actor = this.actor(name);
     if (actor.replica === null) return `${name} is down`;
     const status = actor.replica.status();
-    return showStatus(status, actor.termAt(status.lastIndex));
+    return formatReplicaStatus(status, actor.termAt(status.lastIndex));
   }
 }

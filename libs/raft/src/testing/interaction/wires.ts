@@ -2,13 +2,13 @@ import type { Message } from '../../core/index.js';
 import type { NodeName } from '@metad/foundation';
 
 /** Selects Raft messages by sender, recipient and kind. A null field matches any value. */
-export interface WireRule {
+export interface MessageFilter {
   readonly from: NodeName | null;
   readonly to: NodeName | null;
   readonly kind: string | null;
 }
 
-export const applies = (rule: WireRule, message: Message): boolean =>
+export const matchesFilter = (rule: MessageFilter, message: Message): boolean =>
   (rule.from === null || rule.from === message.from) &&
   (rule.to === null || rule.to === message.to) &&
   (rule.kind === null || rule.kind === message.kind);
@@ -16,16 +16,16 @@ export const applies = (rule: WireRule, message: Message): boolean =>
 /**
  * The network of an interaction script: one message queue, with filters that drop or hold messages.
  */
-export class Wires {
+export class ScriptNetwork {
   queue: Message[] = [];
-  private losing: WireRule[] = [];
-  private keeping: WireRule[] = [];
+  private losing: MessageFilter[] = [];
+  private keeping: MessageFilter[] = [];
 
-  lose(rule: WireRule): void {
+  lose(rule: MessageFilter): void {
     this.losing.push(rule);
   }
 
-  keep(rule: WireRule): void {
+  keep(rule: MessageFilter): void {
     this.keeping.push(rule);
   }
 
@@ -37,7 +37,7 @@ export class Wires {
 
   send(messages: readonly Message[]): void {
     for (const message of messages) {
-      if (!this.losing.some((rule) => applies(rule, message))) this.queue.push(message);
+      if (!this.losing.some((rule) => matchesFilter(rule, message))) this.queue.push(message);
     }
   }
 
@@ -49,13 +49,13 @@ export class Wires {
   }
 
   /** Removes and returns the queued messages that match `rule`, including held ones. */
-  take(rule: WireRule): readonly Message[] {
-    const taken = this.queue.filter((message) => applies(rule, message));
-    this.queue = this.queue.filter((message) => !applies(rule, message));
+  take(rule: MessageFilter): readonly Message[] {
+    const taken = this.queue.filter((message) => matchesFilter(rule, message));
+    this.queue = this.queue.filter((message) => !matchesFilter(rule, message));
     return taken;
   }
 
   private isKept(message: Message): boolean {
-    return this.keeping.some((rule) => applies(rule, message));
+    return this.keeping.some((rule) => matchesFilter(rule, message));
   }
 }

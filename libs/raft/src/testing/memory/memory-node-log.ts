@@ -21,7 +21,7 @@ import type {
   RecoveredPartition,
   RecoveryReport,
 } from '../../storage/log-port.js';
-import { LogMarks, newLife, type LogLife } from '../../storage/wal/log-marks.js';
+import { DurabilityMarks, newLogSessionId, type LogSession } from '../../storage/wal/log-marks.js';
 
 /** One partition's log as a plain array. It is the reference model for the log on disk. */
 class MemoryPartition implements StoredLog {
@@ -100,7 +100,7 @@ export class MemoryLogContent {
   readonly partitions = new Map<PartitionId, MemoryPartition>();
   /** Number of batches written so far. */
   batches = 0;
-  readonly lives: LogLife[] = [];
+  readonly lives: LogSession[] = [];
   readonly salt = randomInt(0x1_0000_0000);
   marks: ReadonlyMap<string, Uint8Array> = new Map();
 }
@@ -110,12 +110,12 @@ export class MemoryNodeLog implements NodeLog {
   private readonly found: readonly RecoveredPartition[];
   private readonly fresh: boolean;
   private entriesWritten = 0;
-  private readonly marks: LogMarks;
+  private readonly marks: DurabilityMarks;
 
   constructor(private readonly content = new MemoryLogContent()) {
-    const life = newLife();
+    const life = newLogSessionId();
     const past = { lives: [...content.lives], forgiven: [], lastBatch: content.batches };
-    this.marks = new LogMarks(content.salt, life, past);
+    this.marks = new DurabilityMarks(content.salt, life, past);
     // As on disk, each log session starts with a batch, so its marks name a batch of its own.
     content.batches += 1;
     content.lives.push({ from: content.batches, life });
@@ -151,7 +151,7 @@ export class MemoryNodeLog implements NodeLog {
     return this.log(partition);
   }
 
-  places(): null {
+  entryLocations(): null {
     return null;
   }
 
@@ -159,7 +159,11 @@ export class MemoryNodeLog implements NodeLog {
     return this.log(partition).damage;
   }
 
-  async condemn(partition: PartitionId, base: SnapshotMeta | null, reason: string): Promise<void> {
+  async markCorrupt(
+    partition: PartitionId,
+    base: SnapshotMeta | null,
+    reason: string,
+  ): Promise<void> {
     const log = this.log(partition);
     const { term: at, commit } = log.hardState;
     if (base !== null) log.write({ partition, snapshot: base, entries: [], hardState: null });
@@ -181,12 +185,12 @@ export class MemoryNodeLog implements NodeLog {
     return this.marks.lostBatch(mark) !== null;
   }
 
-  async condemnAll(mark: Uint8Array, reason: string): Promise<void> {
+  async markAllCorrupt(mark: Uint8Array, reason: string): Promise<void> {
     const lost = this.marks.lostBatch(mark);
     if (lost === null) return;
-    this.marks.forgive(lost);
+    this.marks.recordHandledLoss(lost);
     for (const partition of this.content.partitions.keys()) {
-      await this.condemn(partition, null, reason);
+      await this.markCorrupt(partition, null, reason);
     }
   }
 

@@ -2,7 +2,7 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
 import { checksum } from '../../storage/wal/format/checksum.js';
 import type {
-  SnapshotReceipt,
+  IncomingSnapshot,
   SnapshotStore,
   StoredSnapshot,
 } from '../../storage/snapshot-port.js';
@@ -63,7 +63,8 @@ export class MemorySnapshotStore implements SnapshotStore {
 
   async *read(partition: PartitionId, index: LogIndex): AsyncGenerator<Uint8Array> {
     const held = this.find(partition, index);
-    if (held === undefined) throw new Error(`partition ${partition} has no snapshot at index ${index}`);
+    if (held === undefined)
+      throw new Error(`partition ${partition} has no snapshot at index ${index}`);
     yield* held.chunks;
   }
 
@@ -75,7 +76,7 @@ export class MemorySnapshotStore implements SnapshotStore {
     return this.find(partition, index)?.chunks[chunk] ?? null;
   }
 
-  async receive(partition: PartitionId, snapshot: StoredSnapshot): Promise<SnapshotReceipt> {
+  async receive(partition: PartitionId, snapshot: StoredSnapshot): Promise<IncomingSnapshot> {
     const key = `${partition}/${snapshot.meta.index}/${snapshot.checksum}`;
     const part = this.parts.get(key) ?? [];
     this.parts.set(key, part);
@@ -85,7 +86,9 @@ export class MemorySnapshotStore implements SnapshotStore {
       },
       put: async (chunk, bytes) => {
         if (chunk > part.length || chunk >= snapshot.chunks) {
-          throw new RangeError(`received snapshot chunk ${chunk}, but expected chunk ${part.length}`);
+          throw new RangeError(
+            `received snapshot chunk ${chunk}, but expected chunk ${part.length}`,
+          );
         }
         if (chunk === part.length) part.push(bytes.slice());
       },

@@ -23,7 +23,7 @@ const atOnce: readonly number[] = [0];
  * them. As with NATS, a request to a node that is not listening fails with `gone` instead of timing
  * out.
  */
-export class MemoryHub {
+export class MemoryNetwork {
   route: FrameRoute = () => atOnce;
   readonly frameBytesMax: number;
   private readonly listening = new Map<NodeName, MemoryTransport>();
@@ -67,7 +67,7 @@ class MemoryTransport implements Transport {
   private readonly pending: PendingReplies;
 
   constructor(
-    private readonly hub: MemoryHub,
+    private readonly hub: MemoryNetwork,
     readonly self: NodeName,
     private readonly membership: Membership,
   ) {

@@ -4,30 +4,30 @@
  * invariants after every event, and the clients' history is checked for linearizability at the end.
  */
 import type { NodeName } from '@metad/foundation';
-import { Nemesis } from './faults/nemesis.js';
-import type { DiskFaults, Plan } from './faults/plan.js';
-import type { Sabotage } from './faults/sabotage.js';
+import { FaultInjector } from './faults/nemesis.js';
+import type { DiskFaults, SimulationPlan } from './faults/plan.js';
+import type { PlantedBug } from './faults/sabotage.js';
 import { MemberRecords } from './members/member-records.js';
-import { Operator } from './members/operator.js';
-import { castCores, castWholeNodes } from './nodes/cast.js';
-import type { SimNode } from './nodes/sim-node.js';
+import { SimulatedOperator } from './members/operator.js';
+import { createCoreNodes, createFullNodes } from './nodes/cast.js';
+import type { SimulatedNode } from './nodes/sim-node.js';
 import { Oracle } from './oracle/oracle.js';
-import type { Witness } from './oracle/oracle.js';
-import { Violation, demand } from './oracle/violation.js';
-import { Client, Ledger } from './workload/client.js';
-import { linearizabilityFault } from './workload/history.js';
-import type { Operation } from './workload/history.js';
-import { CALM, Network } from './world/network.js';
-import { World } from './world/world.js';
+import type { ObservedNodeState } from './oracle/oracle.js';
+import { Violation, assertInvariant } from './oracle/violation.js';
+import { SimulatedClient, ClientHistory } from './workload/client.js';
+import { findLinearizabilityViolation } from './workload/history.js';
+import type { RegisterOperation } from './workload/history.js';
+import { FAULT_FREE_LINKS, SimulatedNetwork } from './world/network.js';
+import { SimulationScheduler } from './world/world.js';
 
 /**
  * The kind of nodes in a simulation run: `core` (Raft cores only, much faster), `whole` (production
  * nodes) or `members` (production nodes that an operator adds, removes and replaces).
  */
-export type Level = 'core' | 'whole' | 'members';
+export type SimulationDetailLevel = 'core' | 'whole' | 'members';
 
 /** Statistics of a simulation run that found no violation. */
-export interface Report {
+export interface SimulationReport {
   readonly seed: number;
   readonly virtualMs: number;
   readonly events: number;
@@ -36,45 +36,46 @@ export interface Report {
   readonly faults: Readonly<Record<string, number>>;
 }
 
-const CALM_DISK: DiskFaults = { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 };
+const FAULT_FREE_DISK: DiskFaults = { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 };
 /** Number of events between two pairwise comparisons of all logs. */
 const compareEvery = 500;
 
 class Run {
-  private readonly world: World;
-  private readonly network: Network;
+  private readonly world: SimulationScheduler;
+  private readonly network: SimulatedNetwork;
   private readonly oracle = new Oracle();
-  private readonly ledger = new Ledger();
-  private readonly nodes: readonly SimNode[];
-  private readonly nemesis: Nemesis;
-  private readonly operator: Operator | null = null;
+  private readonly ledger = new ClientHistory();
+  private readonly nodes: readonly SimulatedNode[];
+  private readonly nemesis: FaultInjector;
+  private readonly operator: SimulatedOperator | null = null;
   private readonly staggerMs: number;
   private over = false;
 
   constructor(
-    private readonly plan: Plan,
-    level: Level,
-    sabotage: Sabotage | null,
+    private readonly plan: SimulationPlan,
+    level: SimulationDetailLevel,
+    sabotage: PlantedBug | null,
   ) {
     this.staggerMs = level === 'core' ? 0 : plan.staggerMs;
-    this.world = new World(plan.seed, level !== 'core');
-    this.network = new Network(this.world);
+    this.world = new SimulationScheduler(plan.seed, level !== 'core');
+    this.network = new SimulatedNetwork(this.world);
     const records =
       level === 'members'
         ? new MemberRecords(this.world.random, sabotage?.admitsHastily === true)
         : null;
     const { world, network, oracle } = this;
     const cast = { plan, world, network, oracle, sabotage, records };
-    if (level === 'core') this.nodes = castCores(cast);
+    if (level === 'core') this.nodes = createCoreNodes(cast);
     else {
-      const nodes = castWholeNodes(cast);
+      const nodes = createFullNodes(cast);
       this.nodes = nodes;
-      if (records !== null) this.operator = new Operator(world, nodes, records, plan.ordersEveryMs);
+      if (records !== null)
+        this.operator = new SimulatedOperator(world, nodes, records, plan.ordersEveryMs);
     }
-    this.nemesis = new Nemesis(world, network, this.nodes, plan, this.operator);
+    this.nemesis = new FaultInjector(world, network, this.nodes, plan, this.operator);
   }
 
-  async run(): Promise<Report> {
+  async run(): Promise<SimulationReport> {
     const { world, plan, network, nodes } = this;
     world.afterEvent = () => this.check();
     for (const node of nodes) {
@@ -95,8 +96,8 @@ class Run {
     await world.runUntil(world.now + plan.faultsMs);
     this.operator?.stop();
     this.nemesis.stop();
-    network.faults = CALM;
-    for (const node of nodes) node.diskFaults(CALM_DISK);
+    network.faults = FAULT_FREE_LINKS;
+    for (const node of nodes) node.diskFaults(FAULT_FREE_DISK);
     this.over = true;
     await this.recover();
     await this.tryOldDisk();
@@ -104,14 +105,14 @@ class Run {
     return this.report();
   }
 
-  private makeClients(): readonly Client[] {
+  private makeClients(): readonly SimulatedClient[] {
     const { plan, world, nodes, ledger } = this;
     return Array.from({ length: plan.clients }, (_, at) => {
-      return new Client(`c${at + 1}`, world, nodes, ledger, plan.keys, plan.thinkMs);
+      return new SimulatedClient(`c${at + 1}`, world, nodes, ledger, plan.keys, plan.thinkMs);
     });
   }
 
-  private witnesses(): readonly Witness[] {
+  private witnesses(): readonly ObservedNodeState[] {
     return this.nodes.map((node) => node.witness()).filter((witness) => witness !== null);
   }
 
@@ -133,23 +134,39 @@ class Run {
     const { world, plan } = this;
     const deadline = world.now + plan.recoveryMs;
     let alive = false;
-    const client = new Client('last', world, this.nodes, this.ledger, plan.keys, plan.thinkMs);
+    const client = new SimulatedClient(
+      'last',
+      world,
+      this.nodes,
+      this.ledger,
+      plan.keys,
+      plan.thinkMs,
+    );
     client.prove(() => {
       alive = true;
     });
     await world.runUntil(deadline, () => alive && this.isConverged());
-    demand(alive, () => `liveness: no progress in ${plan.recoveryMs} ms: ${this.describe()}`);
-    demand(this.isConverged(), () => `liveness: not every member has applied the whole log: ${this.describe()}`);
+    assertInvariant(
+      alive,
+      () => `liveness: no progress in ${plan.recoveryMs} ms: ${this.describe()}`,
+    );
+    assertInvariant(
+      this.isConverged(),
+      () => `liveness: not every member has applied the whole log: ${this.describe()}`,
+    );
   }
 
   private async tryOldDisk(): Promise<void> {
     const node = this.operator?.bringOldDiskBack() ?? null;
     if (node === null) return;
     node.fullDisk(false);
-    node.diskFaults(CALM_DISK);
+    node.diskFaults(FAULT_FREE_DISK);
     node.start();
     await this.world.runUntil(this.world.now + 1_500, () => node.isMistaken);
-    demand(!node.isMistaken, () => `membership: ${node.name} was admitted with an old, replaced disk`);
+    assertInvariant(
+      !node.isMistaken,
+      () => `membership: ${node.name} was admitted with an old, replaced disk`,
+    );
   }
 
   private isConverged(): boolean {
@@ -182,22 +199,28 @@ class Run {
     this.oracle.compareLogs(this.witnesses());
     for (const [id, index] of this.ledger.acknowledged) {
       const at = this.oracle.effects.get(id);
-      demand(at !== undefined, () => `durability: ${id}, acknowledged at ${index}, had no effect`);
-      demand(at <= index, () => `${id} was acknowledged at ${index}, before its effect at ${at}`);
+      assertInvariant(
+        at !== undefined,
+        () => `durability: ${id}, acknowledged at ${index}, had no effect`,
+      );
+      assertInvariant(
+        at <= index,
+        () => `${id} was acknowledged at ${index}, before its effect at ${at}`,
+      );
     }
-    const byKey = new Map<string, Operation[]>();
+    const byKey = new Map<string, RegisterOperation[]>();
     for (const operation of this.ledger.operations) {
       const list = byKey.get(operation.key) ?? [];
       list.push(operation);
       byKey.set(operation.key, list);
     }
     for (const [key, operations] of byKey) {
-      const fault = linearizabilityFault(key, operations);
-      demand(fault === null, () => `linearizability: ${fault}`);
+      const fault = findLinearizabilityViolation(key, operations);
+      assertInvariant(fault === null, () => `linearizability: ${fault}`);
     }
   }
 
-  private report(): Report {
+  private report(): SimulationReport {
     const { world, plan, network, nodes, nemesis, oracle, ledger } = this;
     const disks: Record<string, number> = {};
     for (const { counts } of nodes) {
@@ -215,17 +238,17 @@ class Run {
   }
 }
 
-const describeStatus = (status: NonNullable<ReturnType<SimNode['status']>>): string =>
+const describeStatus = (status: NonNullable<ReturnType<SimulatedNode['status']>>): string =>
   `${status.self} ${status.role}@${status.term} leader=${status.leader} last=${status.lastIndex} ` +
   `commit=${status.commit} applied=${status.applied} ` +
   `voters=${status.confInForce.voters.join(',')}/${status.confInForce.votersOutgoing.join(',')}`;
 
 /** Runs one simulation plan to its end. Throws `Violation` if an invariant is broken. */
 export async function simulate(
-  plan: Plan,
-  level: Level,
-  sabotage: Sabotage | null = null,
-): Promise<Report> {
+  plan: SimulationPlan,
+  level: SimulationDetailLevel,
+  sabotage: PlantedBug | null = null,
+): Promise<SimulationReport> {
   return new Run(plan, level, sabotage).run();
 }
 

@@ -29,13 +29,13 @@ interface Operation {
   readonly responses: Readonly<Record<string, Content>>;
 }
 
-export interface Description {
+export interface OpenApiDescription {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
   readonly components: { readonly schemas: Readonly<Record<string, Schema>> };
 }
 
 /** One operation of the HTTP API. */
-export interface Call {
+export interface ApiOperation {
   readonly name: string;
   readonly group: string;
   readonly method: string;
@@ -54,11 +54,11 @@ export interface Field {
 }
 
 /** Reads the operations and fields from an OpenAPI document, resolving all references. */
-export class Interface {
-  readonly calls: readonly Call[];
+export class OpenApiReader {
+  readonly calls: readonly ApiOperation[];
 
   constructor(
-    private readonly description: Description,
+    private readonly description: OpenApiDescription,
     /** Returns a new UUID. It is injected because `crypto.randomUUID` requires HTTPS. */
     private readonly newId: () => string,
   ) {

@@ -36,7 +36,7 @@ import { checksum } from './checksum.js';
  * `term`, unless 0, hold the id and last batch of a lost session whose loss has been handled. See
  * `log-marks.ts`.
  */
-export const FORMAT_VERSION = 1;
+export const LOG_FORMAT_VERSION = 1;
 export const RECORD_HEADER_BYTES = 36;
 export const BATCH_BODY_BYTES = 16;
 export const BATCH_RECORD_BYTES = RECORD_HEADER_BYTES + BATCH_BODY_BYTES;
@@ -51,15 +51,15 @@ export const RecordType = {
 } as const;
 
 /** Flag on `entries` and `moved` records: every entry has the term given in the header. */
-export const FLAG_ONE_TERM = 1;
+export const FLAG_SINGLE_TERM = 1;
 /**
  * Flag on a `standing` (partition state) record that was written after damage. Recovery accepts a
  * gap in the sequence numbers before such a record.
  */
-export const FLAG_RESTATED = 1;
+export const FLAG_SEQUENCE_RESET = 1;
 
 /** Returns the checksum seed for the record headers of one segment. */
-export const seedOf = (salt: number, segment: number): number =>
+export const segmentChecksumSeed = (salt: number, segment: number): number =>
   (salt + Math.imul(segment, 0x9e3779b1)) >>> 0;
 
 /** The header of a log record. Instances are mutable and reused for each read or write. */
@@ -79,7 +79,7 @@ export class RecordHeader {
  * Fills in the header, with length and checksums, of the record that starts at offset `at` and
  * extends to the end of `writer`.
  */
-export function sealRecord(
+export function finishLogRecord(
   writer: ByteWriter,
   at: number,
   header: RecordHeader,
@@ -87,10 +87,10 @@ export function sealRecord(
 ): void {
   const bodyAt = at + RECORD_HEADER_BYTES;
   writer.putU32(at, writer.length - bodyAt);
-  sealHeader(writer, at, header, seed, checksum(writer.memory, bodyAt, writer.length));
+  writeRecordHeader(writer, at, header, seed, checksum(writer.memory, bodyAt, writer.length));
 }
 
-function sealHeader(
+function writeRecordHeader(
   writer: ByteWriter,
   at: number,
   header: RecordHeader,
@@ -112,7 +112,7 @@ function sealHeader(
 /**
  * Reads the record header at offset `at`. Returns false if it is truncated or fails its checksum.
  */
-export function readHeader(
+export function readRecordHeader(
   bytes: Uint8Array,
   at: number,
   end: number,
@@ -134,7 +134,7 @@ export function readHeader(
 }
 
 /** Returns true if the body of the record at `at` ends by `end` and matches its checksum. */
-export function bodyIsSound(
+export function isRecordBodyIntact(
   bytes: Uint8Array,
   at: number,
   end: number,
@@ -146,7 +146,7 @@ export function bodyIsSound(
 }
 
 /** The fields of the `batch` record that begins every batch in the log. */
-export class BatchClaim {
+export class BatchHeader {
   number = 0;
   /** Total size in bytes of the records that follow the `batch` record. */
   bytes = 0;
@@ -169,7 +169,7 @@ const batchHeader = new RecordHeader();
 batchHeader.type = RecordType.batch;
 
 /** Writes the `batch` record into the space reserved for it at the start of `writer`. */
-export function sealBatch(writer: ByteWriter, claim: BatchClaim, seed: number): void {
+export function writeBatchHeader(writer: ByteWriter, claim: BatchHeader, seed: number): void {
   batchHeader.index = claim.number;
   batchHeader.partition = claim.life;
   batchHeader.sequence = claim.forgivenLife;
@@ -180,22 +180,22 @@ export function sealBatch(writer: ByteWriter, claim: BatchClaim, seed: number): 
   writer.putU32(RECORD_HEADER_BYTES + 8, claim.durableOffset);
   writer.putU32(RECORD_HEADER_BYTES + 12, claim.oldestSegment);
   const bodyChecksum = checksum(writer.memory, RECORD_HEADER_BYTES, BATCH_RECORD_BYTES);
-  sealHeader(writer, 0, batchHeader, seed, bodyChecksum);
+  writeRecordHeader(writer, 0, batchHeader, seed, bodyChecksum);
 }
 
 const probe = new RecordHeader();
 
 /** Reads the `batch` record at offset `at`. Returns false if no intact one starts there. */
-export function readBatch(
+export function readBatchHeader(
   bytes: Uint8Array,
   at: number,
   end: number,
   seed: number,
-  into: BatchClaim,
+  into: BatchHeader,
 ): boolean {
   if (bytes[at] !== BATCH_BODY_BYTES || bytes[at + 4] !== RecordType.batch) return false;
-  if (!readHeader(bytes, at, end, seed, probe)) return false;
-  if (probe.type !== RecordType.batch || !bodyIsSound(bytes, at, end, probe)) return false;
+  if (!readRecordHeader(bytes, at, end, seed, probe)) return false;
+  if (probe.type !== RecordType.batch || !isRecordBodyIntact(bytes, at, end, probe)) return false;
   into.number = probe.index;
   into.bytes = u32At(bytes, at + RECORD_HEADER_BYTES);
   into.durableSegment = u32At(bytes, at + RECORD_HEADER_BYTES + 4);

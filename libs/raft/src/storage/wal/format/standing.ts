@@ -10,7 +10,7 @@ import type { ByteReader, ByteWriter } from '../../../codec/index.js';
  * corrupt or repaired. It is also rewritten before the segment that holds the latest one is
  * removed.
  */
-export interface Standing {
+export interface PartitionLogState {
   readonly first: LogIndex;
   /** Term of the entry before `first`. */
   readonly termBefore: Term;
@@ -36,7 +36,7 @@ export function readVote(reader: ByteReader, termOf: number, commit: number): Ha
 }
 
 /** Encodes the body of a partition state record. The last index and term go in the header. */
-export function writeStanding(writer: ByteWriter, standing: Standing): void {
+export function writePartitionLogState(writer: ByteWriter, standing: PartitionLogState): void {
   writer.varint(standing.first);
   writer.varint(standing.termBefore);
   writeSnapshotMeta(writer, standing.snapshot);
@@ -46,7 +46,11 @@ export function writeStanding(writer: ByteWriter, standing: Standing): void {
   writer.string(standing.damage ?? '');
 }
 
-export function readStanding(reader: ByteReader, last: number, lastTerm: number): Standing {
+export function readPartitionLogState(
+  reader: ByteReader,
+  last: number,
+  lastTerm: number,
+): PartitionLogState {
   const first = logIndex(reader.varint());
   const termBefore = term(reader.varint());
   const snapshot = readSnapshotMeta(reader);

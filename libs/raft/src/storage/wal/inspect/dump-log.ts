@@ -4,11 +4,11 @@ import type { Entry, HardState } from '../../../core/index.js';
 import { ByteReader, readEntries } from '../../../codec/index.js';
 import { RECORD_HEADER_BYTES, RecordType } from '../format/record.js';
 import type { RecordHeader } from '../format/record.js';
-import { readStanding, readVote } from '../format/standing.js';
-import type { Standing } from '../format/standing.js';
+import { readPartitionLogState, readVote } from '../format/standing.js';
+import type { PartitionLogState } from '../format/standing.js';
 import { loadSegment } from '../recovery/segment-scan.js';
-import type { SegmentScan } from '../recovery/segment-scan.js';
-import { SEGMENT_HEADER_BYTES, segmentName } from '../segments.js';
+import type { SegmentScanner } from '../recovery/segment-scan.js';
+import { SEGMENT_HEADER_BYTES, segmentFileName } from '../segments.js';
 import { inspectDirectory } from './inspected-directory.js';
 import type { InspectOptions } from './inspected-directory.js';
 
@@ -31,7 +31,7 @@ export interface DumpedRecord {
   readonly sound: boolean;
   readonly entries: readonly Entry[] | null;
   readonly hardState: HardState | null;
-  readonly standing: Standing | null;
+  readonly standing: PartitionLogState | null;
 }
 
 const NAMES = new Map<number, keyof typeof RecordType>(
@@ -54,7 +54,7 @@ export function* dumpLog(options: DumpOptions): Generator<DumpedRecord> {
   }
 }
 
-function recordsOf(scan: SegmentScan, offset: number): DumpedRecord[] {
+function recordsOf(scan: SegmentScanner, offset: number): DumpedRecord[] {
   const found: DumpedRecord[] = [];
   scan.visit(offset, (header, at, sound) => {
     found.push(describe(scan, header, at, sound));
@@ -63,7 +63,7 @@ function recordsOf(scan: SegmentScan, offset: number): DumpedRecord[] {
 }
 
 function describe(
-  scan: SegmentScan,
+  scan: SegmentScanner,
   header: RecordHeader,
   offset: number,
   sound: boolean,
@@ -74,7 +74,7 @@ function describe(
   const hasEntries = type === RecordType.entries || type === RecordType.moved;
   const when = <T>(wanted: boolean, read: () => T): T | null => (wanted && sound ? read() : null);
   return {
-    file: segmentName(scan.sequence),
+    file: segmentFileName(scan.sequence),
     offset,
     bytes: RECORD_HEADER_BYTES + bodyBytes,
     type: NAMES.get(type) ?? 'unknown',
@@ -85,6 +85,6 @@ function describe(
     sound,
     entries: when(hasEntries, () => readEntries(reader)),
     hardState: when(type === RecordType.hardState, () => readVote(reader, term, index)),
-    standing: when(type === RecordType.standing, () => readStanding(reader, index, term)),
+    standing: when(type === RecordType.standing, () => readPartitionLogState(reader, index, term)),
   };
 }

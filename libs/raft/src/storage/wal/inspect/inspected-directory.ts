@@ -1,21 +1,21 @@
 import {
-  checkStamp,
+  checkDirectoryOwner,
   DirectoryError,
-  lostLog,
-  lostStamp,
-  readStamp,
+  missingLogError,
+  missingStampError,
+  readDirectoryStamp,
 } from '../../disk/directory-stamp.js';
-import type { DirectoryStamp, Owner } from '../../disk/directory-stamp.js';
+import type { DirectoryStamp, DirectoryOwner } from '../../disk/directory-stamp.js';
 import { realFileSystem } from '../../disk/real-file-system.js';
 import type { FileSystem } from '../../file-system-port.js';
-import { rejectFirstRelease } from '../first-release.js';
+import { rejectFirstReleaseDirectory } from '../first-release.js';
 import { listSegments } from '../segments.js';
 
 /**
  * Selects a data directory for read-only, offline inspection. If `cluster` or `node` is given, a
  * directory with a different owner is rejected, as it would be at node startup.
  */
-export interface InspectOptions extends Partial<Owner> {
+export interface InspectOptions extends Partial<DirectoryOwner> {
   readonly directory: string;
   readonly fileSystem?: FileSystem;
 }
@@ -36,19 +36,22 @@ interface InspectedDirectory {
 export function inspectDirectory(options: InspectOptions): InspectedDirectory {
   const { directory } = options;
   const fileSystem = options.fileSystem ?? realFileSystem;
-  rejectFirstRelease(directory, fileSystem);
+  rejectFirstReleaseDirectory(directory, fileSystem);
   const logDirectory = `${directory}/log`;
   const segments = listSegments(fileSystem, logDirectory);
-  const found = readStamp(fileSystem, directory);
+  const found = readDirectoryStamp(fileSystem, directory);
   const { stamp, present, damaged } = found;
-  if (stamp === null) throw segments.length > 0 ? lostStamp(found, directory) : nothing(directory);
-  checkStamp(stamp, options, directory);
-  if (segments.length === 0) throw lostLog(stamp, directory);
+  if (stamp === null)
+    throw segments.length > 0
+      ? missingStampError(found, directory)
+      : emptyDirectoryError(directory);
+  checkDirectoryOwner(stamp, options, directory);
+  if (segments.length === 0) throw missingLogError(stamp, directory);
   const stampNeedsRepair = present < 2 || damaged > 0;
   return { fileSystem, logDirectory, stamp, stampNeedsRepair, segments };
 }
 
-const nothing = (directory: string): DirectoryError =>
+const emptyDirectoryError = (directory: string): DirectoryError =>
   new DirectoryError(
     'NO_STAMP',
     `${directory} has no readable stamp file and no log, so it is empty or is not a metad data ` +

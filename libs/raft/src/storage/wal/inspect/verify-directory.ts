@@ -1,19 +1,19 @@
 import { logIndex, term } from '@metad/foundation';
 import { realFileSystem } from '../../disk/real-file-system.js';
 import { LockedError } from '../../file-system-port.js';
-import { LOST } from '../../log-port.js';
+import { RECORDS_LOST_REASON } from '../../log-port.js';
 import { inspectDirectory } from './inspected-directory.js';
 import type { InspectOptions } from './inspected-directory.js';
 import { verifyArchive, verifySnapshots } from './verify-files.js';
 import type { VerifiedArchiveFile, VerifiedSnapshot } from './verify-files.js';
 import { verifyLog } from './verify-log.js';
-import type { LogVerdict, VerifiedPartition } from './verify-log.js';
+import type { LogVerificationResult, VerifiedPartition } from './verify-log.js';
 
 /**
  * The result of verifying a data directory: its contents, the actions that a node would take at
  * startup, and advice for the operator.
  */
-export interface DirectoryVerdict extends LogVerdict {
+export interface DirectoryVerificationResult extends LogVerificationResult {
   readonly snapshots: readonly VerifiedSnapshot[];
   readonly archive: readonly VerifiedArchiveFile[];
   /**
@@ -30,14 +30,16 @@ export interface DirectoryVerdict extends LogVerdict {
  * `UnknownLogFormat` where node startup would. If a node is running on the directory, the result
  * names that process and is unreliable, because the node keeps writing.
  */
-export async function verifyDirectory(options: InspectOptions): Promise<DirectoryVerdict> {
+export async function verifyDirectory(
+  options: InspectOptions,
+): Promise<DirectoryVerificationResult> {
   const fileSystem = options.fileSystem ?? realFileSystem;
   const holder = (): string | null => fileSystem.holder(options.directory);
   const before = holder();
   try {
-    const verdict = await verdictOn(options);
+    const verdict = await verifyContents(options);
     const heldBy = before ?? holder();
-    return heldBy === null ? verdict : whileHeld(verdict, heldBy, options.directory);
+    return heldBy === null ? verdict : markAsInUse(verdict, heldBy, options.directory);
   } catch (fault) {
     const heldBy = before ?? holder();
     if (heldBy === null || !isAbsent(fault)) throw fault;
@@ -55,11 +57,11 @@ const isAbsent = (fault: unknown): boolean =>
  * Marks a verification result as unreliable because a node is running on the directory. Apparent
  * damage may be a write in progress, so the only advice is to stop the node.
  */
-const whileHeld = (
-  verdict: DirectoryVerdict,
+const markAsInUse = (
+  verdict: DirectoryVerificationResult,
   heldBy: string,
   directory: string,
-): DirectoryVerdict => ({
+): DirectoryVerificationResult => ({
   ...verdict,
   heldBy,
   findings: [
@@ -69,7 +71,7 @@ const whileHeld = (
   advice: [`${STOP_FIRST.toLowerCase()}: what is damaged here may only have been half written`],
 });
 
-async function verdictOn(options: InspectOptions): Promise<DirectoryVerdict> {
+async function verifyContents(options: InspectOptions): Promise<DirectoryVerificationResult> {
   const { fileSystem, stampNeedsRepair } = inspectDirectory(options);
   const { directory } = options;
   const log = verifyLog(options);
@@ -87,9 +89,9 @@ async function verdictOn(options: InspectOptions): Promise<DirectoryVerdict> {
     }
   }
   for (const { fault } of [...snapshots, ...archive]) if (fault !== null) findings.push(fault);
-  const partitions = [...log.partitions, ...withoutLog(log, snapshots, actions)]
+  const partitions = [...log.partitions, ...partitionsWithoutLog(log, snapshots, actions)]
     .sort((a, b) => a.partition - b.partition)
-    .map((found) => beginningOf(found, snapshots, actions));
+    .map((found) => checkSnapshotReachesLog(found, snapshots, actions));
   const sound =
     log.sound &&
     partitions.every(({ state }) => state === 'sound') &&
@@ -100,21 +102,21 @@ async function verdictOn(options: InspectOptions): Promise<DirectoryVerdict> {
 }
 
 /** Returns, as corrupt, the partitions that have snapshot files but no record in the log. */
-function withoutLog(
-  { partitions }: LogVerdict,
+function partitionsWithoutLog(
+  { partitions }: LogVerificationResult,
   snapshots: readonly VerifiedSnapshot[],
   actions: string[],
 ): VerifiedPartition[] {
   const known = new Set(partitions.map(({ partition }) => partition));
   const left = new Set(snapshots.map(({ partition }) => partition).filter((id) => !known.has(id)));
   return [...left].map((partition) => {
-    actions.push(`refuse partition ${partition} until refilled: ${LOST}`);
+    actions.push(`refuse partition ${partition} until refilled: ${RECORDS_LOST_REASON}`);
     const readable = snapshots.findLast((one) => one.partition === partition && one.fault === null);
     const index = readable?.index ?? logIndex(0);
     return {
       partition,
       state: 'corrupt',
-      reason: LOST,
+      reason: RECORDS_LOST_REASON,
       firstIndex: logIndex(index + 1),
       lastIndex: index,
       snapshotIndex: index,
@@ -127,7 +129,7 @@ function withoutLog(
  * Checks that a partition's newest readable snapshot reaches the first entry of its log, as node
  * startup does. Returns the partition marked as corrupt if there is a gap.
  */
-function beginningOf(
+function checkSnapshotReachesLog(
   found: VerifiedPartition,
   snapshots: readonly VerifiedSnapshot[],
   actions: string[],
@@ -145,17 +147,23 @@ function beginningOf(
   return { ...found, state: 'corrupt', reason };
 }
 
-type Judged = Omit<DirectoryVerdict, 'advice'>;
+type ResultWithoutAdvice = Omit<DirectoryVerificationResult, 'advice'>;
 
-const listed = (partitions: readonly { partition: number }[]): string =>
+const formatPartitionIds = (partitions: readonly { partition: number }[]): string =>
   [...new Set(partitions.map(({ partition }) => partition))].join(', ');
 
-function adviceFor({ sound, partitions, unattributed, snapshots, archive }: Judged): string[] {
+function adviceFor({
+  sound,
+  partitions,
+  unattributed,
+  snapshots,
+  archive,
+}: ResultWithoutAdvice): string[] {
   if (sound) return ['start the node: nothing that was acknowledged is missing'];
   const advice: string[] = [];
   const corrupt = partitions.filter(({ state }) => state === 'corrupt');
   if (corrupt.length > 0 || unattributed) {
-    const of = corrupt.length > 0 ? `partitions ${listed(corrupt)}` : 'what is missing';
+    const of = corrupt.length > 0 ? `partitions ${formatPartitionIds(corrupt)}` : 'what is missing';
     advice.push(
       'see to the disk: it lost or changed what was acknowledged. Files that were moved away can ' +
         'be put back before the start',

@@ -1,9 +1,13 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { ArchiveCorruption } from '../../archive-port.js';
-import { archivedIn, readArchiveFile } from '../../archive/archive-file.js';
+import { parseArchiveFileName, readArchiveFile } from '../../archive/archive-file.js';
 import type { DiskFile, FileSystem } from '../../file-system-port.js';
 import { SnapshotCorruption } from '../../snapshot-port.js';
-import { chunksOf, readFooter, snapshotOf } from '../../snapshots/snapshot-file.js';
+import {
+  readSnapshotChunks,
+  readSnapshotFooter,
+  parseSnapshotFileName,
+} from '../../snapshots/snapshot-file.js';
 
 /** The result of reading and verifying one whole snapshot file. */
 export interface VerifiedSnapshot {
@@ -30,20 +34,23 @@ export function verifySnapshots(fileSystem: FileSystem, directory: string): Veri
   const folder = `${directory}/snapshots`;
   const verified: VerifiedSnapshot[] = [];
   for (const file of fileSystem.list(folder)) {
-    const found = snapshotOf(file);
+    const found = parseSnapshotFileName(file);
     if (found === null) continue;
     const path = `${folder}/${file}`;
     const opened = fileSystem.open(path, 'read');
-    const fault = faultIn(opened, { path, ...found });
+    const fault = findSnapshotDamage(opened, { path, ...found });
     verified.push({ file, ...found, bytes: opened.size(), fault });
     opened.close();
   }
   return verified.sort((a, b) => a.partition - b.partition || a.index - b.index);
 }
 
-function faultIn(file: DiskFile, name: Parameters<typeof readFooter>[1]): string | null {
+function findSnapshotDamage(
+  file: DiskFile,
+  name: Parameters<typeof readSnapshotFooter>[1],
+): string | null {
   try {
-    for (const _chunk of chunksOf(file, name.path, readFooter(file, name)));
+    for (const _chunk of readSnapshotChunks(file, name.path, readSnapshotFooter(file, name)));
     return null;
   } catch (fault) {
     if (fault instanceof SnapshotCorruption) return fault.message;
@@ -59,19 +66,19 @@ export async function verifyArchive(
   const folder = `${directory}/archive`;
   const verified: VerifiedArchiveFile[] = [];
   for (const file of fileSystem.list(folder)) {
-    const found = archivedIn(file);
+    const found = parseArchiveFileName(file);
     if (found === null) continue;
     const { partition, first, last } = found;
     const path = `${folder}/${file}`;
     const opened = fileSystem.open(path, 'read');
-    const fault = await faultInArchive(opened, { path, partition, first, last });
+    const fault = await findArchiveDamage(opened, { path, partition, first, last });
     verified.push({ file, partition, first, last, bytes: opened.size(), fault });
     opened.close();
   }
   return verified.sort((a, b) => a.partition - b.partition || a.first - b.first);
 }
 
-async function faultInArchive(
+async function findArchiveDamage(
   file: DiskFile,
   name: Parameters<typeof readArchiveFile>[1],
 ): Promise<string | null> {

@@ -1,12 +1,12 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { HardState } from '../../../core/index.js';
 import { PartitionLog } from '../partition/partition-log.js';
-import { SegmentUse } from '../partition/segment-use.js';
-import { TailBudget } from '../partition/tail-budget.js';
+import { SegmentUsageTracker } from '../partition/segment-use.js';
+import { EntryCacheBudget } from '../partition/tail-budget.js';
 import { RecordReader } from '../record-reader.js';
-import { replayInto } from '../recovery/replay.js';
+import { replayLogSegments } from '../recovery/replay.js';
 import type { ReplayedPartition } from '../recovery/replayed-partition.js';
-import { segmentName, Segments } from '../segments.js';
+import { segmentFileName, SegmentFiles } from '../segments.js';
 import { inspectDirectory } from './inspected-directory.js';
 import type { InspectOptions } from './inspected-directory.js';
 
@@ -22,7 +22,7 @@ export interface VerifiedPartition {
 }
 
 /** The result of verifying a log: its contents, and the actions a node would take at startup. */
-export interface LogVerdict {
+export interface LogVerificationResult {
   readonly cluster: string;
   readonly node: string;
   readonly sound: boolean;
@@ -37,30 +37,31 @@ export interface LogVerdict {
 }
 
 /** Replays a data directory's log in memory, as startup does, without modifying any file. */
-export function replayed(options: InspectOptions) {
+export function replayLogReadOnly(options: InspectOptions) {
   const { fileSystem, logDirectory, stamp } = inspectDirectory(options);
-  const segments = new Segments(fileSystem, logDirectory, 0, stamp.salt);
+  const segments = new SegmentFiles(fileSystem, logDirectory, 0, stamp.salt);
   const reader = new RecordReader(segments);
-  const [budget, use] = [new TailBudget(0), new SegmentUse()];
+  const [budget, use] = [new EntryCacheBudget(0), new SegmentUsageTracker()];
   const found = new Map<PartitionId, ReplayedPartition>();
   const make = (partition: PartitionId): PartitionLog =>
     new PartitionLog(partition, reader, budget, use);
-  const result = replayInto(found, fileSystem, logDirectory, stamp.salt, make);
+  const result = replayLogSegments(found, fileSystem, logDirectory, stamp.salt, make);
   return { fileSystem, logDirectory, stamp, segments, found, result };
 }
 
 /** Verifies every log record without modifying any file. Throws where `openNodeLog` would. */
-export function verifyLog(options: InspectOptions): LogVerdict {
-  const { stamp, found, result } = replayed(options);
-  const partitions = [...found.values()].map(verdictOf);
+export function verifyLog(options: InspectOptions): LogVerificationResult {
+  const { stamp, found, result } = replayLogReadOnly(options);
+  const partitions = [...found.values()].map(verifyPartition);
   partitions.sort((a, b) => a.partition - b.partition);
   // Startup drops a partition that has no state record, and then treats every new partition as
   // corrupt.
-  const unattributed = result.unattributed || [...found.values()].some((one) => one.isBeheaded);
+  const unattributed =
+    result.unattributed || [...found.values()].some((one) => one.lacksStateRecord);
   const actions: string[] = [];
   if (result.cutBytes > 0) actions.push(`cut ${result.cutBytes} bytes of a torn tail`);
   for (const sequence of result.leftovers) {
-    actions.push(`remove ${segmentName(sequence)}, which holds nothing acknowledged`);
+    actions.push(`remove ${segmentFileName(sequence)}, which holds nothing acknowledged`);
   }
   for (const { partition, reason } of partitions) {
     if (reason !== null) actions.push(`refuse partition ${partition} until refilled: ${reason}`);
@@ -73,7 +74,7 @@ export function verifyLog(options: InspectOptions): LogVerdict {
     node: stamp.node,
     sound: !unattributed && partitions.every(({ state }) => state === 'sound'),
     segments: result.segments.map(({ sequence, end }) => ({
-      file: segmentName(sequence),
+      file: segmentFileName(sequence),
       bytes: end,
     })),
     records: result.records,
@@ -84,7 +85,7 @@ export function verifyLog(options: InspectOptions): LogVerdict {
   };
 }
 
-function verdictOf(partition: ReplayedPartition): VerifiedPartition {
+function verifyPartition(partition: ReplayedPartition): VerifiedPartition {
   partition.finish();
   const { log } = partition;
   return {

@@ -1,25 +1,25 @@
 import type { Entry } from '../../../core/index.js';
 import type { FileSystem } from '../../file-system-port.js';
-import type { EntryPlaces } from '../../log-port.js';
+import type { EntryLocations } from '../../log-port.js';
 import { RecordReader } from '../record-reader.js';
-import { Segments } from '../segments.js';
-import { RecordSlots, Slot } from './record-slots.js';
-import { SegmentUse } from './segment-use.js';
+import { SegmentFiles } from '../segments.js';
+import { RecordLocationIndex, RecordLocation } from './record-slots.js';
+import { SegmentUsageTracker } from './segment-use.js';
 
 /**
  * Reads the entries at the given disk locations, one record at a time. It is safe in any thread
  * while another thread writes the log. Throws `LogCorruption` if a record is damaged or its segment
  * was reused.
  */
-export function* entriesIn(
-  { directory, salt, partition, records }: EntryPlaces,
+export function* readEntriesAtLocations(
+  { directory, salt, partition, records }: EntryLocations,
   fileSystem: FileSystem,
 ): Generator<readonly Entry[]> {
-  const segments = new Segments(fileSystem, directory, 0, salt);
+  const segments = new SegmentFiles(fileSystem, directory, 0, salt);
   const reader = new RecordReader(segments);
-  const slots = new RecordSlots(new SegmentUse());
+  const slots = new RecordLocationIndex(new SegmentUsageTracker());
   slots.adopt(records);
-  const slot = new Slot();
+  const slot = new RecordLocation();
   const known = new Set<number>();
   try {
     for (let at = 0; at < slots.count; at += 1) {

@@ -5,12 +5,12 @@ import type { Entry } from '../../../core/index.js';
 const ENTRY_OVERHEAD_BYTES = 200;
 const NONE: Entry[] = [];
 
-export const tailBytesOf = (entry: Entry): number => entry.data.length + ENTRY_OVERHEAD_BYTES;
+export const cachedEntryBytes = (entry: Entry): number => entry.data.length + ENTRY_OVERHEAD_BYTES;
 
 /**
  * An in-memory cache of a partition's newest entries: consecutive, and ending at the last index.
  */
-export class EntryTail {
+export class RecentEntryCache {
   /** The cached entries start at position `head`; earlier elements have been evicted. */
   private entries = NONE;
   private head = 0;
@@ -30,7 +30,7 @@ export class EntryTail {
   bytes(): number {
     let bytes = 0;
     for (let at = this.head; at < this.entries.length; at += 1) {
-      bytes += tailBytesOf(this.entries[at] as Entry);
+      bytes += cachedEntryBytes(this.entries[at] as Entry);
     }
     return bytes;
   }
@@ -66,7 +66,7 @@ export class EntryTail {
     while (this.count > 0) {
       const newest = this.entries[this.entries.length - 1] as Entry;
       if (newest.index <= last) break;
-      bytes += tailBytesOf(newest);
+      bytes += cachedEntryBytes(newest);
       this.entries.pop();
       this.count -= 1;
     }
@@ -79,7 +79,7 @@ export class EntryTail {
     const count = Math.min(this.count, Math.max(0, index - this.oldest + 1));
     let bytes = 0;
     for (let at = this.head; at < this.head + count; at += 1) {
-      bytes += tailBytesOf(this.entries[at] as Entry);
+      bytes += cachedEntryBytes(this.entries[at] as Entry);
     }
     this.dropOldest(count);
     return bytes;

@@ -2,25 +2,25 @@ import { invariant, logIndex, term } from '@metad/foundation';
 import type { LogIndex, PartitionId, Term } from '@metad/foundation';
 import type { Entry, HardState, SnapshotMeta, StoredLog } from '../../../core/index.js';
 import { entryBytes } from '../../../core/index.js';
-import { EntryTail, tailBytesOf } from './entry-tail.js';
-import { RecordSlots, Slot } from './record-slots.js';
-import type { SegmentUse } from './segment-use.js';
-import type { Standing } from '../format/standing.js';
-import type { TailBudget } from './tail-budget.js';
-import { TermRuns } from './term-runs.js';
+import { RecentEntryCache, cachedEntryBytes } from './entry-tail.js';
+import { RecordLocationIndex, RecordLocation } from './record-slots.js';
+import type { SegmentUsageTracker } from './segment-use.js';
+import type { PartitionLogState } from '../format/standing.js';
+import type { EntryCacheBudget } from './tail-budget.js';
+import { RunLengthTermIndex } from './term-runs.js';
 
-const NOWHERE: SnapshotMeta = {
+const EMPTY_SNAPSHOT: SnapshotMeta = {
   index: logIndex(0),
   term: term(0),
   conf: { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
 };
 
 /** Reads the entries of one record back from its segment. Throws `LogCorruption`. */
-export interface RecordSource {
-  entriesAt(slot: Slot, partition: PartitionId): readonly Entry[];
+export interface LogRecordSource {
+  entriesAt(slot: RecordLocation, partition: PartitionId): readonly Entry[];
 }
 
-const slot = new Slot();
+const slot = new RecordLocation();
 
 /**
  * The in-memory state of one partition's log: index bounds, terms, the disk location of each entry,
@@ -31,11 +31,11 @@ export class PartitionLog implements StoredLog {
   private first = logIndex(1);
   private last = logIndex(0);
   private termBefore = term(0);
-  private readonly terms = new TermRuns();
-  private readonly tail = new EntryTail();
+  private readonly terms = new RunLengthTermIndex();
+  private readonly tail = new RecentEntryCache();
   private newestBatch = 0;
-  readonly slots: RecordSlots;
-  snapshotMeta: SnapshotMeta = NOWHERE;
+  readonly slots: RecordLocationIndex;
+  snapshotMeta: SnapshotMeta = EMPTY_SNAPSHOT;
   hardState: HardState = { term: term(0), vote: null, commit: logIndex(0) };
   /** Why this partition is corrupt and must not vote or lead, or null if it is intact. */
   damage: string | null = null;
@@ -52,11 +52,11 @@ export class PartitionLog implements StoredLog {
 
   constructor(
     readonly partition: PartitionId,
-    private readonly source: RecordSource,
-    private readonly budget: TailBudget,
-    private readonly use: SegmentUse,
+    private readonly source: LogRecordSource,
+    private readonly budget: EntryCacheBudget,
+    private readonly use: SegmentUsageTracker,
   ) {
-    this.slots = new RecordSlots(use);
+    this.slots = new RecordLocationIndex(use);
   }
 
   firstIndex(): LogIndex {
@@ -118,7 +118,7 @@ export class PartitionLog implements StoredLog {
     for (let at = 0; at < entries.length; at += 1) {
       const entry = entries[at] as Entry;
       tail.push(entry);
-      bytes += tailBytesOf(entry);
+      bytes += cachedEntryBytes(entry);
       this.extend(entry.index, entry.term);
     }
     this.newestBatch = batch;
@@ -155,7 +155,7 @@ export class PartitionLog implements StoredLog {
   }
 
   /** Records that entries were copied to a new record, so that their old segment can be removed. */
-  moved(to: Slot): void {
+  moved(to: RecordLocation): void {
     this.slots.replace(to);
     this.slots.dropBefore(this.first);
   }
@@ -196,7 +196,7 @@ export class PartitionLog implements StoredLog {
     this.standingSegment = segment;
   }
 
-  standing(): Standing {
+  standing(): PartitionLogState {
     return {
       first: this.first,
       termBefore: this.termBefore,
@@ -209,7 +209,7 @@ export class PartitionLog implements StoredLog {
   }
 
   /** During recovery, appends the entries of the record at location `at`, all with `lastTerm`. */
-  replayEntries(at: Slot, lastTerm: number): void {
+  replayEntries(at: RecordLocation, lastTerm: number): void {
     this.slots.cutAfter(at.first - 1);
     this.terms.cutAfter(at.first - 1);
     this.slots.push(at);
@@ -223,7 +223,7 @@ export class PartitionLog implements StoredLog {
   }
 
   /** During recovery, notes that existing entries were copied to the record at location `at`. */
-  replayMoved(at: Slot, lastTerm: number): void {
+  replayMoved(at: RecordLocation, lastTerm: number): void {
     this.slots.replace(at);
     this.terms.assign(at.first, at.first + at.count - 1, lastTerm);
     this.last = logIndex(Math.max(this.last, at.first + at.count - 1));
@@ -239,7 +239,7 @@ export class PartitionLog implements StoredLog {
   }
 
   /** During recovery, sets the bounds, snapshot and hard state from a partition state record. */
-  replayStanding(standing: Standing): void {
+  replayStanding(standing: PartitionLogState): void {
     this.first = standing.first;
     this.termBefore = standing.termBefore;
     this.last = standing.last;

@@ -1,5 +1,5 @@
 import { invariant } from '@metad/foundation';
-import type { SegmentUse } from './segment-use.js';
+import type { SegmentUsageTracker } from './segment-use.js';
 
 const WORDS = 5;
 const FIRST_LOW = 0;
@@ -10,7 +10,7 @@ const LENGTH = 4;
 const NONE = new Uint32Array(0);
 
 /** The disk location and index range of one log record that contains entries. */
-export class Slot {
+export class RecordLocation {
   first = 0;
   count = 0;
   segment = 0;
@@ -20,7 +20,7 @@ export class Slot {
 }
 
 /** Returns the total size in bytes of the log records listed in rows of `RecordLocationIndex`. */
-export function bytesOf(records: Uint32Array): number {
+export function totalRecordBytes(records: Uint32Array): number {
   let bytes = 0;
   for (let at = LENGTH; at < records.length; at += WORDS) bytes += records[at] as number;
   return bytes;
@@ -31,19 +31,19 @@ export function bytesOf(records: Uint32Array): number {
  * 20-byte row in a typed array, in index order, regardless of its number of entries. An empty map
  * allocates no array.
  */
-export class RecordSlots {
+export class RecordLocationIndex {
   private words: Uint32Array = NONE;
   private start = 0;
   private end = 0;
 
-  constructor(private readonly use: SegmentUse) {}
+  constructor(private readonly use: SegmentUsageTracker) {}
 
   get count(): number {
     return this.end - this.start;
   }
 
   /** Appends the location of a new log record. */
-  push(slot: Slot): void {
+  push(slot: RecordLocation): void {
     this.makeRoom();
     this.put(this.end, slot);
     this.end += 1;
@@ -51,7 +51,7 @@ export class RecordSlots {
   }
 
   /** Inserts the location of a rewritten record, replacing any locations known for its entries. */
-  replace(slot: Slot): void {
+  replace(slot: RecordLocation): void {
     const last = slot.first + slot.count - 1;
     let at = this.upper(last);
     while (at > this.start && this.lastAt(at - 1) >= slot.first) {
@@ -111,7 +111,7 @@ export class RecordSlots {
   /**
    * Copies the location of the record that holds `index` into `into`. Returns false if none does.
    */
-  find(index: number, into: Slot): boolean {
+  find(index: number, into: RecordLocation): boolean {
     const at = this.upper(index) - 1;
     if (at < this.start || this.lastAt(at) < index) return false;
     this.read(at, into);
@@ -119,7 +119,7 @@ export class RecordSlots {
   }
 
   /** Copies the record location at `position` (0 to count − 1) into `into`. */
-  get(position: number, into: Slot): void {
+  get(position: number, into: RecordLocation): void {
     invariant(position >= 0 && position < this.count, 'a record that exists is asked for');
     this.read(this.start + position, into);
   }
@@ -160,7 +160,7 @@ export class RecordSlots {
     this.words[word] = (((this.words[word] as number) & 0xffff_0000) | count) >>> 0;
   }
 
-  private put(at: number, slot: Slot): void {
+  private put(at: number, slot: RecordLocation): void {
     const { words } = this;
     const word = at * WORDS;
     const high = Math.floor(slot.first / 0x1_0000_0000);
@@ -171,7 +171,7 @@ export class RecordSlots {
     words[word + LENGTH] = slot.length;
   }
 
-  private read(at: number, into: Slot): void {
+  private read(at: number, into: RecordLocation): void {
     const { words } = this;
     const word = at * WORDS;
     into.first = this.firstAt(at);

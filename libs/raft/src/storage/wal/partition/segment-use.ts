@@ -1,4 +1,4 @@
-interface Use {
+interface SegmentUsage {
   liveBytes: number;
   liveRecords: number;
   standings: number;
@@ -8,11 +8,11 @@ interface Use {
  * Counts the live records in each segment: entry records that a partition may still read, and each
  * partition's newest state record. Segments without live records can be removed, oldest first.
  */
-export class SegmentUse {
-  private readonly uses = new Map<number, Use>();
+export class SegmentUsageTracker {
+  private readonly uses = new Map<number, SegmentUsage>();
   /** Caches the segment that received the last record, which usually receives the next one too. */
   private newestSegment = -1;
-  private newest: Use | null = null;
+  private newest: SegmentUsage | null = null;
   /** Bytes of all live entry records. */
   liveBytes = 0;
 
@@ -52,7 +52,7 @@ export class SegmentUse {
     if (segment === this.newestSegment) this.newest = null;
   }
 
-  private of(segment: number): Use {
+  private of(segment: number): SegmentUsage {
     let use = this.uses.get(segment);
     if (use === undefined) {
       use = { liveBytes: 0, liveRecords: 0, standings: 0 };

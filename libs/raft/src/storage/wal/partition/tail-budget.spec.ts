@@ -3,9 +3,9 @@ import fc from 'fast-check';
 import { logIndex, partitionId, term } from '@metad/foundation';
 import type { Entry } from '../../../core/index.js';
 import { PartitionLog } from './partition-log.js';
-import { Slot } from './record-slots.js';
-import { SegmentUse } from './segment-use.js';
-import { TailBudget } from './tail-budget.js';
+import { RecordLocation } from './record-slots.js';
+import { SegmentUsageTracker } from './segment-use.js';
+import { EntryCacheBudget } from './tail-budget.js';
 
 const bytesMax = 20_000;
 const conf = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
@@ -19,12 +19,12 @@ class Bench {
 
   constructor(
     id: number,
-    private readonly budget: TailBudget,
+    private readonly budget: EntryCacheBudget,
   ) {
     const onDisk = {
-      entriesAt: (slot: Slot) => this.read(slot.first, slot.first + slot.count),
+      entriesAt: (slot: RecordLocation) => this.read(slot.first, slot.first + slot.count),
     };
-    this.log = new PartitionLog(partitionId(id), onDisk, budget, new SegmentUse());
+    this.log = new PartitionLog(partitionId(id), onDisk, budget, new SegmentUsageTracker());
   }
 
   append(count: number, size: number, batch: number): void {
@@ -32,7 +32,7 @@ class Bench {
     const entries = Array.from({ length: count }, (_, at) => this.entryAt(next + at, size));
     this.model.push(...entries);
     this.log.append(entries, batch);
-    const slot = new Slot();
+    const slot = new RecordLocation();
     slot.first = next;
     slot.count = count;
     this.log.slots.push(slot);
@@ -98,7 +98,7 @@ describe('EntryCacheBudget', () => {
   it('caches the right entries of many logs through truncations and compactions', () => {
     fc.assert(
       fc.property(fc.array(op, { minLength: 50, maxLength: 400 }), (ops) => {
-        const budget = new TailBudget(bytesMax);
+        const budget = new EntryCacheBudget(bytesMax);
         const benches = [0, 1, 2, 3].map((id) => new Bench(id, budget));
         let batch = 0;
         for (const { at, kind, count } of ops) {
@@ -120,7 +120,7 @@ describe('EntryCacheBudget', () => {
   });
 
   it('keeps entries that are not yet written, even above its limit', () => {
-    const budget = new TailBudget(1);
+    const budget = new EntryCacheBudget(1);
     const bench = new Bench(1, budget);
     for (let batch = 1; batch <= 200; batch += 1) bench.append(1, 10, batch);
     budget.evict(100);

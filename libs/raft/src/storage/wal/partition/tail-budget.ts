@@ -1,6 +1,6 @@
 import type { PartitionLog } from './partition-log.js';
 
-const ROWS_AT_FIRST = 64;
+const INITIAL_ROWS = 64;
 /** Column offsets in a row of the ring buffer. Each row describes one append. */
 const LAST = 0;
 const COUNT = 1;
@@ -20,9 +20,9 @@ const COLUMNS = 5;
  * about as many appends as entries. A row has everything that eviction needs, so eviction does not
  * read the entries, which have left the CPU cache by then.
  */
-export class TailBudget {
-  private logs = new Array<PartitionLog | undefined>(ROWS_AT_FIRST).fill(undefined);
-  private rows = new Float64Array(ROWS_AT_FIRST * COLUMNS);
+export class EntryCacheBudget {
+  private logs = new Array<PartitionLog | undefined>(INITIAL_ROWS).fill(undefined);
+  private rows = new Float64Array(INITIAL_ROWS * COLUMNS);
   /** Position of the oldest row in the ring buffer. `size` is the number of rows. */
   private head = 0;
   private size = 0;
@@ -33,15 +33,15 @@ export class TailBudget {
   /** Accounts for an append of `count` entries, which use `bytes` and belong to `batch`. */
   admit(log: PartitionLog, count: number, bytes: number, batch: number): void {
     this.bytes += bytes;
-    this.line(log, count, bytes, batch);
+    this.enqueue(log, count, bytes, batch);
   }
 
   /** Queues the entries that survived a truncation for eviction, as if they were just appended. */
   readmit(log: PartitionLog, count: number, bytes: number, batch: number): void {
-    if (count > 0) this.line(log, count, bytes, batch);
+    if (count > 0) this.enqueue(log, count, bytes, batch);
   }
 
-  private line(log: PartitionLog, count: number, bytes: number, batch: number): void {
+  private enqueue(log: PartitionLog, count: number, bytes: number, batch: number): void {
     if (this.size === this.logs.length) this.grow();
     const at = (this.head + this.size) % this.logs.length;
     const { rows } = this;

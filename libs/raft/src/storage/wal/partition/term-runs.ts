@@ -2,7 +2,7 @@
  * Maps log indexes to terms as runs of equal terms, using two numbers per term change and none per
  * entry. Results outside the assigned range are not meaningful, so callers check the bounds.
  */
-export class TermRuns {
+export class RunLengthTermIndex {
   /** Pairs of start index and term, flattened into one array in ascending index order. */
   private runs: number[] = [];
   /** Caches the start and term of the last run, which answers nearly all lookups. */

@@ -2,12 +2,12 @@ import { partitionId } from '@metad/foundation';
 import type { PartitionId } from '@metad/foundation';
 import type { FileSystem } from '../../file-system-port.js';
 import { BATCH_RECORD_BYTES, type RecordHeader } from '../format/record.js';
-import type { LogLife, LogPast } from '../log-marks.js';
+import type { LogSession, LogSessionHistory } from '../log-marks.js';
 import type { PartitionLog } from '../partition/partition-log.js';
 import { ReplayedPartition } from './replayed-partition.js';
-import { loadSegment, SegmentMemory } from './segment-scan.js';
-import type { BatchVerdict, SegmentScan } from './segment-scan.js';
-import { listSegments, SEGMENT_HEADER_BYTES, segmentName } from '../segments.js';
+import { loadSegment, SegmentReadBuffer } from './segment-scan.js';
+import type { BatchIntegrity, SegmentScanner } from './segment-scan.js';
+import { listSegments, SEGMENT_HEADER_BYTES, segmentFileName } from '../segments.js';
 
 interface ReplayedSegment {
   readonly sequence: number;
@@ -24,7 +24,7 @@ export interface ReplayResult {
   readonly lastBatch: number;
   /** True if records were lost whose partition is unknown. */
   readonly unattributed: boolean;
-  readonly past: LogPast;
+  readonly past: LogSessionHistory;
   /** The oldest segment that is still needed, according to the last intact batch. */
   readonly neededFrom: number;
   readonly cutBytes: number;
@@ -33,7 +33,7 @@ export interface ReplayResult {
   readonly findings: readonly string[];
 }
 
-type Located = (partition: number) => ReplayedPartition;
+type PartitionLookup = (partition: number) => ReplayedPartition;
 
 /**
  * Reads all log segments in order and applies the records that can be trusted.
@@ -46,26 +46,26 @@ type Located = (partition: number) => ReplayedPartition;
  * A segment is created only after the previous one holds a durable batch. An empty segment that is
  * followed by another has therefore lost its contents.
  */
-export class Replay {
+export class LogReplayer {
   private readonly segments: ReplayedSegment[] = [];
   private readonly findings: string[] = [];
   private lastBatch = -1;
   private unattributed = false;
-  private readonly lives: LogLife[] = [];
-  private readonly forgiven: LogLife[] = [];
+  private readonly lives: LogSession[] = [];
+  private readonly forgiven: LogSession[] = [];
   private neededFrom = 0;
   private cutBytes = 0;
   private gapBefore = -1;
   private records = 0;
   /** Buffers for the segment being replayed and for looking ahead into a later segment. */
-  private readonly memory = new SegmentMemory();
-  private readonly memoryAhead = new SegmentMemory();
+  private readonly memory = new SegmentReadBuffer();
+  private readonly memoryAhead = new SegmentReadBuffer();
 
   constructor(
     private readonly fileSystem: FileSystem,
     private readonly directory: string,
     private readonly salt: number,
-    private readonly located: Located,
+    private readonly located: PartitionLookup,
     private readonly known: () => Iterable<ReplayedPartition>,
   ) {}
 
@@ -75,7 +75,7 @@ export class Replay {
       const before = sequences[at - 1];
       const later = sequences.slice(at + 1);
       if (before !== undefined && sequence !== before + 1) {
-        this.loseUnattributed(`segment ${segmentName(before + 1)} is missing`);
+        this.loseUnattributed(`segment ${segmentFileName(before + 1)} is missing`);
         this.gapBefore = sequence;
       }
       if (!this.readSegment(this.load(sequence, this.memory), later)) break;
@@ -83,7 +83,7 @@ export class Replay {
     const first = sequences[0] ?? 0;
     if (first > this.neededFrom && this.neededFrom > 0) {
       this.unattributed = true; // Each affected partition detects its own missing entries later.
-      const missing = [this.neededFrom, first - 1].map(segmentName).join(' … ');
+      const missing = [this.neededFrom, first - 1].map(segmentFileName).join(' … ');
       this.findings.push(`the oldest segments are missing: ${missing}`);
     }
     const { lives, forgiven } = this;
@@ -100,19 +100,19 @@ export class Replay {
     };
   }
 
-  private load(sequence: number, memory: SegmentMemory, bytesMax?: number): SegmentScan {
+  private load(sequence: number, memory: SegmentReadBuffer, bytesMax?: number): SegmentScanner {
     return loadSegment(this.fileSystem, this.directory, sequence, this.salt, memory, bytesMax);
   }
 
   /**
    * Loads a later segment. The result is valid only until the next call, which reuses the buffer.
    */
-  private lookAhead(sequence: number, bytesMax?: number): SegmentScan {
+  private lookAhead(sequence: number, bytesMax?: number): SegmentScanner {
     return this.load(sequence, this.memoryAhead, bytesMax);
   }
 
   /** Replays one segment. Returns false if the log ends in this segment. */
-  private readSegment(scan: SegmentScan, later: readonly number[]): boolean {
+  private readSegment(scan: SegmentScanner, later: readonly number[]): boolean {
     let offset = SEGMENT_HEADER_BYTES;
     for (;;) {
       const verdict = scan.batchAt(offset);
@@ -129,7 +129,7 @@ export class Replay {
         this.endAt(scan, offset, verdict);
         return false;
       }
-      offset = this.passDamage(scan, offset, verdict);
+      offset = this.salvageDamagedBatch(scan, offset, verdict);
       if (offset < 0) {
         this.keep(scan, scan.bytes.length);
         return true;
@@ -137,14 +137,14 @@ export class Replay {
     }
   }
 
-  private keep({ sequence }: SegmentScan, end: number): void {
+  private keep({ sequence }: SegmentScanner, end: number): void {
     this.segments.push({ sequence, end });
   }
 
-  private takeBatch(scan: SegmentScan, offset: number): number {
+  private takeBatch(scan: SegmentScanner, offset: number): number {
     const { claim, sequence, bytes } = scan;
     if (this.lastBatch >= 0 && claim.number !== this.lastBatch + 1) {
-      this.loseUnattributed(`batches are missing before ${this.place(scan, offset)}`);
+      this.loseUnattributed(`batches are missing before ${this.describeLocation(scan, offset)}`);
     }
     this.lastBatch = claim.number;
     this.neededFrom = claim.oldestSegment;
@@ -164,7 +164,11 @@ export class Replay {
    * Returns true if this segment ends normally at the current offset: the next segment continues
    * the batch numbering, is missing, or has lost its first batch.
    */
-  private nextFollows(verdict: BatchVerdict, sequence: number, later: readonly number[]): boolean {
+  private nextFollows(
+    verdict: BatchIntegrity,
+    sequence: number,
+    later: readonly number[],
+  ): boolean {
     if (later[0] !== sequence + 1) return verdict === 'none';
     const next = this.lookAhead(sequence + 1, SEGMENT_HEADER_BYTES + BATCH_RECORD_BYTES);
     if (next.batchAt(SEGMENT_HEADER_BYTES) === 'none') return verdict === 'none' && !!later[1];
@@ -172,12 +176,12 @@ export class Replay {
   }
 
   /** Returns true if later data in the log proves that it was durable beyond `offset`. */
-  private wasConfirmed(scan: SegmentScan, offset: number, later: readonly number[]): boolean {
+  private wasConfirmed(scan: SegmentScanner, offset: number, later: readonly number[]): boolean {
     if (offset === SEGMENT_HEADER_BYTES && later.length > 0) return true;
-    const beyond = ({ claim }: SegmentScan): boolean =>
+    const beyond = ({ claim }: SegmentScanner): boolean =>
       claim.durableSegment > scan.sequence ||
       (claim.durableSegment === scan.sequence && claim.durableOffset > offset);
-    const probe = (segment: SegmentScan, from: number): boolean => {
+    const probe = (segment: SegmentScanner, from: number): boolean => {
       for (let at = segment.nextBatch(from); at >= 0; at = segment.nextBatch(at + 1)) {
         if (beyond(segment)) return true;
       }
@@ -191,11 +195,11 @@ export class Replay {
    * Ends the log at `offset`. The bytes after it were never acknowledged: they are zeros, a torn
    * batch, or old records in a recycled file.
    */
-  private endAt(scan: SegmentScan, offset: number, verdict: BatchVerdict): void {
+  private endAt(scan: SegmentScanner, offset: number, verdict: BatchIntegrity): void {
     if (verdict === 'damaged') {
       scan.batchAt(offset);
       this.cutBytes = Math.min(scan.bytes.length, scan.batchEnd(offset)) - offset;
-      this.findings.push(`a torn tail at ${this.place(scan, offset)} is cut off`);
+      this.findings.push(`a torn tail at ${this.describeLocation(scan, offset)} is cut off`);
     }
     // Keep a blank segment that follows a gap, as evidence that a segment is missing.
     const isEvidence = this.gapBefore === scan.sequence;
@@ -203,8 +207,12 @@ export class Replay {
   }
 
   /** Applies the intact records of a damaged batch. Returns the next batch's offset, or −1. */
-  private passDamage(scan: SegmentScan, offset: number, verdict: BatchVerdict): number {
-    const where = this.place(scan, offset);
+  private salvageDamagedBatch(
+    scan: SegmentScanner,
+    offset: number,
+    verdict: BatchIntegrity,
+  ): number {
+    const where = this.describeLocation(scan, offset);
     if (verdict === 'none') {
       this.loseUnattributed(`a batch at ${where} is damaged`);
       const next = scan.nextBatch(offset + 1);
@@ -218,7 +226,7 @@ export class Replay {
     const whole = scan.visit(offset, (header, at, sound) => {
       const record = { header, bytes: scan.bytes, offset: at, segment: scan.sequence };
       const found = this.located(header.partition);
-      const reason = `a record at ${this.place(scan, at)} is damaged`;
+      const reason = `a record at ${this.describeLocation(scan, at)} is damaged`;
       if (sound) found.apply(record);
       else {
         found.lose(header, reason);
@@ -234,16 +242,16 @@ export class Replay {
   private loseUnattributed(reason: string): void {
     this.unattributed = true;
     this.findings.push(reason);
-    for (const partition of this.known()) partition.doubt(reason);
+    for (const partition of this.known()) partition.notePossibleLoss(reason);
   }
 
-  private place(scan: SegmentScan, offset: number): string {
-    return `${segmentName(scan.sequence)} offset ${offset}`;
+  private describeLocation(scan: SegmentScanner, offset: number): string {
+    return `${segmentFileName(scan.sequence)} offset ${offset}`;
   }
 }
 
 /** Replays all segments of a directory into `found`. `make` creates the log of each partition. */
-export function replayInto(
+export function replayLogSegments(
   found: Map<PartitionId, ReplayedPartition>,
   fileSystem: FileSystem,
   directory: string,
@@ -259,6 +267,6 @@ export function replayInto(
     }
     return replayed;
   };
-  const replay = new Replay(fileSystem, directory, salt, located, () => found.values());
+  const replay = new LogReplayer(fileSystem, directory, salt, located, () => found.values());
   return replay.run(listSegments(fileSystem, directory));
 }

@@ -1,13 +1,18 @@
 import { logIndex, term } from '@metad/foundation';
 import { ByteReader, readEntries } from '../../../codec/index.js';
 import type { PartitionLog } from '../partition/partition-log.js';
-import { FLAG_ONE_TERM, FLAG_RESTATED, RECORD_HEADER_BYTES, RecordType } from '../format/record.js';
+import {
+  FLAG_SINGLE_TERM,
+  FLAG_SEQUENCE_RESET,
+  RECORD_HEADER_BYTES,
+  RecordType,
+} from '../format/record.js';
 import type { RecordHeader } from '../format/record.js';
-import { Slot } from '../partition/record-slots.js';
-import { segmentName } from '../segments.js';
-import { readStanding, readVote } from '../format/standing.js';
+import { RecordLocation } from '../partition/record-slots.js';
+import { segmentFileName } from '../segments.js';
+import { readPartitionLogState, readVote } from '../format/standing.js';
 
-const slot = new Slot();
+const slot = new RecordLocation();
 
 /** A log record read during recovery, with its location. */
 interface FoundRecord {
@@ -17,8 +22,8 @@ interface FoundRecord {
   readonly segment: number;
 }
 
-const placeOf = (record: FoundRecord): string =>
-  `${segmentName(record.segment)} offset ${record.offset}`;
+const describeRecordLocation = (record: FoundRecord): string =>
+  `${segmentFileName(record.segment)} offset ${record.offset}`;
 
 /**
  * Rebuilds one partition's log during recovery. It applies records until one is missing, and
@@ -26,7 +31,7 @@ const placeOf = (record: FoundRecord): string =>
  * index is unknown until a partition state record is read.
  */
 export class ReplayedPartition {
-  private anchored = false;
+  private hasStateRecord = false;
   private started = false;
   private doubted: string | null = null;
   /**
@@ -43,8 +48,8 @@ export class ReplayedPartition {
   constructor(readonly log: PartitionLog) {}
 
   /** True if no state record was found, so the partition's members and first index are unknown. */
-  get isBeheaded(): boolean {
-    return !this.anchored;
+  get lacksStateRecord(): boolean {
+    return !this.hasStateRecord;
   }
 
   /** Notes that a record of this partition has an intact header but a damaged body. */
@@ -59,7 +64,7 @@ export class ReplayedPartition {
    * Notes that records of unknown partitions were lost. The sequence number of this partition's
    * next record shows whether it is affected.
    */
-  doubt(reason: string): void {
+  notePossibleLoss(reason: string): void {
     this.doubted ??= reason;
   }
 
@@ -67,10 +72,10 @@ export class ReplayedPartition {
     const { header } = record;
     const { log } = this;
     const isStanding = header.type === RecordType.standing;
-    const restated = isStanding && (header.flags & FLAG_RESTATED) !== 0;
+    const restated = isStanding && (header.flags & FLAG_SEQUENCE_RESET) !== 0;
     const expected = (log.sequence + 1) >>> 0;
     if (this.started && header.sequence !== expected && !restated) {
-      this.fail(this.doubted ?? `records are missing before ${placeOf(record)}`);
+      this.fail(this.doubted ?? `records are missing before ${describeRecordLocation(record)}`);
     }
     log.sequence = header.sequence;
     this.started = true;
@@ -79,10 +84,10 @@ export class ReplayedPartition {
     if (header.type !== RecordType.truncate) {
       this.termSeen = Math.max(this.termSeen, header.term);
     }
-    if (this.loss === null) this.absorb(record);
+    if (this.loss === null) this.applyRecord(record);
   }
 
-  private absorb(record: FoundRecord): void {
+  private applyRecord(record: FoundRecord): void {
     const { header } = record;
     const { log, reader } = this;
     const bodyAt = record.offset + RECORD_HEADER_BYTES;
@@ -90,7 +95,7 @@ export class ReplayedPartition {
     switch (header.type) {
       case RecordType.entries:
       case RecordType.moved:
-        this.place(record);
+        this.applyEntries(record);
         break;
       case RecordType.truncate:
         log.replayTruncate(header.index);
@@ -99,22 +104,22 @@ export class ReplayedPartition {
         log.hardState = readVote(reader, header.term, header.index);
         break;
       case RecordType.standing:
-        log.replayStanding(readStanding(reader, header.index, header.term));
+        log.replayStanding(readPartitionLogState(reader, header.index, header.term));
         log.movedStanding(record.segment);
-        this.anchored = true;
+        this.hasStateRecord = true;
         break;
       default:
-        this.fail(`a record of unknown type ${header.type} at ${placeOf(record)}`);
+        this.fail(`a record of unknown type ${header.type} at ${describeRecordLocation(record)}`);
     }
   }
 
-  private place(record: FoundRecord): void {
+  private applyEntries(record: FoundRecord): void {
     const { header } = record;
     const { log } = this;
-    if (header.type === RecordType.entries && this.anchored) {
+    if (header.type === RecordType.entries && this.hasStateRecord) {
       if (header.index > log.lastIndex() + 1) {
         const gap = `${log.lastIndex() + 1} … ${header.index - 1}`;
-        this.fail(`entries ${gap} are missing at ${placeOf(record)}`);
+        this.fail(`entries ${gap} are missing at ${describeRecordLocation(record)}`);
         return;
       }
     }
@@ -125,7 +130,7 @@ export class ReplayedPartition {
     slot.length = RECORD_HEADER_BYTES + header.bodyBytes;
     if (header.type === RecordType.entries) log.replayEntries(slot, header.term);
     else log.replayMoved(slot, header.term);
-    if (header.flags === FLAG_ONE_TERM) return;
+    if (header.flags === FLAG_SINGLE_TERM) return;
     for (const entry of readEntries(this.reader)) log.replayTerm(entry.index, entry.term);
   }
 
@@ -135,14 +140,14 @@ export class ReplayedPartition {
    */
   finish(): boolean {
     const { log } = this;
-    if (!this.anchored) this.fail('the segments with its beginning are missing');
+    if (!this.hasStateRecord) this.fail('the segments with its beginning are missing');
     const covered = log.slots.coveredFrom(log.firstIndex());
     if (covered < log.lastIndex()) {
       this.fail(`entries ${covered + 1} … ${log.lastIndex()} are in no segment`);
     }
     this.loss ??= this.doubted;
     if (this.loss === null) return false;
-    this.cutToTrust(Math.min(covered, log.lastIndex()));
+    this.discardUntrustedEntries(Math.min(covered, log.lastIndex()));
     log.damage ??= this.loss;
     return true;
   }
@@ -151,9 +156,9 @@ export class ReplayedPartition {
     this.loss ??= reason;
   }
 
-  private cutToTrust(covered: number): void {
+  private discardUntrustedEntries(covered: number): void {
     const { log } = this;
-    if (covered < log.snapshot().index || !this.anchored) log.restart(log.snapshot());
+    if (covered < log.snapshot().index || !this.hasStateRecord) log.restart(log.snapshot());
     else log.truncate(logIndex(covered));
     const { hardState } = log;
     log.hardState = {

@@ -2,19 +2,19 @@ import type { FileSystem } from '../../file-system-port.js';
 import {
   BATCH_BODY_BYTES,
   BATCH_RECORD_BYTES,
-  BatchClaim,
-  bodyIsSound,
-  FORMAT_VERSION,
-  readBatch,
-  readHeader,
+  BatchHeader,
+  isRecordBodyIntact,
+  LOG_FORMAT_VERSION,
+  readBatchHeader,
+  readRecordHeader,
   RECORD_HEADER_BYTES,
   RecordHeader,
-  seedOf,
+  segmentChecksumSeed,
 } from '../format/record.js';
-import { readSegmentHeader, segmentName } from '../segments.js';
+import { readSegmentHeader, segmentFileName } from '../segments.js';
 
 /** Whether an offset in a segment holds an intact batch, a damaged batch, or no batch. */
-export type BatchVerdict = 'sound' | 'damaged' | 'none';
+export type BatchIntegrity = 'sound' | 'damaged' | 'none';
 
 /** Called for each record of a batch; `sound` is false when its body is damaged. */
 type RecordVisitor = (header: RecordHeader, offset: number, sound: boolean) => void;
@@ -28,7 +28,7 @@ export class UnknownLogFormat extends Error {
  * A buffer that is reused for reading one segment after another. Allocating fresh pages for the
  * whole log would cost several times as much as reading it.
  */
-export class SegmentMemory {
+export class SegmentReadBuffer {
   private bytes = new Uint8Array(0);
 
   take(length: number): Uint8Array {
@@ -43,30 +43,30 @@ export function loadSegment(
   directory: string,
   sequence: number,
   salt: number,
-  memory = new SegmentMemory(),
+  memory = new SegmentReadBuffer(),
   bytesMax = Infinity,
-): SegmentScan {
-  const name = segmentName(sequence);
+): SegmentScanner {
+  const name = segmentFileName(sequence);
   const file = fileSystem.open(`${directory}/${name}`, 'read');
   try {
     const bytes = memory.take(Math.min(file.size(), bytesMax));
     const held = bytes.subarray(0, file.read(bytes, 0));
     const header = readSegmentHeader(held);
-    if (header !== null && header.version !== FORMAT_VERSION) {
+    if (header !== null && header.version !== LOG_FORMAT_VERSION) {
       throw new UnknownLogFormat(
         `log segment ${name} has format ${header.version}, but this version supports format ` +
-          `${FORMAT_VERSION}: start the version that wrote it`,
+          `${LOG_FORMAT_VERSION}: start the version that wrote it`,
       );
     }
-    return new SegmentScan(sequence, held, seedOf(salt, sequence));
+    return new SegmentScanner(sequence, held, segmentChecksumSeed(salt, sequence));
   } finally {
     file.close();
   }
 }
 
 /** Parses the batches of one segment that has been loaded into memory. */
-export class SegmentScan {
-  readonly claim = new BatchClaim();
+export class SegmentScanner {
+  readonly claim = new BatchHeader();
   private readonly header = new RecordHeader();
 
   constructor(
@@ -76,8 +76,9 @@ export class SegmentScan {
   ) {}
 
   /** Checks the batch at `offset`. If a batch starts there, its header is stored in `claim`. */
-  batchAt(offset: number): BatchVerdict {
-    if (!readBatch(this.bytes, offset, this.bytes.length, this.seed, this.claim)) return 'none';
+  batchAt(offset: number): BatchIntegrity {
+    if (!readBatchHeader(this.bytes, offset, this.bytes.length, this.seed, this.claim))
+      return 'none';
     let sound = true;
     const whole = this.visit(offset, (_header, _at, bodySound) => (sound &&= bodySound));
     return sound && whole ? 'sound' : 'damaged';
@@ -98,8 +99,13 @@ export class SegmentScan {
     const end = this.batchEnd(offset);
     let at = offset + BATCH_RECORD_BYTES;
     while (at < end) {
-      if (!readHeader(bytes, at, Math.min(end, bytes.length), this.seed, header)) return false;
-      visitor(header, at, isSound || bodyIsSound(bytes, at, Math.min(end, bytes.length), header));
+      if (!readRecordHeader(bytes, at, Math.min(end, bytes.length), this.seed, header))
+        return false;
+      visitor(
+        header,
+        at,
+        isSound || isRecordBodyIntact(bytes, at, Math.min(end, bytes.length), header),
+      );
       at += RECORD_HEADER_BYTES + header.bodyBytes;
     }
     return at === end && end <= bytes.length;
@@ -112,7 +118,7 @@ export class SegmentScan {
     const { bytes, seed, claim } = this;
     let at = bytes.indexOf(BATCH_BODY_BYTES, from);
     while (at >= 0) {
-      if (readBatch(bytes, at, bytes.length, seed, claim)) return at;
+      if (readBatchHeader(bytes, at, bytes.length, seed, claim)) return at;
       at = bytes.indexOf(BATCH_BODY_BYTES, at + 1);
     }
     return -1;

@@ -1,19 +1,24 @@
 import { invariant } from '@metad/foundation';
 import type { Clock } from '@metad/foundation';
 import { LogFailure } from '../../log-port.js';
-import { Batch } from './batch.js';
-import { BATCH_RECORD_BYTES, BatchClaim, sealBatch, seedOf } from '../format/record.js';
-import type { LogLife } from '../log-marks.js';
-import type { Segment, Segments } from '../segments.js';
+import { WriteBatch } from './batch.js';
+import {
+  BATCH_RECORD_BYTES,
+  BatchHeader,
+  writeBatchHeader,
+  segmentChecksumSeed,
+} from '../format/record.js';
+import type { LogSession } from '../log-marks.js';
+import type { Segment, SegmentFiles } from '../segments.js';
 import { SEGMENT_HEADER_BYTES } from '../segments.js';
-import type { SyncPace } from './sync-pace.js';
+import type { FsyncStrategy } from './sync-pace.js';
 
 /** Size at which a batch is closed and a new one is started, which bounds the write buffers. */
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 /** Idle time after a write before the log writes an empty batch to confirm that write. */
 const SEAL_AFTER_MS = 100;
 
-export interface Position {
+export interface SegmentPosition {
   readonly segment: number;
   readonly offset: number;
 }
@@ -30,17 +35,17 @@ export interface Position {
  * was torn by a crash, and recovery discards it.
  */
 export class BatchWriter {
-  private open: Batch | null = null;
-  private closed: Batch[] = [];
-  private readonly spare: Batch[] = [];
+  private open: WriteBatch | null = null;
+  private closed: WriteBatch[] = [];
+  private readonly spare: WriteBatch[] = [];
   private active: Segment | null = null;
   private running = false;
   private dirty = false;
   private nextNumber: number;
   private nextSegment: number;
   private nextOffset: number;
-  private durable: Position;
-  private readonly claim = new BatchClaim();
+  private durable: SegmentPosition;
+  private readonly claim = new BatchHeader();
   private idle: (() => void)[] = [];
   private sealTimer: (() => void) | null = null;
   private sealedBatch: number;
@@ -55,10 +60,10 @@ export class BatchWriter {
 
   /** `durable` is the end of the recovered log. Writing starts in a new segment after it. */
   constructor(
-    private readonly segments: Segments,
+    private readonly segments: SegmentFiles,
     private readonly clock: Clock,
-    private readonly pace: SyncPace,
-    durable: Position,
+    private readonly pace: FsyncStrategy,
+    durable: SegmentPosition,
     lastBatch: number,
     life: number,
   ) {
@@ -73,7 +78,7 @@ export class BatchWriter {
   }
 
   /** Returns a batch with room for `bytes` more bytes of records, starting a new one if needed. */
-  room(bytes: number): Batch {
+  batchWithRoom(bytes: number): WriteBatch {
     const { open } = this;
     if (open !== null && open.isEmpty) {
       this.place(open, bytes);
@@ -81,7 +86,7 @@ export class BatchWriter {
     }
     if (open !== null && this.fits(open, bytes)) return open;
     if (open !== null) this.close(open);
-    const batch = this.spare.pop() ?? new Batch();
+    const batch = this.spare.pop() ?? new WriteBatch();
     batch.begin(this.nextNumber);
     this.nextNumber += 1;
     this.place(batch, bytes);
@@ -89,7 +94,7 @@ export class BatchWriter {
     return batch;
   }
 
-  private fits(batch: Batch, bytes: number): boolean {
+  private fits(batch: WriteBatch, bytes: number): boolean {
     return (
       batch.end + bytes <= this.segments.bytesPerSegment &&
       batch.writer.length + bytes <= BATCH_BYTES_MAX
@@ -97,17 +102,17 @@ export class BatchWriter {
   }
 
   /** Positions a batch after the previous one, or in the next segment if `bytes` do not fit. */
-  private place(batch: Batch, bytes: number): void {
+  private place(batch: WriteBatch, bytes: number): void {
     const end = this.nextOffset + BATCH_RECORD_BYTES + bytes;
     if (end > this.segments.bytesPerSegment && this.nextOffset > SEGMENT_HEADER_BYTES) {
       this.nextSegment += 1;
       this.nextOffset = SEGMENT_HEADER_BYTES;
     }
-    const seed = seedOf(this.segments.salt, this.nextSegment);
+    const seed = segmentChecksumSeed(this.segments.salt, this.nextSegment);
     batch.place(this.nextSegment, this.nextOffset, seed);
   }
 
-  private close(batch: Batch): void {
+  private close(batch: WriteBatch): void {
     this.closed.push(batch);
     this.open = null;
     this.nextOffset = batch.end;
@@ -117,7 +122,7 @@ export class BatchWriter {
   flushed(sync: boolean): Promise<void> {
     if (this.failure !== null) return Promise.reject(this.failure);
     if (this.open === null && !this.running && !(sync && this.dirty)) return Promise.resolve();
-    const batch = this.room(0);
+    const batch = this.batchWithRoom(0);
     batch.sync ||= sync;
     const flushed = new Promise<void>((resolve, reject) => {
       batch.waiters.push({ resolve, reject });
@@ -128,15 +133,15 @@ export class BatchWriter {
 
   /** Writes and syncs a batch, empty if necessary, to confirm that earlier batches are durable. */
   async confirm(): Promise<void> {
-    const first = this.room(0);
+    const first = this.batchWithRoom(0);
     if (first.isEmpty) this.sealedBatch = first.number;
     await this.flushed(true);
   }
 
   /** Durably records that the loss of another log session's batches has been handled. */
-  forgive(lost: LogLife): Promise<void> {
+  recordHandledLoss(lost: LogSession): Promise<void> {
     if (this.open !== null) this.close(this.open);
-    this.forgiven = { by: this.room(0).number, ...lost };
+    this.forgiven = { by: this.batchWithRoom(0).number, ...lost };
     return this.confirm();
   }
 
@@ -156,7 +161,7 @@ export class BatchWriter {
     this.sealTimer = null;
     if (this.failure !== null || this.open !== null || this.running) return this.settle();
     if (this.sealedBatch === this.writtenBatch) return Promise.resolve();
-    const sealed = this.room(0);
+    const sealed = this.batchWithRoom(0);
     this.sealedBatch = sealed.number;
     sealed.sync = true;
     this.start();
@@ -195,7 +200,7 @@ export class BatchWriter {
   }
 
   /** Writes the collected batches, then syncs once if any of them requires it. Never throws. */
-  private async put(batches: Batch[]): Promise<void> {
+  private async put(batches: WriteBatch[]): Promise<void> {
     try {
       let sync = false;
       for (const batch of batches) {
@@ -214,7 +219,7 @@ export class BatchWriter {
     }
   }
 
-  private write(batch: Batch): void {
+  private write(batch: WriteBatch): void {
     const { claim, active } = this;
     invariant(active?.sequence === batch.segment, 'a batch goes into the segment it was laid in');
     const { writer } = batch;
@@ -226,7 +231,7 @@ export class BatchWriter {
     const { forgiven } = this;
     claim.forgivenLife = forgiven.by === batch.number ? forgiven.life : 0;
     claim.forgivenBatch = forgiven.by === batch.number ? forgiven.from : 0;
-    sealBatch(writer, claim, batch.seed);
+    writeBatchHeader(writer, claim, batch.seed);
     active.file.write(writer.view(), batch.offset);
     active.end = batch.end;
     this.dirty = true;
@@ -241,7 +246,7 @@ export class BatchWriter {
     const { end } = active;
     if (pace.blocking()) active.file.syncBlocking();
     else await active.file.sync();
-    pace.note(clock.monotonic() - started);
+    pace.recordDuration(clock.monotonic() - started);
     this.dirty = false;
     this.syncs += 1;
     this.durable = { segment: active.sequence, offset: end };
@@ -268,7 +273,7 @@ export class BatchWriter {
     return this.failure ?? new LogFailure('the log cannot be written any more');
   }
 
-  private fail(fault: unknown, batches: Batch[]): void {
+  private fail(fault: unknown, batches: WriteBatch[]): void {
     const message = fault instanceof Error ? fault.message : String(fault);
     this.failure ??= new LogFailure(`the log cannot be written any more: ${message}`, {
       cause: fault,

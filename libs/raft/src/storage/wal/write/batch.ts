@@ -1,13 +1,13 @@
 import { ByteWriter } from '../../../codec/index.js';
 import { BATCH_RECORD_BYTES } from '../format/record.js';
 
-export interface Waiter {
+export interface FlushWaiter {
   readonly resolve: () => void;
   readonly reject: (fault: Error) => void;
 }
 
 /** A buffer of log records that are written together, at a position assigned in advance. */
-export class Batch {
+export class WriteBatch {
   number = 0;
   segment = 0;
   /** Checksum seed for the record headers in this batch. */
@@ -15,7 +15,7 @@ export class Batch {
   /** Offset of the batch in its segment. */
   offset = 0;
   sync = false;
-  readonly waiters: Waiter[] = [];
+  readonly waiters: FlushWaiter[] = [];
   readonly writer = new ByteWriter(64 * 1024);
 
   begin(number: number): void {

@@ -3,19 +3,19 @@ import type { LogIndex } from '@metad/foundation';
 import type { Entry, HardState } from '../../../core/index.js';
 import { writeEntries } from '../../../codec/index.js';
 import type { PartitionWrite } from '../../log-port.js';
-import type { Batch } from './batch.js';
+import type { WriteBatch } from './batch.js';
 import type { BatchWriter } from './batch-writer.js';
 import type { PartitionLog } from '../partition/partition-log.js';
 import {
-  FLAG_ONE_TERM,
-  FLAG_RESTATED,
+  FLAG_SINGLE_TERM,
+  FLAG_SEQUENCE_RESET,
   RECORD_HEADER_BYTES,
   RecordHeader,
   RecordType,
-  sealRecord,
+  finishLogRecord,
 } from '../format/record.js';
-import { Slot } from '../partition/record-slots.js';
-import { writeStanding, writeVote } from '../format/standing.js';
+import { RecordLocation } from '../partition/record-slots.js';
+import { writePartitionLogState, writeVote } from '../format/standing.js';
 
 /** Size at which a record of entries is closed, so that reading a single entry stays cheap. */
 const RECORD_BYTES_MAX = 128 * 1024;
@@ -32,7 +32,7 @@ const NAME_BYTES = 256;
  */
 export class RecordEncoder {
   private readonly header = new RecordHeader();
-  private readonly slot = new Slot();
+  private readonly slot = new RecordLocation();
 
   constructor(private readonly writer: BatchWriter) {}
 
@@ -45,9 +45,9 @@ export class RecordEncoder {
   }
 
   /** Writes a record with the partition's full state. Set `restated` after damage or repair. */
-  restate(log: PartitionLog, restated: boolean): void {
+  writeStateRecord(log: PartitionLog, restated: boolean): void {
     try {
-      this.standing(this.writer.room(confBytes(log) + STANDING_BYTES), log, restated);
+      this.standing(this.writer.batchWithRoom(confBytes(log) + STANDING_BYTES), log, restated);
     } catch (fault) {
       throw this.writer.abort(fault);
     }
@@ -56,7 +56,7 @@ export class RecordEncoder {
   /** Copies a record's entries to the end of the log, so that their old segment can be removed. */
   move(log: PartitionLog, entries: readonly Entry[]): void {
     try {
-      const batch = this.writer.room(entriesBytesBound(entries));
+      const batch = this.writer.batchWithRoom(entriesBytesBound(entries));
       this.run(batch, log, entries, 0, entries.length, RecordType.moved);
       log.moved(this.slot);
     } catch (fault) {
@@ -65,7 +65,7 @@ export class RecordEncoder {
   }
 
   private additions(log: PartitionLog, write: PartitionWrite): void {
-    const batch = this.writer.room(writeBytesBound(write));
+    const batch = this.writer.batchWithRoom(writeBytesBound(write));
     if (write.snapshot !== null) {
       log.restart(write.snapshot);
       this.standing(batch, log, false);
@@ -77,7 +77,7 @@ export class RecordEncoder {
     }
   }
 
-  private entries(batch: Batch, log: PartitionLog, entries: readonly Entry[]): void {
+  private entries(batch: WriteBatch, log: PartitionLog, entries: readonly Entry[]): void {
     const first = (entries[0] as Entry).index;
     invariant(first <= log.lastIndex() + 1, 'new entries leave no hole');
     if (first <= log.lastIndex()) this.truncate(batch, log, logIndex(first - 1));
@@ -95,18 +95,18 @@ export class RecordEncoder {
     }
   }
 
-  private truncate(batch: Batch, log: PartitionLog, last: LogIndex): void {
+  private truncate(batch: WriteBatch, log: PartitionLog, last: LogIndex): void {
     log.truncate(last);
     const at = batch.writer.skip(RECORD_HEADER_BYTES);
     const { header } = this;
     this.begin(log, RecordType.truncate);
     header.index = last;
-    sealRecord(batch.writer, at, header, batch.seed);
+    finishLogRecord(batch.writer, at, header, batch.seed);
   }
 
   /** Encodes the entries [from, to) as one record and stores its location in `this.slot`. */
   private run(
-    batch: Batch,
+    batch: WriteBatch,
     log: PartitionLog,
     entries: readonly Entry[],
     from: number,
@@ -122,11 +122,11 @@ export class RecordEncoder {
     const lastTerm = (entries[to - 1] as Entry).term;
     this.begin(log, type);
     // Terms never decrease in a log, so if the first and last are equal, all are equal.
-    header.flags = firstEntry.term === lastTerm ? FLAG_ONE_TERM : 0;
+    header.flags = firstEntry.term === lastTerm ? FLAG_SINGLE_TERM : 0;
     header.count = to - from;
     header.index = firstEntry.index;
     header.term = lastTerm;
-    sealRecord(writer, at, header, batch.seed);
+    finishLogRecord(writer, at, header, batch.seed);
     slot.first = firstEntry.index;
     slot.count = to - from;
     slot.segment = batch.segment;
@@ -134,26 +134,26 @@ export class RecordEncoder {
     slot.length = batch.end - offset;
   }
 
-  private hardState(batch: Batch, log: PartitionLog, hardState: HardState): void {
+  private hardState(batch: WriteBatch, log: PartitionLog, hardState: HardState): void {
     const { header } = this;
     const at = batch.writer.skip(RECORD_HEADER_BYTES);
     writeVote(batch.writer, hardState);
     this.begin(log, RecordType.hardState);
     header.index = hardState.commit;
     header.term = hardState.term;
-    sealRecord(batch.writer, at, header, batch.seed);
+    finishLogRecord(batch.writer, at, header, batch.seed);
   }
 
-  private standing(batch: Batch, log: PartitionLog, restated: boolean): void {
+  private standing(batch: WriteBatch, log: PartitionLog, restated: boolean): void {
     const { header } = this;
     const standing = log.standing();
     const at = batch.writer.skip(RECORD_HEADER_BYTES);
-    writeStanding(batch.writer, standing);
+    writePartitionLogState(batch.writer, standing);
     this.begin(log, RecordType.standing);
-    header.flags = restated ? FLAG_RESTATED : 0;
+    header.flags = restated ? FLAG_SEQUENCE_RESET : 0;
     header.index = standing.last;
     header.term = standing.lastTerm;
-    sealRecord(batch.writer, at, header, batch.seed);
+    finishLogRecord(batch.writer, at, header, batch.seed);
     log.movedStanding(batch.segment);
   }
 

@@ -14,7 +14,7 @@ const PENALTY_SYNCS = 2000;
  * blocks only while syncs are fast, and uses the pool for 2,000 syncs after a stall. An unexpected
  * stall still blocks the event loop once, for its full duration.
  */
-export class SyncPace {
+export class FsyncStrategy {
   private averageMs = FAST_MS * 2;
   private penalty = 0;
   lastMs = 0;
@@ -26,7 +26,7 @@ export class SyncPace {
     return this.penalty === 0 && this.averageMs < FAST_MS;
   }
 
-  note(ms: number): void {
+  recordDuration(ms: number): void {
     this.lastMs = ms;
     this.averageMs += (ms - this.averageMs) / 16;
     if (ms > STALL_MS) this.penalty = PENALTY_SYNCS;

@@ -1,7 +1,7 @@
-import type { Level } from '../simulate.js';
+import type { SimulationDetailLevel } from '../simulate.js';
 
 /** Splits command-line arguments into `--name value` options and positional arguments. */
-export function readArguments(args: readonly string[]): {
+export function parseArguments(args: readonly string[]): {
   readonly options: Readonly<Record<string, string>>;
   readonly rest: readonly string[];
 } {
@@ -18,9 +18,9 @@ export function readArguments(args: readonly string[]): {
   return { options, rest };
 }
 
-export const levelOf = (text: string | undefined): Level =>
+export const parseSimulationLevel = (text: string | undefined): SimulationDetailLevel =>
   text === 'core' || text === 'members' ? text : 'whole';
 
 /** Returns the shell command that replays one simulation run. */
-export const replayCommand = (level: Level, seed: number): string =>
+export const seedReplayCommand = (level: SimulationDetailLevel, seed: number): string =>
   `npm run sim -- ${seed} --level ${level}`;

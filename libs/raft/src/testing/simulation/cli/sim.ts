@@ -1,7 +1,7 @@
-import { drawPlan, focused } from '../faults/plan.js';
-import { SABOTAGES } from '../faults/sabotage.js';
+import { generateSimulationPlan, restrictPlan } from '../faults/plan.js';
+import { ALL_PLANTED_BUGS } from '../faults/sabotage.js';
 import { simulate } from '../simulate.js';
-import { levelOf, readArguments } from './arguments.js';
+import { parseSimulationLevel, parseArguments } from './arguments.js';
 
 // npm run sim -- <seed> [--level core|whole|members] [--bug <name>]
 //
@@ -9,22 +9,22 @@ import { levelOf, readArguments } from './arguments.js';
 // `--bug` first injects one of the planted bugs.
 
 const usage = `usage: npm run sim -- <seed> [--level core|whole|members] [--bug <name>]
-  bugs: ${SABOTAGES.map(({ name }) => name).join(', ')}`;
+  bugs: ${ALL_PLANTED_BUGS.map(({ name }) => name).join(', ')}`;
 
 async function main(): Promise<void> {
-  const { options, rest } = readArguments(process.argv.slice(2));
+  const { options, rest } = parseArguments(process.argv.slice(2));
   const seed = Number(rest[0]);
   if ('help' in options || rest.length === 0 || !Number.isInteger(seed)) {
     console.log(usage);
     process.exitCode = 'help' in options ? 0 : 1;
     return;
   }
-  const bug = SABOTAGES.find(({ name }) => name === options['bug']) ?? null;
-  const drawn = drawPlan(seed);
-  const plan = bug?.focus === undefined ? drawn : focused(drawn, bug.focus);
+  const bug = ALL_PLANTED_BUGS.find(({ name }) => name === options['bug']) ?? null;
+  const drawn = generateSimulationPlan(seed);
+  const plan = bug?.focus === undefined ? drawn : restrictPlan(drawn, bug.focus);
   console.log(plan);
   try {
-    console.log(await simulate(plan, levelOf(options['level']), bug));
+    console.log(await simulate(plan, parseSimulationLevel(options['level']), bug));
   } catch (error) {
     console.error(error);
     process.exitCode = 1;

@@ -1,7 +1,7 @@
-import { drawPlan } from '../faults/plan.js';
+import { generateSimulationPlan } from '../faults/plan.js';
 import { simulate } from '../simulate.js';
-import type { Level, Report } from '../simulate.js';
-import { levelOf, readArguments, replayCommand } from './arguments.js';
+import type { SimulationDetailLevel, SimulationReport } from '../simulate.js';
+import { parseSimulationLevel, parseArguments, seedReplayCommand } from './arguments.js';
 
 // npm run sim:soak -- --minutes N [--from <seed>] [--level members|whole|core]
 //
@@ -10,7 +10,7 @@ import { levelOf, readArguments, replayCommand } from './arguments.js';
 // it and sets the exit code to 1.
 
 interface Totals {
-  seeds: Record<Level, number>;
+  seeds: Record<SimulationDetailLevel, number>;
   virtualHours: number;
   events: number;
   applied: number;
@@ -19,7 +19,7 @@ interface Totals {
   faults: Record<string, number>;
 }
 
-function add(totals: Totals, level: Level, report: Report): void {
+function add(totals: Totals, level: SimulationDetailLevel, report: SimulationReport): void {
   totals.seeds[level] += 1;
   totals.virtualHours += report.virtualMs / 3_600_000;
   totals.events += report.events;
@@ -35,14 +35,14 @@ const usage = `usage: npm run sim:soak -- [--minutes 30] [--from <seed>]
   Runs consecutive seeds until the time is up. By default it starts at an arbitrary seed
   and uses all levels.`;
 
-const LEVELS: readonly Level[] = ['core', 'members', 'whole', 'members'];
+const LEVELS: readonly SimulationDetailLevel[] = ['core', 'members', 'whole', 'members'];
 
 async function main(): Promise<void> {
-  const { options } = readArguments(process.argv.slice(2));
+  const { options } = parseArguments(process.argv.slice(2));
   if ('help' in options) return console.log(usage);
   const minutes = Number(options['minutes'] ?? 30);
   const from = Number(options['from'] ?? Date.now() % 1_000_000_000);
-  const only = options['level'] === undefined ? null : levelOf(options['level']);
+  const only = options['level'] === undefined ? null : parseSimulationLevel(options['level']);
   const until = Date.now() + minutes * 60_000;
   const totals: Totals = {
     seeds: { core: 0, whole: 0, members: 0 },
@@ -57,11 +57,11 @@ async function main(): Promise<void> {
   for (let seed = from; Date.now() < until; seed += 1) {
     const level = only ?? LEVELS[seed % LEVELS.length] ?? 'whole';
     try {
-      add(totals, level, await simulate(drawPlan(seed), level));
+      add(totals, level, await simulate(generateSimulationPlan(seed), level));
     } catch (error) {
       totals.violations += 1;
       process.exitCode = 1;
-      console.error(`${replayCommand(level, seed)}\n  ${String(error)}`);
+      console.error(`${seedReplayCommand(level, seed)}\n  ${String(error)}`);
     }
     if (Date.now() - spoke < 60_000) continue;
     spoke = Date.now();

@@ -1,36 +1,36 @@
 import type { NodeName } from '@metad/foundation';
 import type { ConfState, ConfStep } from '../../../core/index.js';
-import type { Operator } from '../members/operator.js';
-import type { SimNode } from '../nodes/sim-node.js';
-import type { Network } from '../world/network.js';
-import type { World } from '../world/world.js';
-import type { Mischief, Plan } from './plan.js';
+import type { SimulatedOperator } from '../members/operator.js';
+import type { SimulatedNode } from '../nodes/sim-node.js';
+import type { SimulatedNetwork } from '../world/network.js';
+import type { SimulationScheduler } from '../world/world.js';
+import type { EnabledFaults, SimulationPlan } from './plan.js';
 
 type Act = () => void;
 
-const ofFiles: ReadonlySet<keyof Mischief> = new Set([
+const FILE_FAULTS: ReadonlySet<keyof EnabledFaults> = new Set([
   ...(['fullDisks', 'failingSyncs', 'bitRot', 'lostDisks', 'disksPutBack'] as const),
 ]);
 
 /**
  * Injects the kinds of faults that the simulation plan enables, at random times, and counts them.
  */
-export class Nemesis {
+export class FaultInjector {
   readonly counts: Record<string, number> = {};
   private active = true;
-  private readonly acts: readonly (readonly [keyof Mischief, Act])[];
+  private readonly acts: readonly (readonly [keyof EnabledFaults, Act])[];
 
   constructor(
-    private readonly world: World,
-    private readonly network: Network,
-    private readonly nodes: readonly SimNode[],
-    private readonly plan: Plan,
+    private readonly world: SimulationScheduler,
+    private readonly network: SimulatedNetwork,
+    private readonly nodes: readonly SimulatedNode[],
+    private readonly plan: SimulationPlan,
     /**
      * The simulated operator, if the run has one. Only the operator then changes the membership.
      */
-    private readonly operator: Operator | null,
+    private readonly operator: SimulatedOperator | null,
   ) {
-    const all: readonly (readonly [keyof Mischief, Act])[] = [
+    const all: readonly (readonly [keyof EnabledFaults, Act])[] = [
       ['splits', () => this.split()],
       ['oneWay', () => this.cutOneWay()],
       ['flapping', () => this.flap(10)],
@@ -61,7 +61,7 @@ export class Nemesis {
         if (!this.active) return;
         const [kind, act] = this.pick(this.acts);
         // File faults are counted by the nodes themselves, because only full nodes have files.
-        if (!ofFiles.has(kind)) this.counts[kind] = (this.counts[kind] ?? 0) + 1;
+        if (!FILE_FAULTS.has(kind)) this.counts[kind] = (this.counts[kind] ?? 0) + 1;
         act();
         next();
       });
@@ -93,7 +93,7 @@ export class Nemesis {
   }
 
   /** Picks the target of a fault: the leader with probability `leaderHunt`, otherwise any node. */
-  private victim(): SimNode {
+  private victim(): SimulatedNode {
     const hunted = this.world.random.fraction() < this.plan.leaderHunt ? this.leader() : null;
     return hunted ?? this.pick(this.nodes);
   }
@@ -136,7 +136,7 @@ export class Nemesis {
     this.crashFor(this.victim(), this.world.random.below(2) > 0 ? 1_500 : 30);
   }
 
-  private crashFor(node: SimNode, maxMs: number): void {
+  private crashFor(node: SimulatedNode, maxMs: number): void {
     if (!node.host.up) return;
     node.crash();
     this.forAWhile(maxMs, () => {
@@ -154,7 +154,7 @@ export class Nemesis {
     this.forAWhile(1_500, () => host.resume());
   }
 
-  private leader(): SimNode | null {
+  private leader(): SimulatedNode | null {
     const leaders = this.nodes.filter((node) => node.status()?.role === 'leader');
     return leaders.length === 0 ? null : this.pick(leaders);
   }
@@ -248,7 +248,7 @@ export class Nemesis {
   }
 
   /** Picks a running voter that can lose data while a quorum still holds every entry, or null. */
-  private pickSound(): SimNode | null {
+  private pickSound(): SimulatedNode | null {
     if (this.operator !== null) {
       const expendable = this.operator.expendable();
       return expendable.length === 0 ? null : this.pick(expendable);
@@ -291,7 +291,7 @@ export class Nemesis {
    * Called when a node changes role or term, or commits as leader. Occasionally crashes or isolates
    * the node before the others learn of the change.
    */
-  onMoment(node: SimNode): void {
+  onMoment(node: SimulatedNode): void {
     const { random } = this.world;
     if (!this.active || !this.plan.mischief.ambushes || random.fraction() > this.plan.ambushRate)
       return;
@@ -303,7 +303,7 @@ export class Nemesis {
     });
   }
 
-  private isolate(node: SimNode): void {
+  private isolate(node: SimulatedNode): void {
     for (const { name } of this.nodes) {
       this.network.cut(node.name, name);
       this.network.cut(name, node.name);

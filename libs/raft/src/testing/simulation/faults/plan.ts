@@ -15,7 +15,7 @@ export interface DiskFaults {
 }
 
 /** The kinds of faults enabled in a simulation run. Each seed selects its own combination. */
-export interface Mischief {
+export interface EnabledFaults {
   readonly splits: boolean;
   readonly oneWay: boolean;
   readonly flapping: boolean;
@@ -46,14 +46,14 @@ export interface Mischief {
 }
 
 /** The parameters of a simulation run, all derived from its seed before the run begins. */
-export interface Plan {
+export interface SimulationPlan {
   readonly seed: number;
   readonly voters: number;
   /** Number of extra nodes that are not initially members of the Raft group. */
   readonly spares: number;
   readonly links: LinkFaults;
   readonly disk: DiskFaults;
-  readonly mischief: Mischief;
+  readonly mischief: EnabledFaults;
   /** Mean time between two injected faults, in milliseconds. */
   readonly mischiefEveryMs: number;
   /**
@@ -83,45 +83,45 @@ export interface Plan {
   readonly recoveryMs: number;
 }
 
-const often = (random: Random, chance: number): boolean => random.fraction() < chance;
+const withProbability = (random: Random, chance: number): boolean => random.fraction() < chance;
 
 const drawLinks = (random: Random): LinkFaults => ({
-  loss: often(random, 0.5) ? random.fraction() * 0.15 : 0,
-  duplication: often(random, 0.5) ? random.fraction() * 0.2 : 0,
-  delayMs: often(random, 0.5) ? 1 + random.below(40) : 1,
-  straggling: often(random, 0.4) ? random.fraction() * 0.05 : 0,
+  loss: withProbability(random, 0.5) ? random.fraction() * 0.15 : 0,
+  duplication: withProbability(random, 0.5) ? random.fraction() * 0.2 : 0,
+  delayMs: withProbability(random, 0.5) ? 1 + random.below(40) : 1,
+  straggling: withProbability(random, 0.4) ? random.fraction() * 0.05 : 0,
 });
 
 const drawDisk = (random: Random): DiskFaults => ({
-  syncMs: often(random, 0.4) ? 1 + random.below(60) : 1,
-  laggardFactor: often(random, 0.4) ? 1 + random.below(30) : 1,
-  stalling: often(random, 0.3) ? random.fraction() * 0.003 : 0,
+  syncMs: withProbability(random, 0.4) ? 1 + random.below(60) : 1,
+  laggardFactor: withProbability(random, 0.4) ? 1 + random.below(30) : 1,
+  stalling: withProbability(random, 0.3) ? random.fraction() * 0.003 : 0,
   stallMs: 200 + random.below(2_000),
 });
 
-const drawMischief = (random: Random, ofDisks: Random): Mischief => ({
-  splits: often(random, 0.5),
-  oneWay: often(random, 0.4),
-  flapping: often(random, 0.3),
-  crashes: often(random, 0.6),
-  pauses: often(random, 0.4),
-  transfers: often(random, 0.5),
-  membership: often(random, 0.5),
-  deadLeaderSignals: often(random, 0.4),
-  duels: often(random, 0.4),
-  slowDisks: often(random, 0.4),
-  ambushes: often(random, 0.4),
-  fullDisks: often(random, 0.15),
-  failingSyncs: often(random, 0.2),
-  bitRot: often(random, 0.15),
-  blackouts: often(random, 0.2),
-  lostDisks: often(ofDisks, 0.2),
-  disksPutBack: often(ofDisks, 0.2),
+const drawEnabledFaults = (random: Random, ofDisks: Random): EnabledFaults => ({
+  splits: withProbability(random, 0.5),
+  oneWay: withProbability(random, 0.4),
+  flapping: withProbability(random, 0.3),
+  crashes: withProbability(random, 0.6),
+  pauses: withProbability(random, 0.4),
+  transfers: withProbability(random, 0.5),
+  membership: withProbability(random, 0.5),
+  deadLeaderSignals: withProbability(random, 0.4),
+  duels: withProbability(random, 0.4),
+  slowDisks: withProbability(random, 0.4),
+  ambushes: withProbability(random, 0.4),
+  fullDisks: withProbability(random, 0.15),
+  failingSyncs: withProbability(random, 0.2),
+  bitRot: withProbability(random, 0.15),
+  blackouts: withProbability(random, 0.2),
+  lostDisks: withProbability(ofDisks, 0.2),
+  disksPutBack: withProbability(ofDisks, 0.2),
 });
 
-export function drawPlan(seed: number, faultsMs = 6_000): Plan {
+export function generateSimulationPlan(seed: number, faultsMs = 6_000): SimulationPlan {
   const random = seededRandom(seed ^ 0x5eed);
-  const drift = often(random, 0.3) ? random.fraction() * 0.3 : 0;
+  const drift = withProbability(random, 0.3) ? random.fraction() * 0.3 : 0;
   return {
     seed,
     // Three voters are the most common choice, because every quorum then depends on one replica.
@@ -129,7 +129,7 @@ export function drawPlan(seed: number, faultsMs = 6_000): Plan {
     spares: random.below(3),
     links: drawLinks(random),
     disk: drawDisk(random),
-    mischief: drawMischief(random, seededRandom(seed ^ 0xd15c)),
+    mischief: drawEnabledFaults(random, seededRandom(seed ^ 0xd15c)),
     // The mean interval between faults is log-uniform from 50 ms to 3.2 s.
     mischiefEveryMs: 50 * 2 ** (random.fraction() * 6),
     ambushRate: 0.003 * 2 ** (random.fraction() * 5),
@@ -137,10 +137,10 @@ export function drawPlan(seed: number, faultsMs = 6_000): Plan {
     ordersEveryMs: 200 * 2 ** (seededRandom(seed ^ 0x09e4).fraction() * 4),
     leaderHunt: random.fraction(),
     drift,
-    snapshotEntries: often(random, 0.7) ? 10 + random.below(150) : 1_000_000,
-    makesUpTicks: often(random, 0.2),
-    appendBytesMax: often(random, 0.5) ? 60 + random.below(400) : 1 << 20,
-    inflightAppendsMax: often(random, 0.5) ? 1 + random.below(4) : 64,
+    snapshotEntries: withProbability(random, 0.7) ? 10 + random.below(150) : 1_000_000,
+    makesUpTicks: withProbability(random, 0.2),
+    appendBytesMax: withProbability(random, 0.5) ? 60 + random.below(400) : 1 << 20,
+    inflightAppendsMax: withProbability(random, 0.5) ? 1 + random.below(4) : 64,
     clients: 3 + random.below(6),
     keys: 1 + random.below(3),
     thinkMs: 2 ** (1 + random.below(6)),
@@ -149,7 +149,7 @@ export function drawPlan(seed: number, faultsMs = 6_000): Plan {
   };
 }
 
-const NO_MISCHIEF: Mischief = {
+const NO_FAULTS: EnabledFaults = {
   splits: false,
   oneWay: false,
   flapping: false,
@@ -170,12 +170,15 @@ const NO_MISCHIEF: Mischief = {
 };
 
 /** Restricts a simulation plan to the listed kinds of faults and overrides some of its settings. */
-export interface Focus {
-  readonly mischief: readonly (keyof Mischief)[];
-  readonly settings?: Partial<Plan>;
+export interface PlanRestriction {
+  readonly mischief: readonly (keyof EnabledFaults)[];
+  readonly settings?: Partial<SimulationPlan>;
 }
 
-export function focused(plan: Plan, { mischief, settings }: Focus): Plan {
+export function restrictPlan(
+  plan: SimulationPlan,
+  { mischief, settings }: PlanRestriction,
+): SimulationPlan {
   const only = Object.fromEntries(mischief.map((kind) => [kind, true]));
-  return { ...plan, ...settings, mischief: { ...NO_MISCHIEF, ...only } };
+  return { ...plan, ...settings, mischief: { ...NO_FAULTS, ...only } };
 }

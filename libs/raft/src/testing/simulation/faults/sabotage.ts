@@ -5,26 +5,26 @@ import { answerRead } from '../../../core/state/raft-state.js';
 import type { RaftState } from '../../../core/state/raft-state.js';
 import type { DiskFile, FileSystem } from '../../../storage/file-system-port.js';
 import type { NodeLog } from '../../../storage/log-port.js';
-import type { Focus } from './plan.js';
-import { raftOf } from '../nodes/raft-of.js';
-import type { Level } from '../simulate.js';
-import type { KvBugs } from '../workload/kv-machine.js';
+import type { PlanRestriction } from './plan.js';
+import { internalRaftState } from '../nodes/raft-of.js';
+import type { SimulationDetailLevel } from '../simulate.js';
+import type { KvStateMachineBugs } from '../workload/kv-machine.js';
 
 /**
  * A deliberate bug that is injected into every node of a simulation run, to prove that the
  * simulation detects it. Bugs are patched in from outside, so production code has no hooks for
  * them.
  */
-export interface Sabotage {
+export interface PlantedBug {
   readonly name: string;
   /** A one-sentence description of the bug. */
   readonly bug: string;
   /** The simulation levels that must detect the bug. The default is `core`. */
-  readonly levels?: readonly Level[];
+  readonly levels?: readonly SimulationDetailLevel[];
   /** Number of seeds within which the bug must be detected. The default is 100. */
   readonly seedsMax?: number;
   /** The faults and settings that expose the bug, for bugs that random plans expose too rarely. */
-  readonly focus?: Focus;
+  readonly focus?: PlanRestriction;
   plant?(replica: Replica, raft: RaftState): void;
   /** If true, peers are accepted by node name alone, without checking their disk id. */
   readonly trustsNames?: boolean;
@@ -38,7 +38,7 @@ export interface Sabotage {
   readonly spoil?: (log: NodeLog) => void;
   /** Wraps the file system that a full node's write-ahead log uses. */
   readonly fileSystem?: (disk: FileSystem) => FileSystem;
-  readonly machine?: KvBugs;
+  readonly machine?: KvStateMachineBugs;
 }
 
 /** Patches a replica so that every `Ready` it returns passes through `alter`. */
@@ -64,7 +64,7 @@ function readAll(raft: RaftState, from: number): readonly Entry[] {
   return entries;
 }
 
-const CONSENSUS: readonly Sabotage[] = [
+const CONSENSUS: readonly PlantedBug[] = [
   {
     name: 'old-term-commit',
     bug: 'a leader commits an entry from an earlier term because a quorum stored it',
@@ -202,7 +202,7 @@ const CONSENSUS: readonly Sabotage[] = [
   },
 ];
 
-const SERVICE: readonly Sabotage[] = [
+const SERVICE: readonly PlantedBug[] = [
   {
     name: 'read-without-quorum',
     bug: 'a leader serves reads without confirming its leadership with a quorum',
@@ -238,7 +238,7 @@ const SERVICE: readonly Sabotage[] = [
   },
 ];
 
-const MEMBERSHIP: readonly Sabotage[] = [
+const MEMBERSHIP: readonly PlantedBug[] = [
   {
     name: 'no-joint-configuration',
     bug: 'several voters change in one step, without a majority of the outgoing voters',
@@ -288,9 +288,9 @@ function withoutSyncs(disk: FileSystem): FileSystem {
   return Object.assign(Object.create(disk) as FileSystem, { open });
 }
 
-const OF_DISKS = { voters: 3, spares: 0, thinkMs: 4, mischiefEveryMs: 200 };
+const DISK_BUG_SETTINGS = { voters: 3, spares: 0, thinkMs: 4, mischiefEveryMs: 200 };
 
-const STORAGE: readonly Sabotage[] = [
+const STORAGE: readonly PlantedBug[] = [
   {
     name: 'log-not-synced',
     bug: 'writes to the log are not synced',
@@ -313,14 +313,14 @@ const STORAGE: readonly Sabotage[] = [
   {
     name: 'names-are-disks',
     bug: 'a node with an empty disk votes under its old name',
-    focus: { mischief: ['lostDisks', 'crashes', 'splits'], settings: OF_DISKS },
+    focus: { mischief: ['lostDisks', 'crashes', 'splits'], settings: DISK_BUG_SETTINGS },
     levels: ['whole'],
     trustsNames: true,
   },
   {
     name: 'deaf-to-marks',
     bug: 'a node whose disk was rolled back ignores the durability marks that reveal the loss',
-    focus: { mischief: ['disksPutBack', 'crashes', 'splits'], settings: OF_DISKS },
+    focus: { mischief: ['disksPutBack', 'crashes', 'splits'], settings: DISK_BUG_SETTINGS },
     levels: ['whole'],
     seedsMax: 200,
     spoil: (log) => {
@@ -329,7 +329,7 @@ const STORAGE: readonly Sabotage[] = [
   },
 ];
 
-const OF_MEMBERS = {
+const MEMBER_BUG_SETTINGS = {
   voters: 3,
   spares: 2,
   clients: 2,
@@ -340,31 +340,31 @@ const OF_MEMBERS = {
   disk: { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 },
 };
 
-const MEMBERS: readonly Sabotage[] = [
+const MEMBERS: readonly PlantedBug[] = [
   {
     name: 'hasty-admission',
     bug: 'an empty disk is admitted under a node name while the old disk is still a member',
-    focus: { mischief: [], settings: { ...OF_MEMBERS, ordersEveryMs: 300 } },
+    focus: { mischief: [], settings: { ...MEMBER_BUG_SETTINGS, ordersEveryMs: 300 } },
     levels: ['members'],
     admitsHastily: true,
   },
   {
     name: 'newcomers-vote',
     bug: 'a joining node votes before it has caught up',
-    focus: { mischief: ['splits'], settings: { ...OF_MEMBERS, faultsMs: 15_000 } },
+    focus: { mischief: ['splits'], settings: { ...MEMBER_BUG_SETTINGS, faultsMs: 15_000 } },
     levels: ['members'],
     newcomersVote: true,
   },
   {
     name: 'rushed-changes',
     bug: 'nodes become voters before they have caught up, while the up-to-date voters leave',
-    focus: { mischief: ['crashes', 'splits'], settings: OF_MEMBERS },
+    focus: { mischief: ['crashes', 'splits'], settings: MEMBER_BUG_SETTINGS },
     levels: ['members'],
     rushes: true,
   },
 ];
 
-export const SABOTAGES: readonly Sabotage[] = [
+export const ALL_PLANTED_BUGS: readonly PlantedBug[] = [
   ...CONSENSUS,
   ...SERVICE,
   ...MEMBERSHIP,
@@ -372,7 +372,7 @@ export const SABOTAGES: readonly Sabotage[] = [
   ...MEMBERS,
 ];
 
-export function plant(sabotage: Sabotage | null, replica: Replica): Replica {
-  sabotage?.plant?.(replica, raftOf(replica));
+export function injectPlantedBug(sabotage: PlantedBug | null, replica: Replica): Replica {
+  sabotage?.plant?.(replica, internalRaftState(replica));
   return replica;
 }

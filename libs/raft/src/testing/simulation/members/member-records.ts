@@ -1,6 +1,6 @@
 import type { NodeName, Random } from '@metad/foundation';
 import type { WantedReplicas } from '../../../core/index.js';
-import type { Disks } from '../../../storage/identity-port.js';
+import type { DiskIdsByNode } from '../../../storage/identity-port.js';
 
 /** A node that belongs to the cluster. */
 export interface Member {
@@ -11,7 +11,7 @@ export interface Member {
 }
 
 /** One version of the simulated cluster's member records. */
-export interface Roster {
+export interface MemberRecordsVersion {
   readonly version: number;
   readonly members: readonly Member[];
   readonly voters: readonly NodeName[];
@@ -23,12 +23,12 @@ export interface Roster {
  */
 export class MemberRecords {
   /** The current member records, or null until the cluster has been bootstrapped. */
-  latest: Roster | null = null;
+  latest: MemberRecordsVersion | null = null;
   /** The last few desired voter sets. A leader with stale records may still act on any of them. */
   votersLately: readonly (readonly NodeName[])[] = [];
   readonly counts = { admittedDisks: 0, forgottenDisks: 0 };
   /** The disk ids with which the cluster was bootstrapped, or null before the bootstrap. */
-  began: Disks | null = null;
+  began: DiskIdsByNode | null = null;
   /** For each node, the version of the member records that removed its previous disk. */
   private readonly forgottenIn = new Map<NodeName, number>();
   /** For each disk, the version of the member records that is stored on it. */
@@ -41,7 +41,7 @@ export class MemberRecords {
   ) {}
 
   /** Bootstraps the member records with the disk ids that the initial members agreed on. */
-  begin(disks: Disks): void {
+  begin(disks: DiskIdsByNode): void {
     if (this.latest !== null) return;
     this.began = disks;
     const members = Object.entries(disks).map(([node, disk]) => ({ node: node as NodeName, disk }));
@@ -54,7 +54,7 @@ export class MemberRecords {
   }
 
   /** Picks a random interval at which a node polls the member records, so that some nodes lag. */
-  patienceMs(): number {
+  pollIntervalMs(): number {
     return 20 * 2 ** this.random.below(7);
   }
 
@@ -74,7 +74,7 @@ export class MemberRecords {
     const known = this.find(node);
     const forgotten = this.forgottenIn.get(node) ?? 0;
     const isKnown = (this.latest?.members ?? []).every(
-      (one) => !isPresent(one) || this.knownOn(one.disk ?? '') >= forgotten,
+      (one) => !isPresent(one) || this.storedVersion(one.disk ?? '') >= forgotten,
     );
     const isFree = known?.disk === null && isKnown;
     if (!isFree && !(this.isHasty && known?.leaving === 'toReturn')) return;
@@ -82,7 +82,7 @@ export class MemberRecords {
     this.put(node, { node, disk });
     // The new disk participates only after it learns of its admission, and so of all earlier
     // changes.
-    this.told(disk, this.latest?.version ?? 0);
+    this.recordStoredVersion(disk, this.latest?.version ?? 0);
   }
 
   dismiss(node: NodeName, leaving: 'forGood' | 'toReturn'): void {
@@ -93,12 +93,12 @@ export class MemberRecords {
   }
 
   /** Records that a node has stored this version of the member records on its disk. */
-  told(disk: string, version: number): void {
+  recordStoredVersion(disk: string, version: number): void {
     this.writtenOn.set(disk, version);
   }
 
   /** Returns the version of the member records that is stored on a disk. */
-  knownOn(disk: string): number {
+  storedVersion(disk: string): number {
     return this.writtenOn.get(disk) ?? 0;
   }
 
@@ -119,7 +119,7 @@ export class MemberRecords {
     } = this.latest ?? { version: 0, members: [], voters: [] };
     const others = before.filter((one) => one.node !== node);
     const members = member === null ? others : [...others, member];
-    const present = presentIn(members);
+    const present = activeMemberNames(members);
     // Usually keep the current voters, but occasionally choose a new set.
     const kept = this.random.below(3) > 0 ? voters.filter((name) => present.includes(name)) : [];
     const free = present.filter((name) => !kept.includes(name));
@@ -133,18 +133,18 @@ export class MemberRecords {
 /** Returns true if the member has joined and is not leaving. */
 const isPresent = ({ disk, leaving }: Member): boolean => disk !== null && leaving === undefined;
 
-export const presentIn = (members: readonly Member[]): NodeName[] =>
+export const activeMemberNames = (members: readonly Member[]): NodeName[] =>
   members
     .filter(isPresent)
     .map(({ node }) => node)
     .sort();
 
-export function wantedBy({ members, voters }: Roster): WantedReplicas {
-  return { voters, learners: presentIn(members).filter((name) => !voters.includes(name)) };
+export function desiredReplicasOf({ members, voters }: MemberRecordsVersion): WantedReplicas {
+  return { voters, learners: activeMemberNames(members).filter((name) => !voters.includes(name)) };
 }
 
 /**
  * Returns the disk ids whose votes and acknowledgements count, including those of leaving members.
  */
-export const disksIn = ({ members }: Roster): Disks =>
+export const memberDiskIds = ({ members }: MemberRecordsVersion): DiskIdsByNode =>
   Object.fromEntries(members.flatMap(({ node, disk }) => (disk === null ? [] : [[node, disk]])));

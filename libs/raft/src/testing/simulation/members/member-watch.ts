@@ -2,20 +2,20 @@ import type { Clock, NodeName, PartitionId, Term } from '@metad/foundation';
 import type { ConfState } from '../../../core/index.js';
 import { membersOf } from '../../../core/membership/configuration.js';
 import { joinCluster } from '../../../node/joining/join.js';
-import type { Hello } from '../../../node/joining/join.js';
+import type { JoinHandshake } from '../../../node/joining/join.js';
 import type { RaftNode } from '../../../node/raft-node-port.js';
-import type { DiskIdentity, Disks, MemberList } from '../../../storage/identity-port.js';
+import type { DiskIdentity, DiskIdsByNode, MemberList } from '../../../storage/identity-port.js';
 import { Violation } from '../oracle/violation.js';
-import { disksIn, wantedBy } from './member-records.js';
-import type { MemberRecords, Roster } from './member-records.js';
+import { memberDiskIds, desiredReplicasOf } from './member-records.js';
+import type { MemberRecords, MemberRecordsVersion } from './member-records.js';
 
 /** The membership state and callbacks shared by all nodes of a simulation run. */
-export interface MemberGroup {
+export interface SharedMembership {
   readonly records: MemberRecords;
   /** Enables the planted bug in which leaders change all members at once, without waiting. */
   readonly rushes: boolean;
   /** Reads the member records with a network delay. Resolves to null if none are available. */
-  consult(from: NodeName): Promise<Roster | null>;
+  consult(from: NodeName): Promise<MemberRecordsVersion | null>;
   onViolation(fault: Violation): void;
   /** Called when a leader has proposed a new Raft configuration. */
   onProposed(by: NodeName, conf: ConfState): void;
@@ -25,18 +25,20 @@ export interface MemberGroup {
  * Tracks the cluster's members for one simulated process, and changes the Raft configuration to
  * match them while the node is the leader.
  */
-export class MemberWatch {
-  private roster: Roster | null = null;
+export class MembershipTracker {
+  private roster: MemberRecordsVersion | null = null;
 
   constructor(
     private readonly self: NodeName,
     private readonly partition: PartitionId,
     private readonly identity: DiskIdentity,
-    private readonly group: MemberGroup | null,
+    private readonly group: SharedMembership | null,
   ) {}
 
-  get disks(): Disks | null {
-    return this.roster === null ? (this.identity.members?.disks ?? null) : disksIn(this.roster);
+  get disks(): DiskIdsByNode | null {
+    return this.roster === null
+      ? (this.identity.members?.disks ?? null)
+      : memberDiskIds(this.roster);
   }
 
   readonly isMember = (node: NodeName, disk: string): boolean => this.disks?.[node] === disk;
@@ -62,7 +64,7 @@ export class MemberWatch {
     return [...new Set([...initial, ...known.map(({ node }) => node), this.self])];
   }
 
-  hello(members: readonly NodeName[], hasLog: boolean): Hello {
+  hello(members: readonly NodeName[], hasLog: boolean): JoinHandshake {
     const { self: node, identity, disks, group } = this;
     return {
       node,
@@ -83,12 +85,12 @@ export class MemberWatch {
    * requests admission whenever a member answers it.
    */
   async join(
-    hello: Hello,
+    hello: JoinHandshake,
     clock: Clock,
-    ask: (peer: NodeName) => Promise<Hello | null>,
+    ask: (peer: NodeName) => Promise<JoinHandshake | null>,
   ): Promise<void> {
     const { identity, group, self } = this;
-    const knock = async (peer: NodeName): Promise<Hello | null> => {
+    const knock = async (peer: NodeName): Promise<JoinHandshake | null> => {
       const answer = await ask(peer);
       const isKnown = answer === null || answer.disks === null || identity.members !== null;
       if (!isKnown) group?.records.admit(self, identity.own);
@@ -111,7 +113,7 @@ export class MemberWatch {
   follow(node: RaftNode, clock: Clock, onDismissed: () => void): void {
     if (this.group === null) return;
     const { group } = this;
-    const everyMs = group.records.patienceMs();
+    const everyMs = group.records.pollIntervalMs();
     const next = (): void => {
       const term = this.termLed(node);
       group
@@ -119,7 +121,7 @@ export class MemberWatch {
         .then(async (roster) => {
           if (roster === null) return;
           await this.learn(roster);
-          if (disksIn(roster)[this.self] !== this.identity.own) onDismissed();
+          if (memberDiskIds(roster)[this.self] !== this.identity.own) onDismissed();
           // A leader acts only on records read in its current term, because older ones may be
           // obsolete.
           else if (term !== null && this.termLed(node) === term)
@@ -132,11 +134,11 @@ export class MemberWatch {
     clock.after(everyMs, next);
   }
 
-  private async learn(roster: Roster): Promise<void> {
+  private async learn(roster: MemberRecordsVersion): Promise<void> {
     if (roster.version <= (this.roster?.version ?? -1)) return;
-    await this.identity.remember(listOf(disksIn(roster), roster.version + 1));
+    await this.identity.remember(listOf(memberDiskIds(roster), roster.version + 1));
     this.roster = roster;
-    this.group?.records.told(this.identity.own, roster.version);
+    this.group?.records.recordStoredVersion(this.identity.own, roster.version);
   }
 
   private termLed(node: RaftNode): Term | null {
@@ -144,11 +146,11 @@ export class MemberWatch {
     return status?.role === 'leader' ? status.term : null;
   }
 
-  private async move(node: RaftNode, roster: Roster, term: Term): Promise<void> {
+  private async move(node: RaftNode, roster: MemberRecordsVersion, term: Term): Promise<void> {
     const { partition, group } = this;
     const before = node.status(partition)?.confInForce;
     if (group?.rushes === true) rush(node, partition, roster);
-    else await node.moveTowards(partition, wantedBy(roster));
+    else await node.moveTowards(partition, desiredReplicasOf(roster));
     const after = node.status(partition)?.confInForce;
     if (after !== undefined && after.voters.join() !== before?.voters.join())
       group?.onProposed(this.self, after);
@@ -168,16 +170,16 @@ export class MemberWatch {
   }
 }
 
-const listOf = (disks: Disks, asOf: number): MemberList => ({
+const listOf = (disks: DiskIdsByNode, asOf: number): MemberList => ({
   disks,
   asOf,
   incarnation: null,
   former: [],
 });
 
-function rush(node: RaftNode, partition: PartitionId, roster: Roster): void {
+function rush(node: RaftNode, partition: PartitionId, roster: MemberRecordsVersion): void {
   const ignore = (): void => undefined;
-  const { voters } = wantedBy(roster);
+  const { voters } = desiredReplicasOf(roster);
   const conf = node.status(partition)?.confInForce;
   if (conf === undefined) return;
   const steps = [

@@ -1,20 +1,20 @@
 import type { NodeName } from '@metad/foundation';
-import { presentIn, wantedBy } from './member-records.js';
+import { activeMemberNames, desiredReplicasOf } from './member-records.js';
 import type { MemberRecords } from './member-records.js';
 import type { ReplicaStatus } from '../../../core/index.js';
-import type { WholeNode } from '../nodes/whole-node.js';
-import type { World } from '../world/world.js';
+import type { FullNode } from '../nodes/whole-node.js';
+import type { SimulationScheduler } from '../world/world.js';
 
 /**
  * A simulated operator that adds, removes and replaces nodes at random times, and sometimes starts
  * a node on the wrong disk.
  */
-export class Operator {
+export class SimulatedOperator {
   private active = true;
 
   constructor(
-    private readonly world: World,
-    private readonly nodes: readonly WholeNode[],
+    private readonly world: SimulationScheduler,
+    private readonly nodes: readonly FullNode[],
     private readonly records: MemberRecords,
     /** Mean time between two actions of the operator, in milliseconds. */
     private readonly everyMs: number,
@@ -37,13 +37,13 @@ export class Operator {
   }
 
   /** Returns the nodes that have joined the cluster and are not leaving. */
-  members(): readonly WholeNode[] {
-    const names = presentIn(this.records.latest?.members ?? []);
+  members(): readonly FullNode[] {
+    const names = activeMemberNames(this.records.latest?.members ?? []);
     return this.nodes.filter(({ name }) => names.includes(name));
   }
 
   /** Returns the running members that can lose their data now without breaking a quorum. */
-  expendable(): readonly WholeNode[] {
+  expendable(): readonly FullNode[] {
     return this.members().filter((node) => node.host.up && this.isExpendable(node));
   }
 
@@ -52,7 +52,7 @@ export class Operator {
    * keeps an intact majority without it. Otherwise even a correct implementation would lose
    * entries.
    */
-  private isExpendable(node: WholeNode): boolean {
+  private isExpendable(node: FullNode): boolean {
     const isWhole = (name: NodeName): boolean =>
       this.nodes.some((one) => one !== node && one.name === name && one.isWhole);
     const confs = this.nodes.flatMap(({ lastSeen }) =>
@@ -71,7 +71,7 @@ export class Operator {
   isSettled({ conf }: ReplicaStatus): boolean {
     const { latest } = this.records;
     if (latest === null) return false;
-    const { voters, learners } = wantedBy(latest);
+    const { voters, learners } = desiredReplicasOf(latest);
     return (
       latest.members.every(({ disk, leaving }) => disk !== null && leaving === undefined) &&
       conf.voters.join() === voters.join() &&
@@ -83,14 +83,14 @@ export class Operator {
    * Gives one node its old, replaced disk again while other members exist. Returns that node, or
    * null.
    */
-  bringOldDiskBack(): WholeNode | null {
-    const isMissed = (node: WholeNode): boolean => this.members().some((other) => other !== node);
+  bringOldDiskBack(): FullNode | null {
+    const isMissed = (node: FullNode): boolean => this.members().some((other) => other !== node);
     return this.nodes.find((one) => isMissed(one) && one.mistakeDisk()) ?? null;
   }
 
   private act(): void {
     const { random } = this.world;
-    const node = this.nodes[random.below(this.nodes.length)] as WholeNode;
+    const node = this.nodes[random.below(this.nodes.length)] as FullNode;
     const member = this.records.find(node.name);
     if (random.below(4) === 0) this.mistake(node);
     else if (member === null) this.add(node);
@@ -99,19 +99,19 @@ export class Operator {
     else this.replace(node);
   }
 
-  private add(node: WholeNode): void {
+  private add(node: FullNode): void {
     node.crash();
     node.replaceDisk();
     this.records.expect(node.name);
     this.startSoon(node);
   }
 
-  private remove(node: WholeNode): void {
+  private remove(node: FullNode): void {
     if (this.members().length > 1) this.records.dismiss(node.name, 'forGood');
   }
 
   /** Replaces a node's disk with an empty one, and updates the member records after a delay. */
-  private replace(node: WholeNode): void {
+  private replace(node: FullNode): void {
     if (this.members().length < 2 || !this.isExpendable(node)) return;
     node.crash();
     node.replaceDisk();
@@ -122,7 +122,7 @@ export class Operator {
   }
 
   /** Starts a node on its old, replaced disk, and restores the correct disk after a delay. */
-  private mistake(node: WholeNode): void {
+  private mistake(node: FullNode): void {
     if (!node.mistakeDisk()) return;
     this.startSoon(node);
     this.world.after(this.world.random.below(3_000), () => {
@@ -130,7 +130,7 @@ export class Operator {
     });
   }
 
-  private startSoon(node: WholeNode): void {
+  private startSoon(node: FullNode): void {
     this.world.after(this.world.random.below(400), () => {
       if (!node.host.up) node.start();
     });

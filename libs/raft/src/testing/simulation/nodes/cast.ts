@@ -5,30 +5,30 @@ import {
   type Message,
   type ReplicaOptions,
 } from '../../../core/index.js';
-import type { Hello } from '../../../node/joining/join.js';
-import { MemoryHub } from '../../memory/memory-transport.js';
-import { confOf } from '../../replica-group.js';
-import type { Plan } from '../faults/plan.js';
-import { plant, type Sabotage } from '../faults/sabotage.js';
-import type { MemberRecords, Roster } from '../members/member-records.js';
-import type { MemberGroup } from '../members/member-watch.js';
+import type { JoinHandshake } from '../../../node/joining/join.js';
+import { MemoryNetwork } from '../../memory/memory-transport.js';
+import { createConfState } from '../../replica-group.js';
+import type { SimulationPlan } from '../faults/plan.js';
+import { injectPlantedBug, type PlantedBug } from '../faults/sabotage.js';
+import type { MemberRecords, MemberRecordsVersion } from '../members/member-records.js';
+import type { SharedMembership } from '../members/member-watch.js';
 import type { Oracle } from '../oracle/oracle.js';
 import type { Violation } from '../oracle/violation.js';
-import { HONEST } from '../workload/kv-machine.js';
-import { Host } from '../world/host.js';
-import type { Network } from '../world/network.js';
-import type { World } from '../world/world.js';
-import { CoreNode } from './core-node.js';
-import type { SimNode } from './sim-node.js';
-import { WholeNode } from './whole-node.js';
+import { NO_STATE_MACHINE_BUGS } from '../workload/kv-machine.js';
+import { SimulatedHost } from '../world/host.js';
+import type { SimulatedNetwork } from '../world/network.js';
+import type { SimulationScheduler } from '../world/world.js';
+import { CoreOnlyNode } from './core-node.js';
+import type { SimulatedNode } from './sim-node.js';
+import { FullNode } from './whole-node.js';
 
 /** The shared objects from which the nodes of a simulation run are created. */
-interface Cast {
-  readonly plan: Plan;
-  readonly world: World;
-  readonly network: Network;
+interface SimulationContext {
+  readonly plan: SimulationPlan;
+  readonly world: SimulationScheduler;
+  readonly network: SimulatedNetwork;
   readonly oracle: Oracle;
-  readonly sabotage: Sabotage | null;
+  readonly sabotage: PlantedBug | null;
   /** The simulated member records, or null if the run has no operator. */
   readonly records: MemberRecords | null;
 }
@@ -36,21 +36,21 @@ interface Cast {
 const tickMs = 20;
 const electionTicks = 10;
 
-const namesOf = ({ voters, spares }: Plan): readonly NodeName[] =>
+const namesOf = ({ voters, spares }: SimulationPlan): readonly NodeName[] =>
   Array.from({ length: voters + spares }, (_, at) => nodeName(`n${at + 1}`));
 
-function hostOf({ plan, world }: Cast, name: NodeName): Host {
+function hostOf({ plan, world }: SimulationContext, name: NodeName): SimulatedHost {
   const rate = 1 + (world.random.fraction() * 2 - 1) * plan.drift;
-  return new Host(name, world, rate, world.random.below(5_000));
+  return new SimulatedHost(name, world, rate, world.random.below(5_000));
 }
 
-export function castCores(cast: Cast): readonly SimNode[] {
+export function createCoreNodes(cast: SimulationContext): readonly SimulatedNode[] {
   const { plan, network, oracle, sabotage } = cast;
-  const nodes = new Map<NodeName, CoreNode>();
+  const nodes = new Map<NodeName, CoreOnlyNode>();
   const names = namesOf(plan);
   const group = {
     oracle,
-    bootstrap: confOf(names.slice(0, plan.voters)),
+    bootstrap: createConfState(names.slice(0, plan.voters)),
     tickMs,
     makesUpTicks: plan.makesUpTicks,
     options: {
@@ -59,17 +59,17 @@ export function castCores(cast: Cast): readonly SimNode[] {
       inflightAppendsMax: plan.inflightAppendsMax,
     },
     snapshotEntries: plan.snapshotEntries,
-    bugs: sabotage?.machine ?? HONEST,
-    createReplica: (options: ReplicaOptions) => plant(sabotage, createReplica(options)),
+    bugs: sabotage?.machine ?? NO_STATE_MACHINE_BUGS,
+    createReplica: (options: ReplicaOptions) => injectPlantedBug(sabotage, createReplica(options)),
     send: (message: Message, image: Uint8Array | null): void => {
       network.send(message.from, message.to, () => nodes.get(message.to)?.receive(message, image));
     },
   };
-  for (const name of names) nodes.set(name, new CoreNode(hostOf(cast, name), group));
+  for (const name of names) nodes.set(name, new CoreOnlyNode(hostOf(cast, name), group));
   return [...nodes.values()];
 }
 
-export function castWholeNodes(cast: Cast): readonly WholeNode[] {
+export function createFullNodes(cast: SimulationContext): readonly FullNode[] {
   const { plan, world, network, oracle, sabotage } = cast;
   const names = namesOf(plan);
   const trueClock: Clock = {
@@ -77,10 +77,10 @@ export function castWholeNodes(cast: Cast): readonly WholeNode[] {
     monotonic: () => world.now,
     after: (delayMs, callback) => world.after(delayMs, callback),
   };
-  const hub = new MemoryHub(trueClock, { frameBytesMax: 64 * 1024 });
+  const hub = new MemoryNetwork(trueClock, { frameBytesMax: 64 * 1024 });
   hub.route = (from, to) => network.route(from, to);
-  const nodes = new Map<NodeName, WholeNode>();
-  const ask = (from: NodeName, to: NodeName): Promise<Hello | null> =>
+  const nodes = new Map<NodeName, FullNode>();
+  const ask = (from: NodeName, to: NodeName): Promise<JoinHandshake | null> =>
     new Promise((resolve) => {
       world.after(1_000, () => resolve(null));
       network.send(from, to, () => {
@@ -91,12 +91,12 @@ export function castWholeNodes(cast: Cast): readonly WholeNode[] {
     });
   const group = {
     oracle,
-    bootstrap: confOf(names.slice(0, plan.voters)),
+    bootstrap: createConfState(names.slice(0, plan.voters)),
     sabotage,
     hub,
     trueClock,
     members: cast.records === null ? names : names.slice(0, plan.voters),
-    changing: changingOf(cast, nodes),
+    changing: createSharedMembership(cast, nodes),
     ask,
     limits: {
       heartbeatMs: 2 * tickMs,
@@ -114,19 +114,19 @@ export function castWholeNodes(cast: Cast): readonly WholeNode[] {
     },
   };
   for (const name of names) {
-    nodes.set(name, new WholeNode(hostOf(cast, name), group, world.random.below(1 << 30)));
+    nodes.set(name, new FullNode(hostOf(cast, name), group, world.random.below(1 << 30)));
   }
   return [...nodes.values()];
 }
 
-function changingOf(
-  { world, oracle, records, sabotage }: Cast,
-  nodes: ReadonlyMap<NodeName, WholeNode>,
-): MemberGroup | null {
+function createSharedMembership(
+  { world, oracle, records, sabotage }: SimulationContext,
+  nodes: ReadonlyMap<NodeName, FullNode>,
+): SharedMembership | null {
   if (records === null) return null;
   // Member records bypass the simulated network, because a node that is cut off from this partition
   // may still reach partition 0.
-  const consult = (from: NodeName): Promise<Roster | null> =>
+  const consult = (from: NodeName): Promise<MemberRecordsVersion | null> =>
     new Promise((resolve) => {
       const host = nodes.get(from)?.host;
       const delay = (): number => world.random.fraction() * 20;

@@ -2,12 +2,12 @@ import { logIndex, term } from '@metad/foundation';
 import type { ConfState, HardState, Ready } from '../../../core/index.js';
 import { MemoryLog } from '../../memory-log.js';
 import type { DiskFaults } from '../faults/plan.js';
-import type { Host } from '../world/host.js';
+import type { SimulatedHost } from '../world/host.js';
 
 /** Upper bound on the duration of a simulated write, in milliseconds. */
 const delayMsMax = 3_000;
 
-interface UnderWay {
+interface QueuedWrite {
   readonly ready: Ready;
   readonly image: Uint8Array | null;
   readonly done: () => void;
@@ -17,7 +17,7 @@ interface UnderWay {
  * The simulated disk of a core-only node. It performs one write at a time, each durable after a
  * delay. A crash keeps a prefix of the pending writes and may tear the next one.
  */
-export class CoreDisk {
+export class CoreOnlyNodeDisk {
   readonly log: MemoryLog;
   hardState: HardState = { term: term(0), vote: null, commit: logIndex(0) };
   /** The serialized state machine that belongs to the log's snapshot. */
@@ -26,11 +26,11 @@ export class CoreDisk {
   faults: DiskFaults = { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 };
   /** Factor by which syncs are currently slowed down. */
   slowness = 1;
-  private queue: UnderWay[] = [];
+  private queue: QueuedWrite[] = [];
   private busy = false;
 
   constructor(
-    private readonly host: Host,
+    private readonly host: SimulatedHost,
     conf: ConfState,
   ) {
     this.log = new MemoryLog(conf);

@@ -10,16 +10,16 @@ import type {
   ReplicaStatus,
   SnapshotMeta,
 } from '../../../core/index.js';
-import { replicaOptions } from '../../replica-group.js';
+import { testReplicaOptions } from '../../replica-group.js';
 import type { DiskFaults } from '../faults/plan.js';
-import type { Oracle, Witness } from '../oracle/oracle.js';
-import { KvMachine } from '../workload/kv-machine.js';
-import type { KvBugs } from '../workload/kv-machine.js';
-import type { Host } from '../world/host.js';
-import { CoreDisk } from './core-disk.js';
+import type { Oracle, ObservedNodeState } from '../oracle/oracle.js';
+import { KvStateMachine } from '../workload/kv-machine.js';
+import type { KvStateMachineBugs } from '../workload/kv-machine.js';
+import type { SimulatedHost } from '../world/host.js';
+import { CoreOnlyNodeDisk } from './core-disk.js';
 import { PendingOutcomes } from './pending-outcomes.js';
-import { raftOf } from './raft-of.js';
-import type { ProposalFate, SimNode } from './sim-node.js';
+import { internalRaftState } from './raft-of.js';
+import type { ProposalOutcome, SimulatedNode } from './sim-node.js';
 
 /** The settings and callbacks shared by all core-only nodes of a simulation run. */
 interface CoreGroup {
@@ -29,7 +29,7 @@ interface CoreGroup {
   readonly makesUpTicks: boolean;
   readonly options: Partial<ReplicaOptions>;
   readonly snapshotEntries: number;
-  readonly bugs: KvBugs;
+  readonly bugs: KvStateMachineBugs;
   createReplica(options: ReplicaOptions): Replica;
   /** Sends a Raft message. For `installSnapshot`, `image` is the snapshot data. */
   send(message: Message, image: Uint8Array | null): void;
@@ -39,13 +39,13 @@ interface CoreGroup {
  * A simulated node that consists of the Raft core, a minimal driver and a simulated disk. It runs
  * many times faster than a full node, so bugs in the core usually appear here first.
  */
-export class CoreNode implements SimNode {
+export class CoreOnlyNode implements SimulatedNode {
   readonly name: NodeName;
-  readonly disk: CoreDisk;
+  readonly disk: CoreOnlyNodeDisk;
   readonly damaged = false;
   readonly lastTrouble = null;
   private replica: Replica | null = null;
-  private machine: KvMachine;
+  private machine: KvStateMachine;
   private outcomes = new PendingOutcomes();
   private snapshotAt = logIndex(0);
   /** The time on this node's clock up to which the Raft core has received its ticks. */
@@ -54,11 +54,11 @@ export class CoreNode implements SimNode {
   private images = new Map<LogIndex, Uint8Array>();
 
   constructor(
-    readonly host: Host,
+    readonly host: SimulatedHost,
     private readonly group: CoreGroup,
   ) {
     this.name = host.name;
-    this.disk = new CoreDisk(host, group.bootstrap);
+    this.disk = new CoreOnlyNodeDisk(host, group.bootstrap);
     this.machine = this.newMachine();
   }
 
@@ -72,7 +72,7 @@ export class CoreNode implements SimNode {
     const { hardState } = disk;
     const seed = host.world.random.below(1 << 30);
     const overrides = { ...group.options, hardState, conf, applied: index, seed };
-    this.replica = group.createReplica(replicaOptions(this.name, disk.log, overrides));
+    this.replica = group.createReplica(testReplicaOptions(this.name, disk.log, overrides));
     this.tickedUntil = host.clock.monotonic();
     host.later(host.world.random.fraction() * group.tickMs, () => this.ticking());
   }
@@ -96,7 +96,7 @@ export class CoreNode implements SimNode {
     });
   }
 
-  propose(data: Uint8Array, done: (fate: ProposalFate) => void): void {
+  propose(data: Uint8Array, done: (fate: ProposalOutcome) => void): void {
     this.catchUp();
     const result = this.replica?.propose([data]);
     if (result?.accepted !== true) {
@@ -122,10 +122,10 @@ export class CoreNode implements SimNode {
     return this.replica?.status() ?? null;
   }
 
-  witness(): Witness | null {
+  witness(): ObservedNodeState | null {
     const { name, host, replica } = this;
     if (replica === null) return null;
-    return { name, life: host.life, raft: raftOf(replica) };
+    return { name, life: host.life, raft: internalRaftState(replica) };
   }
 
   transfer(to: NodeName): void {
@@ -216,13 +216,13 @@ export class CoreNode implements SimNode {
     }
   }
 
-  private newMachine(): KvMachine {
+  private newMachine(): KvStateMachine {
     const { group, name } = this;
     const observer = {
       applied: group.oracle.onApply.bind(group.oracle, name),
       restored: group.oracle.onRestore.bind(group.oracle, name),
     };
-    return new KvMachine(observer, group.bugs);
+    return new KvStateMachine(observer, group.bugs);
   }
 
   private work(): void {
@@ -267,7 +267,8 @@ export class CoreNode implements SimNode {
 
   private imageOf(snapshot: SnapshotMeta): Uint8Array {
     const image = this.images.get(snapshot.index);
-    if (image === undefined) throw new Error(`no data was received for the snapshot at index ${snapshot.index}`);
+    if (image === undefined)
+      throw new Error(`no data was received for the snapshot at index ${snapshot.index}`);
     this.images.clear();
     return image;
   }

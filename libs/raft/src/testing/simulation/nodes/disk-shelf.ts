@@ -1,17 +1,17 @@
 import type { Clock, NodeName, Random } from '@metad/foundation';
-import { MARK_AT, u48At } from '../../../codec/index.js';
+import { LOG_MARK_OFFSETS, u48At } from '../../../codec/index.js';
 import type { NodeLog } from '../../../storage/log-port.js';
-import { FileIdentity } from '../../../storage/disk/file-identity.js';
-import { KeptMarks } from '../../../storage/wal/kept-marks.js';
+import { FileDiskIdentity } from '../../../storage/disk/file-identity.js';
+import { PeerDurabilityMarkStore } from '../../../storage/wal/kept-marks.js';
 import { SimulatedDisk } from '../../simulated-disk.js';
 
-export const DIRECTORY = '/data';
+export const SIMULATED_DATA_DIRECTORY = '/data';
 
 /**
  * The disks of one simulated machine: the mounted disk, and removed, replaced or copied ones. Disks
  * may be swapped or copied only while the machine is off.
  */
-export class DiskShelf {
+export class SwappableDisks {
   mounted: SimulatedDisk;
   /** The node's own disk, while another disk is temporarily mounted instead. */
   private removed: SimulatedDisk | null = null;
@@ -37,7 +37,7 @@ export class DiskShelf {
    * Temporarily mounts an empty disk instead of the node's own, if that disk has joined a cluster.
    */
   remove(): void {
-    if (this.removed !== null || !hadPart(this.mounted)) return;
+    if (this.removed !== null || !hasJoinedCluster(this.mounted)) return;
     this.removed = this.mounted;
     this.mounted = this.newDisk();
     this.copy = null;
@@ -57,7 +57,7 @@ export class DiskShelf {
   replace(): void {
     const own = this.removed ?? this.mounted;
     // Do not keep a disk that never joined, because it would correctly be accepted as the new disk.
-    if (hadPart(own)) this.former = own;
+    if (hasJoinedCluster(own)) this.former = own;
     this.mounted = this.newDisk();
     this.removed = null;
     this.copy = null;
@@ -91,7 +91,7 @@ export class DiskShelf {
    * durability mark issued after the copy was taken. Without such a mark a peer cannot detect the
    * rollback.
    */
-  putBack(name: NodeName, log: NodeLog, others: readonly DiskShelf[]): boolean {
+  putBack(name: NodeName, log: NodeLog, others: readonly SwappableDisks[]): boolean {
     const { copy } = this;
     const since = copy?.since ?? null;
     if (copy === null || since === null) return false;
@@ -109,12 +109,15 @@ export class DiskShelf {
   }
 
   private hasSeen(name: NodeName, since: Uint8Array): boolean {
-    const kept = new KeptMarks(this.mounted.synced(), DIRECTORY).marks.get(name);
+    const kept = new PeerDurabilityMarkStore(
+      this.mounted.synced(),
+      SIMULATED_DATA_DIRECTORY,
+    ).marks.get(name);
     return kept !== undefined && batchOf(kept) >= batchOf(since);
   }
 }
 
-const hadPart = (disk: SimulatedDisk): boolean =>
-  Boolean(FileIdentity.read(DIRECTORY, disk.synced())?.members);
+const hasJoinedCluster = (disk: SimulatedDisk): boolean =>
+  Boolean(FileDiskIdentity.read(SIMULATED_DATA_DIRECTORY, disk.synced())?.members);
 
-const batchOf = (mark: Uint8Array): number => u48At(mark, MARK_AT.batch);
+const batchOf = (mark: Uint8Array): number => u48At(mark, LOG_MARK_OFFSETS.batch);

@@ -1,10 +1,10 @@
 import type { LogIndex, Term } from '@metad/foundation';
 import type { Entry } from '../../../core/index.js';
-import type { ProposalFate } from './sim-node.js';
+import type { ProposalOutcome } from './sim-node.js';
 
 interface Proposal {
   readonly term: Term;
-  readonly done: (fate: ProposalFate) => void;
+  readonly done: (fate: ProposalOutcome) => void;
 }
 
 /** Tracks the proposals and reads that clients are waiting for on one simulated node. */
@@ -15,7 +15,7 @@ export class PendingOutcomes {
   private contexts = 0;
   private appliedIndex = 0;
 
-  await(index: LogIndex, term: Term, done: (fate: ProposalFate) => void): void {
+  await(index: LogIndex, term: Term, done: (fate: ProposalOutcome) => void): void {
     this.proposals.get(index)?.done('unknown');
     this.proposals.set(index, { term, done });
   }

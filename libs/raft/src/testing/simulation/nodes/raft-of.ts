@@ -1,7 +1,7 @@
 import type { PartitionId } from '@metad/foundation';
 import type { Replica } from '../../../core/index.js';
 import type { RaftState } from '../../../core/state/raft-state.js';
-import type { Engine } from '../../../node/engine.js';
+import type { RaftEngine } from '../../../node/engine.js';
 import type { Partition } from '../../../node/partition/partition.js';
 import type { RaftNode } from '../../../node/raft-node-port.js';
 
@@ -9,12 +9,12 @@ import type { RaftNode } from '../../../node/raft-node-port.js';
 // and the oracle use them to compare logs, and planted bugs use them to patch replicas.
 
 /** Returns the private Raft state of a replica. */
-export const raftOf = (replica: Replica): RaftState =>
+export const internalRaftState = (replica: Replica): RaftState =>
   (replica as unknown as { readonly raft: RaftState }).raft;
 
 /** Returns the private `Partition` object of a Raft node. */
-export function partitionOf(node: RaftNode, id: PartitionId): Partition {
-  const { engine } = node as unknown as { readonly engine: Engine };
+export function internalPartition(node: RaftNode, id: PartitionId): Partition {
+  const { engine } = node as unknown as { readonly engine: RaftEngine };
   const found = engine.partitions.get(id);
   if (found === undefined) throw new Error(`no partition ${id}`);
   return found;

@@ -9,7 +9,7 @@ import type { SimulatedDisk } from '../../simulated-disk.js';
  * It avoids unconfirmed records, because damage there looks like a torn write, which crashes
  * already test.
  */
-export function rotLog(
+export function corruptLogSegment(
   disk: SimulatedDisk,
   random: Random,
   segmentBytes: number,

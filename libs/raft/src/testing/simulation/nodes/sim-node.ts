@@ -1,16 +1,16 @@
 import type { LogIndex, NodeName } from '@metad/foundation';
 import type { ConfChange, ReplicaStatus } from '../../../core/index.js';
 import type { DiskFaults } from '../faults/plan.js';
-import type { Witness } from '../oracle/oracle.js';
-import type { Host } from '../world/host.js';
+import type { ObservedNodeState } from '../oracle/oracle.js';
+import type { SimulatedHost } from '../world/host.js';
 
 /** The outcome of a proposal: applied at an index, certainly dropped, or unknown. */
-export type ProposalFate = { readonly index: LogIndex } | 'dropped' | 'unknown';
+export type ProposalOutcome = { readonly index: LogIndex } | 'dropped' | 'unknown';
 
 /** A node in the simulation, either core-only or full. Each callback is called at most once. */
-export interface SimNode {
+export interface SimulatedNode {
   readonly name: NodeName;
-  readonly host: Host;
+  readonly host: SimulatedHost;
   /** Number of disk faults that this node has experienced, by kind. */
   readonly counts: Readonly<Record<string, number>>;
   /** True if the node's log was damaged and has not been repaired yet. */
@@ -21,11 +21,11 @@ export interface SimNode {
   start(): void;
   /** Kills the node's process and cuts power to its disk, so unsynced data may be lost. */
   crash(): void;
-  propose(data: Uint8Array, done: (fate: ProposalFate) => void): void;
+  propose(data: Uint8Array, done: (fate: ProposalOutcome) => void): void;
   /** Performs a linearizable read. `done` receives null if the read was rejected. */
   read(key: string, done: (value: string | null) => void): void;
   /** Returns the node's Raft state for the invariant checks, or null while the node is down. */
-  witness(): Witness | null;
+  witness(): ObservedNodeState | null;
   status(): ReplicaStatus | null;
   /** Asks this node to transfer leadership. Does nothing unless the node is the leader. */
   transfer(to: NodeName): void;
@@ -48,7 +48,7 @@ export interface SimNode {
   /**
    * Crashes the node and rolls its disk back to the copy. Returns false if that is not possible.
    */
-  putDiskBack(nodes: readonly SimNode[]): boolean;
+  putDiskBack(nodes: readonly SimulatedNode[]): boolean;
   /** Multiplies the duration of the node's syncs by `factor`. */
   slowDisk(factor: number): void;
   /** Takes a snapshot now, if entries were applied since the last one. */

@@ -3,18 +3,18 @@ import type { Random } from '@metad/foundation';
 import type { Replayer, ReplayTask } from '../../../replay/replayer-port.js';
 import type { NodeLog } from '../../../storage/log-port.js';
 import type { SnapshotStore } from '../../../storage/snapshot-port.js';
-import { HONEST, KvMachine } from '../workload/kv-machine.js';
-import type { Host } from '../world/host.js';
+import { NO_STATE_MACHINE_BUGS, KvStateMachine } from '../workload/kv-machine.js';
+import type { SimulatedHost } from '../world/host.js';
 
 const silent = { applied: () => undefined, restored: () => undefined };
 const delayMsMax = 400;
 
 /** Simulates log replay in a worker thread, with random delays and occasional failures. */
-export class SimReplayer implements Replayer {
+export class SimulatedReplayer implements Replayer {
   private readonly random: Random;
 
   constructor(
-    private readonly host: Host,
+    private readonly host: SimulatedHost,
     private readonly log: NodeLog,
     private readonly snapshots: SnapshotStore,
   ) {
@@ -34,7 +34,7 @@ export class SimReplayer implements Replayer {
       this.host.later(this.random.below(delayMsMax), resolve);
     });
     if (this.random.below(4) === 0) throw new Error('the simulated replay thread has exited');
-    const machine = new KvMachine(silent, HONEST);
+    const machine = new KvStateMachine(silent, NO_STATE_MACHINE_BUGS);
     const stored = from === 0 ? null : this.snapshots.newestUpTo(partition, from);
     if (stored !== null) {
       await machine.restore(stored.meta, this.snapshots.read(partition, stored.meta.index));

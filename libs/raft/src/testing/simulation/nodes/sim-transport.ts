@@ -1,12 +1,16 @@
-import type { MemoryHub } from '../../memory/memory-transport.js';
+import type { MemoryNetwork } from '../../memory/memory-transport.js';
 import type { Membership, Transport } from '../../../transport/transport-port.js';
-import type { Host } from '../world/host.js';
+import type { SimulatedHost } from '../world/host.js';
 
 /**
  * Creates an in-memory transport whose callbacks wait while the simulated process is paused, and
  * are dropped after it is killed.
  */
-export function transportOf(hub: MemoryHub, host: Host, membership: Membership): Transport {
+export function createSimulatedTransport(
+  hub: MemoryNetwork,
+  host: SimulatedHost,
+  membership: Membership,
+): Transport {
   const inner = hub.transport(host.name, membership);
   const { life } = host;
   const alive = (callback: () => void): void => {

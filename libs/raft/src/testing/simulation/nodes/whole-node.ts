@@ -7,63 +7,63 @@ import {
 } from '@metad/foundation';
 import type { ConfChange, ConfState, ReplicaStatus } from '../../../core/index.js';
 import type { NodeLimits } from '../../../node/node-options.js';
-import { NotAdmitted, type Hello } from '../../../node/joining/join.js';
+import { NotAdmitted, type JoinHandshake } from '../../../node/joining/join.js';
 import { createRaftNode } from '../../../node/raft-driver.js';
 import type { PartitionStatus, RaftNode } from '../../../node/raft-node-port.js';
-import { FileIdentity } from '../../../storage/disk/file-identity.js';
+import { FileDiskIdentity } from '../../../storage/disk/file-identity.js';
 import type { NodeLog } from '../../../storage/log-port.js';
 import { openNodeLog } from '../../../storage/wal/open-node-log.js';
 import { openSnapshotStore } from '../../../storage/snapshots/file-snapshot-store.js';
-import type { MemoryHub } from '../../memory/memory-transport.js';
+import type { MemoryNetwork } from '../../memory/memory-transport.js';
 import type { Transport } from '../../../transport/transport-port.js';
 import type { SimulatedDisk } from '../../simulated-disk.js';
 import type { DiskFaults } from '../faults/plan.js';
-import { plant, type Sabotage } from '../faults/sabotage.js';
-import { MemberWatch, type MemberGroup } from '../members/member-watch.js';
-import type { LastSeen, Oracle, Witness } from '../oracle/oracle.js';
+import { injectPlantedBug, type PlantedBug } from '../faults/sabotage.js';
+import { MembershipTracker, type SharedMembership } from '../members/member-watch.js';
+import type { LastObservedReplica, Oracle, ObservedNodeState } from '../oracle/oracle.js';
 import { Violation } from '../oracle/violation.js';
-import { HONEST, KvMachine } from '../workload/kv-machine.js';
-import type { Host } from '../world/host.js';
-import { DIRECTORY, DiskShelf } from './disk-shelf.js';
-import { partitionOf, raftOf } from './raft-of.js';
-import type { ProposalFate, SimNode } from './sim-node.js';
-import { rotLog } from './rot-log.js';
-import { SimReplayer } from './sim-replayer.js';
-import { transportOf } from './sim-transport.js';
+import { NO_STATE_MACHINE_BUGS, KvStateMachine } from '../workload/kv-machine.js';
+import type { SimulatedHost } from '../world/host.js';
+import { SIMULATED_DATA_DIRECTORY, SwappableDisks } from './disk-shelf.js';
+import { internalPartition, internalRaftState } from './raft-of.js';
+import type { ProposalOutcome, SimulatedNode } from './sim-node.js';
+import { corruptLogSegment } from './rot-log.js';
+import { SimulatedReplayer } from './sim-replayer.js';
+import { createSimulatedTransport } from './sim-transport.js';
 
 const PARTITION = partitionId(1);
 const SEGMENT_BYTES = 32 * 1024;
 
 /** The settings and services shared by all full nodes of a simulation run. */
-interface WholeGroup {
+interface FullNodeGroup {
   readonly oracle: Oracle;
   readonly bootstrap: ConfState;
   readonly limits: Partial<NodeLimits>;
-  readonly sabotage: Sabotage | null;
-  readonly hub: MemoryHub;
+  readonly sabotage: PlantedBug | null;
+  readonly hub: MemoryNetwork;
   /** The simulation's clock without drift or offset, used by disks and the network. */
   readonly trueClock: Clock;
   /** The names of the cluster's initial members. */
   readonly members: readonly NodeName[];
-  ask(from: NodeName, to: NodeName): Promise<Hello | null>;
+  ask(from: NodeName, to: NodeName): Promise<JoinHandshake | null>;
   /** The shared membership state, or null if the run has no operator. */
-  readonly changing: MemberGroup | null;
+  readonly changing: SharedMembership | null;
 }
 
 /** The components of one running process of a simulated node. */
-interface Life {
+interface RunningProcess {
   readonly node: RaftNode;
   readonly log: NodeLog;
   readonly transport: Transport;
-  readonly machine: () => KvMachine | null;
+  readonly machine: () => KvStateMachine | null;
   /** Returns true if the member records currently list this disk for the node's name. */
   readonly isMember: () => boolean;
 }
 
 /** A production Raft node that runs on a simulated disk, network, clock and event loop. */
-export class WholeNode implements SimNode {
+export class FullNode implements SimulatedNode {
   readonly name: NodeName;
-  readonly shelf: DiskShelf;
+  readonly shelf: SwappableDisks;
   readonly counts: Record<string, number> = {};
   /**
    * The process generation (`Host.life`) in which the log was last damaged, or null once a later
@@ -72,28 +72,28 @@ export class WholeNode implements SimNode {
   private damagedIn: number | null = null;
   lastTrouble: string | null = null;
   private readonly random: Random;
-  private running: Life | null = null;
+  private running: RunningProcess | null = null;
   /** Builds the node's reply to a peer's join request. Null while the node cannot reply. */
-  private greeting: (() => Hello) | null = null;
+  private greeting: (() => JoinHandshake) | null = null;
   private syncMs = 1;
   /** The replica's state when it was last observed running on its correct disk. */
-  lastSeen: LastSeen | null = null;
+  lastSeen: LastObservedReplica | null = null;
 
   constructor(
-    readonly host: Host,
-    private readonly group: WholeGroup,
+    readonly host: SimulatedHost,
+    private readonly group: FullNodeGroup,
     seed: number,
   ) {
     this.name = host.name;
     this.random = seededRandom(seed);
-    this.shelf = new DiskShelf(group.trueClock, this.random);
+    this.shelf = new SwappableDisks(group.trueClock, this.random);
   }
 
   private get disk(): SimulatedDisk {
     return this.shelf.mounted;
   }
 
-  hello(): Hello | null {
+  hello(): JoinHandshake | null {
     return this.greeting?.() ?? null;
   }
 
@@ -173,10 +173,10 @@ export class WholeNode implements SimNode {
     this.shelf.takeCopy();
   }
 
-  putDiskBack(nodes: readonly SimNode[]): boolean {
+  putDiskBack(nodes: readonly SimulatedNode[]): boolean {
     const { running } = this;
-    const others = nodes.filter((node) => node instanceof WholeNode && node !== this);
-    const shelves = (others as WholeNode[]).map(({ shelf }) => shelf);
+    const others = nodes.filter((node) => node instanceof FullNode && node !== this);
+    const shelves = (others as FullNode[]).map(({ shelf }) => shelf);
     if (running === null || !this.shelf.putBack(this.name, running.log, shelves)) return false;
     this.count('disksPutBack');
     this.damagedIn = this.host.life;
@@ -201,7 +201,7 @@ export class WholeNode implements SimNode {
     });
   }
 
-  propose(data: Uint8Array, done: (fate: ProposalFate) => void): void {
+  propose(data: Uint8Array, done: (fate: ProposalOutcome) => void): void {
     if (this.running === null) return done('dropped');
     this.running.node.propose(PARTITION, data, {
       applied: (_result, index) => done({ index }),
@@ -225,11 +225,11 @@ export class WholeNode implements SimNode {
     return this.partition();
   }
 
-  witness(): Witness | null {
+  witness(): ObservedNodeState | null {
     if (this.running === null) return null;
-    const { state, replica, isLive } = partitionOf(this.running.node, PARTITION);
+    const { state, replica, isLive } = internalPartition(this.running.node, PARTITION);
     const isWhole = state !== 'stopped' && state !== 'corrupt';
-    const raft = raftOf(replica);
+    const raft = internalRaftState(replica);
     if (isLive && this.running.isMember()) {
       this.lastSeen = { raft, at: this.host.world.now, isWhole };
     }
@@ -277,47 +277,51 @@ export class WholeNode implements SimNode {
   }
 
   rot(): void {
-    const kinds = rotLog(this.disk, this.random, SEGMENT_BYTES);
+    const kinds = corruptLogSegment(this.disk, this.random, SEGMENT_BYTES);
     if (kinds.length > 0) this.damagedIn = this.host.life;
     for (const kind of kinds) this.count(kind);
   }
 
-  private async boot(): Promise<Life> {
+  private async boot(): Promise<RunningProcess> {
     const { host, group, name, disk } = this;
     const { clock } = host;
     const owner = { cluster: 'simulation', node: name };
     const mounted = disk.mounted();
     const fileSystem = group.sabotage?.fileSystem?.(mounted) ?? mounted;
-    const found = FileIdentity.read(DIRECTORY, fileSystem);
-    const options = { ...owner, directory: DIRECTORY, clock, fileSystem };
+    const found = FileDiskIdentity.read(SIMULATED_DATA_DIRECTORY, fileSystem);
+    const options = { ...owner, directory: SIMULATED_DATA_DIRECTORY, clock, fileSystem };
     const log = await openNodeLog({ ...options, segmentBytes: SEGMENT_BYTES, syncMode: 'pool' });
     const hasLog = log.recovered().length > 0;
-    const identity = found ?? (await FileIdentity.make(DIRECTORY, hasLog, fileSystem));
+    const identity =
+      found ?? (await FileDiskIdentity.create(SIMULATED_DATA_DIRECTORY, hasLog, fileSystem));
     group.sabotage?.spoil?.(log);
     const trustsNames = group.sabotage?.trustsNames === true;
     const { life } = host;
-    const watch = new MemberWatch(name, PARTITION, identity, group.changing);
+    const watch = new MembershipTracker(name, PARTITION, identity, group.changing);
     if (!trustsNames) {
       const peers = watch.peersOr(group.members);
-      const hello = (): Hello => watch.hello(peers, hasLog || this.running !== null);
+      const hello = (): JoinHandshake => watch.hello(peers, hasLog || this.running !== null);
       if (host.life === life) this.greeting = hello;
       await watch.join(hello(), clock, async (peer) => {
         const answer = await group.ask(name, peer);
         return host.life === life ? answer : null;
       });
     } else await watch.joinByName();
-    const snapshots = openSnapshotStore({ directory: DIRECTORY, fileSystem: mounted });
+    const snapshots = openSnapshotStore({
+      directory: SIMULATED_DATA_DIRECTORY,
+      fileSystem: mounted,
+    });
     const { isMember, names: members } = watch;
     const membership = trustsNames ? {} : { disk: identity.own, isMember };
-    const transport = transportOf(group.hub, host, membership);
-    let machine: KvMachine | null = null;
+    const transport = createSimulatedTransport(group.hub, host, membership);
+    let machine: KvStateMachine | null = null;
     const node = createRaftNode({
       self: name,
       log,
       snapshots,
       transport,
       stateMachine: () => (machine = this.newMachine(life)),
-      replayer: new SimReplayer(host, log, snapshots),
+      replayer: new SimulatedReplayer(host, log, snapshots),
       onReplayed: (_partition, fault) => this.count(fault === null ? 'replays' : 'lostReplays'),
       clock,
       random: seededRandom(this.random.below(1 << 30)),
@@ -333,15 +337,15 @@ export class WholeNode implements SimNode {
     watch.follow(node, clock, () => {
       if (host.life === life) this.keepOut();
     });
-    plant(group.sabotage, partitionOf(node, PARTITION).replica);
+    injectPlantedBug(group.sabotage, internalPartition(node, PARTITION).replica);
     return { node, log, transport, machine: () => machine, isMember: () => watch.isMemberNow };
   }
 
   /** Creates a state machine that reports to the oracle only while this process is alive. */
-  private newMachine(life: number): KvMachine {
+  private newMachine(life: number): KvStateMachine {
     const { host, name } = this;
     const { oracle, sabotage } = this.group;
-    return new KvMachine(
+    return new KvStateMachine(
       {
         applied: (entry, effect, digest) => {
           if (host.life === life) oracle.onApply(name, entry, effect, digest);
@@ -350,7 +354,7 @@ export class WholeNode implements SimNode {
           if (host.life === life) oracle.onRestore(name, index, digest);
         },
       },
-      sabotage?.machine ?? HONEST,
+      sabotage?.machine ?? NO_STATE_MACHINE_BUGS,
     );
   }
 

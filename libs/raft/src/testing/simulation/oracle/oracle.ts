@@ -2,7 +2,7 @@ import { logIndex } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import type { ConfState, Entry } from '../../../core/index.js';
 import type { RaftState } from '../../../core/state/raft-state.js';
-import { demand } from './violation.js';
+import { assertInvariant } from './violation.js';
 
 interface Applied {
   readonly term: number;
@@ -12,14 +12,14 @@ interface Applied {
 }
 
 /** The complete Raft state of one node, as exposed to the invariant checks. */
-export interface Witness {
+export interface ObservedNodeState {
   readonly name: NodeName;
   readonly life: number;
   readonly raft: RaftState;
 }
 
 /** The state of a replica when it was last observed running on its registered disk. */
-export interface LastSeen {
+export interface LastObservedReplica {
   readonly raft: RaftState;
   readonly at: number;
   /** True if the replica was neither stopped nor being refilled after damage. */
@@ -27,7 +27,7 @@ export interface LastSeen {
 }
 
 /** Maximum time that a leader may take to notice that another node is down, in milliseconds. */
-const newsMs = 2_500;
+const failureDetectionMs = 2_500;
 
 interface Seen {
   life: number;
@@ -66,12 +66,15 @@ export class Oracle {
     } else {
       const same = known.term === entry.term && known.data === data;
       const both = `${known.by}: ${known.data}@${known.term}, ${by}: ${data}@${entry.term}`;
-      demand(same, () => `state machine safety: index ${entry.index} differs (${both})`);
-      demand(known.digest === digest, () => `digests differ at ${entry.index}: ${by}, ${known.by}`);
+      assertInvariant(same, () => `state machine safety: index ${entry.index} differs (${both})`);
+      assertInvariant(
+        known.digest === digest,
+        () => `digests differ at ${entry.index}: ${by}, ${known.by}`,
+      );
     }
     if (effect === null) return;
     const before = this.effects.get(effect) ?? entry.index;
-    demand(
+    assertInvariant(
       before === entry.index,
       () => `exactly once: ${effect} took effect at ${before} and at ${entry.index}`,
     );
@@ -81,14 +84,18 @@ export class Oracle {
   onRestore(by: NodeName, index: number, digest: number): void {
     const known = this.applied.get(index);
     if (known === undefined) return;
-    demand(known.digest === digest, () => `state machine safety: ${by} restored a snapshot whose digest differs at index ${index}`);
+    assertInvariant(
+      known.digest === digest,
+      () =>
+        `state machine safety: ${by} restored a snapshot whose digest differs at index ${index}`,
+    );
   }
 
   /**
    * Checks one running node after an event. Returns true if the node changed role or term, or
    * advanced its commit index as leader.
    */
-  observe(witness: Witness): boolean {
+  observe(witness: ObservedNodeState): boolean {
     const { name, life, raft } = witness;
     const { role, term, log } = raft;
     let seen = this.seen.get(name);
@@ -112,11 +119,14 @@ export class Oracle {
     return telling;
   }
 
-  private observeLeader({ name, life, raft }: Witness, seen: Seen): void {
+  private observeLeader({ name, life, raft }: ObservedNodeState, seen: Seen): void {
     const { term, log } = raft;
     if (seen.role === 'leader' && seen.term === term && seen.life === life) return;
     const known = this.leaders.get(term) ?? name;
-    demand(known === name, () => `election safety: ${known} and ${name} are both leader in term ${term}`);
+    assertInvariant(
+      known === name,
+      () => `election safety: ${known} and ${name} are both leader in term ${term}`,
+    );
     this.leaders.set(term, name);
     // Leader completeness: this leader's log has every entry committed in an earlier term. Delayed
     // votes can elect a leader for a term that other nodes have left, so entries committed in later
@@ -125,10 +135,18 @@ export class Oracle {
       const committed = this.applied.get(index)?.term;
       if (committed === undefined) continue;
       if ((this.commitTerms.get(index) ?? committed) >= term) continue;
-      demand(log.lastIndex >= index, () => `leader completeness: ${name}, leader of term ${term}, lacks committed entry ${index}`);
+      assertInvariant(
+        log.lastIndex >= index,
+        () =>
+          `leader completeness: ${name}, leader of term ${term}, lacks committed entry ${index}`,
+      );
       const held = log.termAt(logIndex(index));
       if (held === null) continue;
-      demand(held === committed, () => `leader completeness: ${name}, leader of term ${term}, has a different entry at committed index ${index}`);
+      assertInvariant(
+        held === committed,
+        () =>
+          `leader completeness: ${name}, leader of term ${term}, has a different entry at committed index ${index}`,
+      );
     }
   }
 
@@ -136,21 +154,22 @@ export class Oracle {
   onProposed(
     by: NodeName,
     { voters }: ConfState,
-    replicas: readonly LastSeen[],
+    replicas: readonly LastObservedReplica[],
     now: number,
   ): void {
     const there = replicas.filter(
-      ({ at, raft }) => voters.includes(raft.self) && at > now - newsMs,
+      ({ at, raft }) => voters.includes(raft.self) && at > now - failureDetectionMs,
     );
     const names = there.map(({ raft }) => raft.self);
-    demand(
+    assertInvariant(
       names.length * 2 > voters.length,
-      () => `membership: ${by} proposed the voters ${voters.join()}, of which only ${names.join()} are alive`,
+      () =>
+        `membership: ${by} proposed the voters ${voters.join()}, of which only ${names.join()} are alive`,
     );
   }
 
   /** Log matching: two logs that agree on the term of an entry agree on everything before it. */
-  compareLogs(witnesses: readonly Witness[]): void {
+  compareLogs(witnesses: readonly ObservedNodeState[]): void {
     witnesses.forEach((a, at) => {
       for (const b of witnesses.slice(at + 1)) compareTwo(a, b);
     });
@@ -158,21 +177,31 @@ export class Oracle {
 }
 
 function observeSameLife(seen: Seen, { self, role, term, log }: RaftState): void {
-  demand(term >= seen.term, () => `the term of ${self} decreased from ${seen.term}`);
-  demand(log.commitIndex >= seen.commit, () => `the commit index of ${self} decreased`);
-  demand(log.appliedIndex >= seen.applied, () => `the applied index of ${self} decreased`);
-  demand(log.appliedIndex <= log.commitIndex, () => `${self} applied an uncommitted entry`);
+  assertInvariant(term >= seen.term, () => `the term of ${self} decreased from ${seen.term}`);
+  assertInvariant(log.commitIndex >= seen.commit, () => `the commit index of ${self} decreased`);
+  assertInvariant(log.appliedIndex >= seen.applied, () => `the applied index of ${self} decreased`);
+  assertInvariant(
+    log.appliedIndex <= log.commitIndex,
+    () => `${self} applied an uncommitted entry`,
+  );
   const leads = role === 'leader' && seen.role === 'leader' && term === seen.term;
-  demand(!leads || log.lastIndex >= seen.lastIndex, () => `leader append-only: the log of leader ${self} became shorter`);
+  assertInvariant(
+    !leads || log.lastIndex >= seen.lastIndex,
+    () => `leader append-only: the log of leader ${self} became shorter`,
+  );
 }
 
-function compareTwo(a: Witness, b: Witness): void {
+function compareTwo(a: ObservedNodeState, b: ObservedNodeState): void {
   const [one, other] = [a.raft.log, b.raft.log];
   const first = Math.max(one.firstIndex(), other.firstIndex());
   let agreed = false;
   for (let at = Math.min(one.lastIndex, other.lastIndex); at >= first; at -= 1) {
     const same = one.termAt(logIndex(at)) === other.termAt(logIndex(at));
-    demand(same || !agreed, () => `log matching: the logs of ${a.name} and ${b.name} differ at index ${at} but agree at a later index`);
+    assertInvariant(
+      same || !agreed,
+      () =>
+        `log matching: the logs of ${a.name} and ${b.name} differ at index ${at} but agree at a later index`,
+    );
     agreed ||= same;
   }
 }

@@ -3,6 +3,6 @@ export class Violation extends Error {
   override readonly name = 'Violation';
 }
 
-export function demand(condition: boolean, message: () => string): asserts condition {
+export function assertInvariant(condition: boolean, message: () => string): asserts condition {
   if (!condition) throw new Violation(message());
 }

@@ -1,6 +1,6 @@
-import type { ProposalFate, SimNode } from '../nodes/sim-node.js';
-import type { World } from '../world/world.js';
-import type { Operation } from './history.js';
+import type { ProposalOutcome, SimulatedNode } from '../nodes/sim-node.js';
+import type { SimulationScheduler } from '../world/world.js';
+import type { RegisterOperation } from './history.js';
 import { encodeCommand } from './kv-command.js';
 import type { KvCommand } from './kv-command.js';
 
@@ -8,8 +8,8 @@ const patienceMsMax = 600;
 const triesMax = 12;
 
 /** Records the operations and results of all clients in a simulation run. */
-export class Ledger {
-  readonly operations: Operation[] = [];
+export class ClientHistory {
+  readonly operations: RegisterOperation[] = [];
   /** Maps the id of each acknowledged command to the log index reported to the client. */
   readonly acknowledged = new Map<string, number>();
   /** The ids of all increment commands that clients have sent. */
@@ -22,15 +22,15 @@ export class Ledger {
  * A simulated client. It retries a command with the same id until it learns the outcome, and tries
  * another node after a rejection. After too many attempts it gives up, leaving the outcome unknown.
  */
-export class Client {
+export class SimulatedClient {
   private sequence = 0;
   private target = 0;
 
   constructor(
     private readonly name: string,
-    private readonly world: World,
-    private readonly nodes: readonly SimNode[],
-    private readonly ledger: Ledger,
+    private readonly world: SimulationScheduler,
+    private readonly nodes: readonly SimulatedNode[],
+    private readonly ledger: ClientHistory,
     private readonly keys: number,
     private readonly thinkMs: number,
   ) {}
@@ -65,7 +65,7 @@ export class Client {
   private write(done: (applied: boolean) => void): void {
     const id = this.nextId();
     const key = this.key();
-    const operation: Operation = {
+    const operation: RegisterOperation = {
       kind: 'write',
       key,
       value: id,
@@ -103,7 +103,7 @@ export class Client {
 
   private send(command: KvCommand, done: (applied: boolean) => void, tries = 0): void {
     const node = this.world.random.below(6) > 0 ? this.aim() : this.anybody();
-    const answer = this.once<ProposalFate>('unknown', (fate) => {
+    const answer = this.once<ProposalOutcome>('unknown', (fate) => {
       if (typeof fate === 'object') {
         this.ledger.acknowledged.set(command.id, fate.index);
         done(true);
@@ -136,7 +136,7 @@ export class Client {
     return answer;
   }
 
-  private reach(node: SimNode, act: () => void): void {
+  private reach(node: SimulatedNode, act: () => void): void {
     this.world.after(this.world.random.fraction() * 2, () => node.host.run(act));
   }
 
@@ -145,12 +145,12 @@ export class Client {
   }
 
   /** Returns the node that this client currently believes to be the leader. */
-  private aim(): SimNode {
-    return this.nodes[this.target % this.nodes.length] as SimNode;
+  private aim(): SimulatedNode {
+    return this.nodes[this.target % this.nodes.length] as SimulatedNode;
   }
 
-  private anybody(): SimNode {
-    return this.nodes[this.world.random.below(this.nodes.length)] as SimNode;
+  private anybody(): SimulatedNode {
+    return this.nodes[this.world.random.below(this.nodes.length)] as SimulatedNode;
   }
 
   /**

@@ -1,5 +1,5 @@
 /** One operation on a register, as its client saw it. Times are virtual milliseconds. */
-export interface Operation {
+export interface RegisterOperation {
   readonly kind: 'write' | 'read';
   readonly key: string;
   /** The value written or read. Written values are unique, and '' is the initial value. */
@@ -30,8 +30,11 @@ interface Zone {
  * interval, called a forward zone. Forward zones must not overlap, and no other cluster may lie
  * within one.
  */
-export function linearizabilityFault(key: string, operations: readonly Operation[]): string | null {
-  const clusters = new Map<string, Operation[]>();
+export function findLinearizabilityViolation(
+  key: string,
+  operations: readonly RegisterOperation[],
+): string | null {
+  const clusters = new Map<string, RegisterOperation[]>();
   clusters.set('', [{ kind: 'write', key, value: '', invokedAt: -1, completedAt: -1 }]);
   for (const operation of operations) {
     if (operation.kind === 'write') clusters.set(operation.value, [operation]);
@@ -39,7 +42,8 @@ export function linearizabilityFault(key: string, operations: readonly Operation
   for (const read of operations) {
     if (read.kind !== 'read') continue;
     const cluster = clusters.get(read.value);
-    if (cluster === undefined) return `${key}: a read returned ${read.value}, which was never written`;
+    if (cluster === undefined)
+      return `${key}: a read returned ${read.value}, which was never written`;
     if (read.completedAt < (cluster[0]?.invokedAt ?? 0)) {
       return `${key}: read ${read.value} before it was written`;
     }
@@ -50,10 +54,10 @@ export function linearizabilityFault(key: string, operations: readonly Operation
     const high = Math.max(...cluster.map((operation) => operation.invokedAt));
     return { low, high, value };
   });
-  return zoneFault(key, zones);
+  return findZoneViolation(key, zones);
 }
 
-function zoneFault(key: string, zones: readonly Zone[]): string | null {
+function findZoneViolation(key: string, zones: readonly Zone[]): string | null {
   const forward = zones.filter(({ low, high }) => low < high).sort((a, b) => a.low - b.low);
   for (let at = 1; at < forward.length; at += 1) {
     const [before, after] = [forward[at - 1] as Zone, forward[at] as Zone];

@@ -1,7 +1,7 @@
 import { logIndex } from '@metad/foundation';
 import type { LogIndex } from '@metad/foundation';
 import type { Entry, SnapshotMeta } from '../../../core/index.js';
-import type { StateImage, StateMachine } from '../../../node/state-machine-port.js';
+import type { StateSnapshot, StateMachine } from '../../../node/state-machine-port.js';
 import { decodeCommand } from './kv-command.js';
 
 /**
@@ -13,11 +13,11 @@ interface ApplyObserver {
 }
 
 /** Deliberate state machine bugs, used to prove that the simulation detects them. */
-export interface KvBugs {
+export interface KvStateMachineBugs {
   readonly deduplicationNotInSnapshot: boolean;
 }
 
-export const HONEST: KvBugs = { deduplicationNotInSnapshot: false };
+export const NO_STATE_MACHINE_BUGS: KvStateMachineBugs = { deduplicationNotInSnapshot: false };
 
 interface Image {
   readonly index: number;
@@ -38,7 +38,7 @@ function hash(text: string): number {
  * The simulation's state machine: a small key-value map that deduplicates commands, like the real
  * one. Its digest is the XOR of one hash per key, so it does not depend on order.
  */
-export class KvMachine implements StateMachine {
+export class KvStateMachine implements StateMachine {
   private index = logIndex(0);
   private values = new Map<string, string>();
   private done = new Set<string>();
@@ -46,7 +46,7 @@ export class KvMachine implements StateMachine {
 
   constructor(
     private readonly observer: ApplyObserver,
-    private readonly bugs: KvBugs,
+    private readonly bugs: KvStateMachineBugs,
   ) {}
 
   appliedIndex(): LogIndex {
@@ -99,7 +99,7 @@ export class KvMachine implements StateMachine {
     this.observer.restored(this.index, this.digest);
   }
 
-  capture(): StateImage {
+  capture(): StateSnapshot {
     const bytes = this.serialize();
     return {
       index: this.index,

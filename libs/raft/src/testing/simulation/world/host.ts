@@ -1,5 +1,5 @@
 import type { Clock, NodeName } from '@metad/foundation';
-import type { World } from './world.js';
+import type { SimulationScheduler } from './world.js';
 
 /** The initial wall-clock time of a simulation, in milliseconds since the epoch. */
 const EPOCH_MS = 1_700_000_000_000;
@@ -8,7 +8,7 @@ const EPOCH_MS = 1_700_000_000_000;
  * The machine on which a simulated node runs. Its clock has its own rate and offset. Its process
  * can be paused, which defers all callbacks, or killed, which discards them.
  */
-export class Host {
+export class SimulatedHost {
   paused = false;
   up = false;
   /** Process generation, incremented at every start and kill to invalidate old callbacks. */
@@ -17,7 +17,7 @@ export class Host {
 
   constructor(
     readonly name: NodeName,
-    readonly world: World,
+    readonly world: SimulationScheduler,
     /** Milliseconds that pass on this host's clock per millisecond of simulation time. */
     readonly clockRate: number,
     readonly clockOffsetMs: number,

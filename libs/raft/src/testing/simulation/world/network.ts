@@ -1,5 +1,5 @@
 import type { NodeName } from '@metad/foundation';
-import type { World } from './world.js';
+import type { SimulationScheduler } from './world.js';
 
 /** The behaviour of faulty network links. Probabilities are in [0, 1], times in milliseconds. */
 export interface LinkFaults {
@@ -10,18 +10,18 @@ export interface LinkFaults {
   readonly straggling: number;
 }
 
-export const CALM: LinkFaults = { loss: 0, duplication: 0, delayMs: 1, straggling: 0 };
+export const FAULT_FREE_LINKS: LinkFaults = { loss: 0, duplication: 0, delayMs: 1, straggling: 0 };
 
 /**
  * The simulated network, which drops, delays, duplicates and reorders messages according to
  * `faults`. A cut link drops both new messages and messages in flight.
  */
-export class Network {
-  faults: LinkFaults = CALM;
+export class SimulatedNetwork {
+  faults: LinkFaults = FAULT_FREE_LINKS;
   readonly counts = { sent: 0, lost: 0, duplicated: 0, straggled: 0, cut: 0 };
   private cuts = new Set<string>();
 
-  constructor(private readonly world: World) {}
+  constructor(private readonly world: SimulationScheduler) {}
 
   cut(from: NodeName, to: NodeName): void {
     this.cuts.add(`${from}>${to}`);
