@@ -3,7 +3,7 @@ import { AdminModule } from './admin/admin.module.js';
 import { ApplicationModule } from './application/application.module.js';
 import { AuditModule } from './audit/audit.module.js';
 import { CommandModule } from './command/command.module.js';
-import { LifecycleHooks } from './common/stages.js';
+import { LifecycleHooks } from './common/lifecycle-hooks.js';
 import { ConsensusModule } from './consensus/consensus.module.js';
 import { DashboardModule } from './dashboard/dashboard.module.js';
 import { EventBusModule } from './events/event-bus.module.js';

@@ -6,26 +6,29 @@ import { DroppedConnectionCounter } from './http/open-connections.js';
 import { restrictToOwner } from './node/private-folder.js';
 import { DirectoryError, LockedError, UnknownLogFormat } from '@metad/raft';
 import { AppModule } from './app.module.js';
-import { deniedAccessToAuditEvent } from './audit/audited.js';
+import { deniedAccessToAuditEvent } from './audit/audit-event-mappers.js';
 import type { AppOptions } from './node/core.module.js';
 import { ReplyCopyInterceptor } from './application/reply-copy.interceptor.js';
 import { LeaderSearchQueue } from './command/leader-search.js';
-import { HttpDrain } from './http/http-door.js';
+import { HttpDrain } from './http/http-drain.js';
 import { HTTP_LIMITS, LimitedExpressAdapter } from './http/http-server.js';
-import { explainListenError } from './http/listen-fault.js';
-import { droppedConnectionMetrics, installHttpAuthenticator } from './http/open-front-door.js';
-import { LifecycleHooks } from './common/stages.js';
+import { explainListenError } from './http/listen-error.js';
+import {
+  droppedConnectionMetrics,
+  installHttpAuthenticator,
+} from './http/install-http-authenticator.js';
+import { LifecycleHooks } from './common/lifecycle-hooks.js';
 import { NodeLifecycle } from './node/lifecycle.js';
-import { LocalNodeInfo } from './common/node-facts.js';
+import { LocalNodeInfo } from './common/local-node-info.js';
 import { createNestLogger, type Logger } from './common/logger.js';
 import { connectNats } from './transport/nats/nats-connection.js';
 import { NatsServerStrategy } from './transport/nats/nats-server.strategy.js';
 import { Metrics } from './telemetry/metrics.js';
-import { requestMetrics } from './node/node-readings.js';
+import { requestMetrics } from './node/process-metrics.js';
 import { openTracing } from './telemetry/tracing/open-tracing.js';
 import type { Tracing } from './telemetry/tracing/tracing.js';
 import { ServiceDiscovery } from './node/service-discovery.js';
-import { waitAtMost } from './common/within.js';
+import { waitAtMost } from './common/wait-at-most.js';
 
 /**
  * Time limit for each step of the final shutdown, because the broker or the trace collector may be

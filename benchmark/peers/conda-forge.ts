@@ -4,7 +4,7 @@ import { mkdir, rm, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { programCacheDirectory } from '../../tools/dev-cluster/index.js';
-import { canRunProgram } from '../../tools/dev-cluster/process/runs.js';
+import { canRunProgram } from '../../tools/dev-cluster/process/can-run-program.js';
 
 /** Settings for installing programs from conda-forge. */
 interface CondaForge {

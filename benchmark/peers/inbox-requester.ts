@@ -1,5 +1,5 @@
 import { connect, type Msg, type NatsConnection } from '@nats-io/transport-node';
-import { installFastPublish } from '../../src/transport/nats/lean-wire.js';
+import { installFastPublish } from '../../src/transport/nats/fast-publish.js';
 
 type OnReply = (error: Error | null, message: Msg | null) => void;
 

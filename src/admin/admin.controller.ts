@@ -3,7 +3,7 @@ import { Ctx, MessagePattern } from '@nestjs/microservices';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import { MESSAGE_PATTERNS } from '../transport/patterns.js';
 import { RpcErrorFilter } from '../transport/rpc-error.filter.js';
-import { AdminRequestHandler } from './admin-entry.js';
+import { AdminRequestHandler } from './admin-request-handler.js';
 
 /** Receives administrative requests over NATS. */
 @Controller()

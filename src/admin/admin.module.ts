@@ -2,7 +2,7 @@ import { Module } from '@nestjs/common';
 import { DiscoveryModule } from '@nestjs/core';
 import { CommandModule } from '../command/command.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
-import { AdminRequestHandler } from './admin-entry.js';
+import { AdminRequestHandler } from './admin-request-handler.js';
 import { AdminOperationExplorer } from './admin-operation-explorer.js';
 import { AdminController } from './admin.controller.js';
 import { ClusterOperations } from './cluster.operations.js';

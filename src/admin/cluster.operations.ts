@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { RaftNode } from '@metad/raft';
 import { z } from 'zod';
-import { FeatureLevelRaiser } from '../consensus/membership/level-raises.js';
+import { FeatureLevelRaiser } from '../consensus/membership/feature-level-raiser.js';
 import { RAFT_NODE } from '../consensus/opened-raft.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from './admin-operation.js';

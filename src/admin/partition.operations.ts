@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { MetadError } from '@metad/contract';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import type { PartitionStatus, RaftNode } from '@metad/raft';
-import { comparedPartitionsMax } from '../consensus/comparison/state-comparison.js';
+import { comparedPartitionsMax } from '../consensus/comparison/replica-divergence-detector.js';
 import { RAFT_NODE } from '../consensus/opened-raft.js';
 import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { ChangeOperation, ReadOperation } from './admin-operation.js';

@@ -6,7 +6,7 @@ import {
   type SetRecordRequest,
 } from '@metad/contract/requests';
 import type { z } from 'zod';
-import { SetRecordService } from '../command/record-setting.js';
+import { SetRecordService } from '../command/set-record.service.js';
 import { ChangeOperation } from './admin-operation.js';
 import type { AdminCaller } from './admin-router.js';
 

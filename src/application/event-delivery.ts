@@ -17,7 +17,7 @@ import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import { describeFailure } from '@metad/projection';
 import type { Logger } from '../common/logger.js';
-import { LifecycleHooks } from '../common/stages.js';
+import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import { OpenedRaft } from '../consensus/opened-raft.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';

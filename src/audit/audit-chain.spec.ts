@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { AuditChain, createTrimMarker } from './audit-chain.js';
 import type { AuditEvent, StoredAuditEvent } from './audit-event.js';
-import { AuditChainVerifier } from './chain-check.js';
+import { AuditChainVerifier } from './audit-chain-verifier.js';
 
 const event = (action: string): AuditEvent => ({
   at: 1_764_000_000_000,

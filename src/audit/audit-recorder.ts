@@ -1,14 +1,14 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { AdminRouter } from '../admin/admin-router.js';
 import { CommandRejections } from '../command/command-rejections.js';
-import { LifecycleHooks } from '../common/stages.js';
+import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CONFIGURATION } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { Metrics } from '../telemetry/metrics.js';
 import { AuditFeed } from './audit-feed.js';
 import { AuditLog } from './audit-log.js';
-import { auditMetrics } from './audit-readings.js';
-import { adminOperationToAuditEvent, commandRejectionToAuditEvent } from './audited.js';
+import { auditMetrics } from './audit-metrics.js';
+import { adminOperationToAuditEvent, commandRejectionToAuditEvent } from './audit-event-mappers.js';
 
 /** Records admin operations and rejected commands, and passes stored rows to the audit feed. */
 @Injectable()

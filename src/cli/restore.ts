@@ -1,6 +1,6 @@
 import { BackupFault } from '../backup/manifest.js';
 import { restore, type RestoreOptions } from '../backup/restore/restore.js';
-import { RestoreRefused } from '../backup/restore/moment.js';
+import { RestoreRefused } from '../backup/restore/restore-time.js';
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { LogTime } from '@metad/foundation';
 import type { CompiledKinds } from '@metad/kinds/custom';

@@ -24,7 +24,7 @@ export class CommandAdmission {
   ) {}
 
   /**
-   * Returns the amount of work that the command causes; see `checkWork`. The work limit applies to
+   * Returns the amount of work that the command causes; see `checkCommandWorkLimit`. The work limit applies to
    * every command, including dry runs. Removals are exempt from the other limits, because they free
    * space. `bytes` is the size of the request.
    */

@@ -6,8 +6,8 @@ import { CommandRejections } from './command-rejections.js';
 import { CommandRouter } from './command-router.js';
 import { CommandController } from './command.controller.js';
 import { LeaderSearchQueue } from './leader-search.js';
-import { SetRecordService } from './record-setting.js';
-import { RecentRejections } from './refused-commands.js';
+import { SetRecordService } from './set-record.service.js';
+import { RecentRejections } from './recent-rejections.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
 
 /** The write side: takes each command to the leader of its partition and into the Raft log. */

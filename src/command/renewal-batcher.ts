@@ -21,7 +21,7 @@ interface QueuedRenewal {
   readonly namespace: string;
   readonly body: string;
   /**
-   * The renewal's amount of work (see `checkWork`). A whole batch has the same work limit as one
+   * The renewal's amount of work (see `checkCommandWorkLimit`). A whole batch has the same work limit as one
    * command.
    */
   readonly work: number;

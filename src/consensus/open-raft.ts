@@ -8,7 +8,7 @@ import {
   type LogIndex,
   type PartitionId,
 } from '@metad/foundation';
-import { CpuUsageMeter } from '../limits/core-use.js';
+import { CpuUsageMeter } from '../limits/cpu-usage-meter.js';
 import { processMemoryLimit } from '../limits/memory/process-memory.js';
 import { newNodeInbox } from '../transport/nats/inboxes.js';
 import { UnknownLevel } from '@metad/state-machine';
@@ -30,7 +30,7 @@ import {
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
-import { watchNodeSecretFile } from '../common/followed-secret.js';
+import { watchNodeSecretFile } from '../common/node-secret-file.js';
 import { ArchiveReader } from './log/archive-reader.js';
 import type { OpenedRaft } from './opened-raft.js';
 import type { PeerAdminClient } from './membership/peer-admin.js';

@@ -2,11 +2,11 @@ import { Module } from '@nestjs/common';
 import { CommandModule } from '../command/command.module.js';
 import { HttpModule } from '../http/http.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
-import { ClusterStatusCollector } from './cluster/cluster-watch.js';
+import { ClusterStatusCollector } from './cluster/cluster-status-collector.js';
 import { NodeReportOperations } from './node/node-report.operations.js';
 import { NodeReporter } from './node/node-reporter.js';
 import { PageController } from './serving/page.controller.js';
-import { DashboardStreamController } from './serving/viewers.js';
+import { DashboardStreamController } from './serving/dashboard-stream.controller.js';
 
 /**
  * The web dashboard. It serves the page, polls all nodes for their status while a viewer is

@@ -6,7 +6,7 @@ import {
   partitionsUpTo,
 } from '../../test/fixtures/projection/applied-log.js';
 import { EntryRingBuffer } from './entry-ring.js';
-import { ReaderPositions } from './reader-marks.js';
+import { ReaderPositions } from './reader-positions.js';
 
 const one = partitionId(1);
 const limits = { entriesMax: 500, bytesMax: 1e9, entriesMin: 50 };

@@ -1,6 +1,6 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import { EntryRingBuffer, type EntryRingLimits } from './entry-ring.js';
-import { ReaderPositions } from './reader-marks.js';
+import { ReaderPositions } from './reader-positions.js';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { EventSource } from './event-source.js';

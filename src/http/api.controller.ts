@@ -1,7 +1,7 @@
 import { Controller, Get, HttpCode, Post, Req } from '@nestjs/common';
 import { CommandBus, QueryBus } from '@nestjs/cqrs';
 import type { Request } from 'express';
-import { AdminRequestHandler } from '../admin/admin-entry.js';
+import { AdminRequestHandler } from '../admin/admin-request-handler.js';
 import { AdminRouter } from '../admin/admin-router.js';
 import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
 import { SubmitCommand } from '../command/submit-command.js';

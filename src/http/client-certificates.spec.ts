@@ -14,7 +14,7 @@ import {
   type Certificates,
 } from '../../test/fixtures/secured/broker-accounts.js';
 import { callerName } from './access/caller.js';
-import { HttpAuthenticator } from './access/front-door.js';
+import { HttpAuthenticator } from './access/http-authenticator.js';
 import { LimitedExpressAdapter } from './http-server.js';
 import { DroppedConnectionCounter } from './open-connections.js';
 

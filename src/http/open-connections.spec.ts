@@ -9,7 +9,7 @@ import type { Response } from 'express';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { DroppedConnectionCounter } from './open-connections.js';
 import { eventually } from '../../test/fixtures/eventually.js';
-import { HttpDrain } from './http-door.js';
+import { HttpDrain } from './http-drain.js';
 import { HTTP_LIMITS, LimitedExpressAdapter } from './http-server.js';
 
 const large = 'x'.repeat(32 * 1024 * 1024);

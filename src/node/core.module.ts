@@ -9,12 +9,12 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import { AdminRouter } from '../admin/admin-router.js';
 import { EXTENSIONS, type Extensions } from '../common/extensions.js';
 import type { Configuration } from '../config/configuration.js';
-import { FatalErrors } from '../common/faults.js';
+import { FatalErrors } from '../common/fatal-errors.js';
 import type { Logger } from '../common/logger.js';
-import { LocalNodeInfo } from '../common/node-facts.js';
+import { LocalNodeInfo } from '../common/local-node-info.js';
 import { NatsHealth } from '../transport/nats/nats-connection.js';
 import { NatsRequester, systemClock } from '@metad/client';
-import { LifecycleHooks } from '../common/stages.js';
+import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import type { Tracing } from '../telemetry/tracing/tracing.js';
 import * as tokens from '../common/tokens.js';
 

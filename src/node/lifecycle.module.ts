@@ -1,5 +1,5 @@
 import { Global, Module, type OnModuleInit } from '@nestjs/common';
-import { FatalErrors } from '../common/faults.js';
+import { FatalErrors } from '../common/fatal-errors.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { DrainOperations } from './drain.operations.js';
 import { NodeLifecycle } from './lifecycle.js';

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { describe, expect, it } from '@jest/globals';
 import { NodeLifecycle } from './lifecycle.js';
-import { LifecycleHooks } from '../common/stages.js';
+import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 
 type Parts = ConstructorParameters<typeof NodeLifecycle>;
 

@@ -5,11 +5,11 @@ import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { NatsHealth } from '../transport/nats/nats-connection.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
-import { ConsensusLifecycle } from '../consensus/consensus-stage.js';
+import { ConsensusLifecycle } from '../consensus/consensus-lifecycle.js';
 import { Membership } from '../consensus/membership/membership.js';
-import { LocalNodeInfo, type NodeState } from '../common/node-facts.js';
-import { LifecycleHooks, type LifecycleHook } from '../common/stages.js';
-import { waitAtMost } from '../common/within.js';
+import { LocalNodeInfo, type NodeState } from '../common/local-node-info.js';
+import { LifecycleHooks, type LifecycleHook } from '../common/lifecycle-hooks.js';
+import { waitAtMost } from '../common/wait-at-most.js';
 import { systemClock } from '@metad/client';
 import { CONFIGURATION, LOGGER } from '../common/tokens.js';
 

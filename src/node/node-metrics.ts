@@ -1,21 +1,21 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
-import { LocalNodeInfo } from '../common/node-facts.js';
+import { LocalNodeInfo } from '../common/local-node-info.js';
 import { CONFIGURATION } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
-import { ClockSkewMonitor } from '../consensus/comparison/clock-watch.js';
-import { ReplicaDivergenceDetector } from '../consensus/comparison/state-comparison.js';
+import { ClockSkewMonitor } from '../consensus/comparison/clock-skew-monitor.js';
+import { ReplicaDivergenceDetector } from '../consensus/comparison/replica-divergence-detector.js';
 import { LeaseExpiry } from '../consensus/log/lease-expiry.js';
 import { OpenedRaft } from '../consensus/opened-raft.js';
 import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { MemoryGauge } from '../limits/memory/memory-gauge.js';
-import { memoryMetrics } from '../limits/memory/memory-readings.js';
-import { NamespaceLimiters } from '../limits/node-shares.js';
+import { memoryMetrics } from '../limits/memory/memory-metrics.js';
+import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { ProjectionService } from '../projection/projection.service.js';
 import { Metrics } from '../telemetry/metrics.js';
 import { NatsHealth } from '../transport/nats/nats-connection.js';
-import { processMetrics } from './node-readings.js';
-import { raftMetrics } from './raft-readings.js';
-import { projectionMetrics, stateMachineMetrics } from './state-readings.js';
+import { processMetrics } from './process-metrics.js';
+import { raftMetrics } from './raft-metrics.js';
+import { projectionMetrics, stateMachineMetrics } from './state-metrics.js';
 
 /** Registers the metrics of the process, its limits, Raft, the state machines and projections. */
 @Injectable()

@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { randomBytes } from 'node:crypto';
-import { LocalNodeInfo } from '../common/node-facts.js';
+import { LocalNodeInfo } from '../common/local-node-info.js';
 import type { Subjects } from '@metad/contract';
 import { InboxPolicy } from '../transport/nats/inboxes.js';
 import type { Msg, NatsConnection, Subscription } from '@nats-io/transport-node';

@@ -2,7 +2,7 @@ import { Global, Module } from '@nestjs/common';
 import { CONFIGURATION } from '../common/tokens.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { Quotas } from '../consensus/quotas.js';
-import { NamespaceLimiters, QUOTA_SOURCE } from '../limits/node-shares.js';
+import { NamespaceLimiters, QUOTA_SOURCE } from '../limits/namespace-limiters.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { DEFAULT_LABELS, Metrics } from '../telemetry/metrics.js';
 import { MetricsController } from './metrics.controller.js';

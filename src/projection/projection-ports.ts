@@ -9,7 +9,7 @@ import type {
   RecordsAtIndex,
   TableHints,
 } from '@metad/projection';
-import type { LogIdentity } from './schema/schema-register.js';
+import type { LogIdentity } from './schema/schema-membership.js';
 
 /** The current set of projections. The same object is returned until the set changes. */
 export interface ProjectionSet {

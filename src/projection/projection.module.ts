@@ -10,7 +10,7 @@ import { NodeProjectionPorts } from './node-projection-ports.js';
 import { BUILT_IN_PROJECTIONS, ProjectedKinds } from './projected-kinds.js';
 import { defaultProjectionSettings } from './projection-ports.js';
 import { ProjectionService } from './projection.service.js';
-import { ProjectionTableReader } from './served-tables.js';
+import { ProjectionTableReader } from './projection-table-reader.js';
 
 function createProjectionService(
   { database }: Configuration,

@@ -16,9 +16,9 @@ import {
 } from './projection-status.js';
 import { connectReadModel, type ReadModelPools } from './read-model-connection.js';
 import { RunningProjections } from './running-projections.js';
-import { adoptSchema, type LogIdentity } from './schema/schema-register.js';
+import { adoptSchema, type LogIdentity } from './schema/schema-membership.js';
 import { schemaScript } from './schema/schema-script.js';
-import { ProjectionTableReader } from './served-tables.js';
+import { ProjectionTableReader } from './projection-table-reader.js';
 import { PAUSED_BY_OPERATOR } from './supervisor.js';
 
 interface SchemaStatus {

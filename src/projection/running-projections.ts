@@ -8,12 +8,12 @@ import {
   type ProjectionVersion,
 } from '@metad/projection';
 import { PositionCompacted } from '../events/event-source.js';
-import { KindTableSynchronizer } from './followed-kinds.js';
+import { KindTableSynchronizer } from './kind-table-synchronizer.js';
 import { ProjectionJobs } from './jobs/projection-jobs.js';
 import type { ProjectionSet, ProjectionPorts } from './projection-ports.js';
 import type { ReadModelPools } from './read-model-connection.js';
 import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
-import { SchemaMembership, type LogIdentity } from './schema/schema-register.js';
+import { SchemaMembership, type LogIdentity } from './schema/schema-membership.js';
 import {
   tablesMatchDeclarations,
   isCompiledInProjection,

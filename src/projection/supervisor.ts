@@ -15,7 +15,7 @@ import {
 import type { Job } from './jobs/job-store.js';
 import type { ProjectionJobs } from './jobs/projection-jobs.js';
 import type { ProjectionPorts } from './projection-ports.js';
-import type { SchemaMembership } from './schema/schema-register.js';
+import type { SchemaMembership } from './schema/schema-membership.js';
 
 const periodMs = 1_000;
 /** Delay before another automatic rebuild, after both rebuild sources have failed. */

@@ -1,4 +1,7 @@
-import type { ProjectionTableReader, RowsWithCheckpoints } from '../projection/served-tables.js';
+import type {
+  ProjectionTableReader,
+  RowsWithCheckpoints,
+} from '../projection/projection-table-reader.js';
 import type { StateMachineLookup } from './local/machine-lookup.js';
 import type { LocalReadBarrier } from './local/node-barrier.js';
 

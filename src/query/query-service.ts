@@ -15,15 +15,15 @@ import {
   type ValidatedQueryRequest,
 } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
-import type { ConcurrencyLimiter } from '../limits/shares.js';
+import type { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { partitionMovedError } from '../consensus/proposal-outcome.js';
-import { NamespaceLimiters } from '../limits/node-shares.js';
+import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { defaultProjectionSettings } from '../projection/projection-ports.js';
-import { ProjectionTableReader } from '../projection/served-tables.js';
+import { ProjectionTableReader } from '../projection/projection-table-reader.js';
 import { StateMachineLookup } from './local/machine-lookup.js';
 import { LocalReadBarrier } from './local/node-barrier.js';
-import { ReadConsistency, type TableReadRequirements } from './freshness.js';
+import { ReadConsistency, type TableReadRequirements } from './read-consistency.js';
 import { buildPageStatement, readPage } from './page/page-reader.js';
 import {
   queryCatalogOf,

@@ -1,7 +1,7 @@
 import { Module } from '@nestjs/common';
 import { CommandModule } from '../command/command.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
-import { LeaderQueryRouter } from './leader-look-ups.js';
+import { LeaderQueryRouter } from './leader-query-router.js';
 import { StateMachineLookup } from './local/machine-lookup.js';
 import { LocalReadBarrier } from './local/node-barrier.js';
 import { QueryService } from './query-service.js';

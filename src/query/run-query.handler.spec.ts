@@ -5,7 +5,7 @@ import { openApiDocument } from '../http/openapi/openapi-document.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { createUpToDateRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
-import type { LeaderQueryRouter } from './leader-look-ups.js';
+import type { LeaderQueryRouter } from './leader-query-router.js';
 import { RunQuery } from './queries.js';
 import { RunQueryHandler } from './run-query.handler.js';
 import type { ReadBarrier, RecordLookup } from './query-ports.js';

@@ -1,10 +1,10 @@
 import { QueryBus, QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
 import type { QueryReply, QueryRequest } from '@metad/contract';
 import { resolveRequestName, resolveRequestNamespace } from '@metad/contract/requests';
-import { KindsRefresher } from '../consensus/kinds/kinds-barrier.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { Metrics } from '../telemetry/metrics.js';
 import { asMetadError } from '../transport/incoming-request.js';
-import { LeaderQueryRouter } from './leader-look-ups.js';
+import { LeaderQueryRouter } from './leader-query-router.js';
 import { ReadEventsQuery, RunQuery } from './queries.js';
 import { QueryService } from './query-service.js';
 

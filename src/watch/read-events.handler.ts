@@ -16,7 +16,7 @@ import {
 import { LiveEventSource } from '../events/live-event-source.js';
 import { ReadEventsQuery } from '../query/queries.js';
 import { LocalRecords } from './local-records.js';
-import { WatchConcurrencyLimits } from './session/watch-shares.js';
+import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
 import { WatchMessages } from './watch-message.js';
 import type { WatchedPartitions } from './watch-ports.js';
 import { parseWatchStart, watchStartIndex, type WatchStart } from './watch-request.js';

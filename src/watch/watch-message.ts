@@ -2,9 +2,12 @@ import { Inject, Injectable, Optional } from '@nestjs/common';
 import { formatPosition, formatPositions } from '@metad/contract';
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
-import { EncodedChange } from './change-text.js';
+import { EncodedChange } from './encoded-change.js';
 import { LocalRecords } from './local-records.js';
-import { EncodedChangeCache, type EncodedChangeCacheLimits } from './session/kept-texts.js';
+import {
+  EncodedChangeCache,
+  type EncodedChangeCacheLimits,
+} from './session/encoded-change-cache.js';
 
 /**
  * Encodes the messages of a watch.

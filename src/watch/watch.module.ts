@@ -1,12 +1,12 @@
 import { Module } from '@nestjs/common';
 import { ReadEventsHandler } from './read-events.handler.js';
 import { EventFeed } from './channel/event-feed.js';
-import { EventConsumersLifecycle } from './channel/events-stage.js';
+import { EventConsumersLifecycle } from './channel/event-consumers-lifecycle.js';
 import { WatchHub } from './channel/watch-hub.js';
 import { InboxDelivery } from './inbox-delivery.js';
 import { LocalRecords } from './local-records.js';
 import { WatchSessions } from './session/watch-sessions.js';
-import { WatchConcurrencyLimits } from './session/watch-shares.js';
+import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
 import { WatchMessages } from './watch-message.js';
 import { WatchController } from './watch.controller.js';
 import { WatchService } from './watch.service.js';

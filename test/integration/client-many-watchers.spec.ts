@@ -4,7 +4,7 @@ import { MetadClient, systemClock } from '@metad/client';
 import { createSubjects } from '@metad/contract';
 import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import { connect as connectOld } from 'nats';
-import { LifecycleHooks } from '../../src/common/stages.js';
+import { LifecycleHooks } from '../../src/common/lifecycle-hooks.js';
 import type { Configuration } from '../../src/config/configuration.js';
 import { TestRequest } from '../../src/transport/testing/test-request.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';

@@ -15,7 +15,7 @@ import { partitionId, type NodeName } from '@metad/foundation';
 import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
 import { Consensus } from '../../src/consensus/consensus.js';
 import { createEntryStamp } from '../../src/consensus/entry-stamp.js';
-import { FeatureLevelRaiser } from '../../src/consensus/membership/level-raises.js';
+import { FeatureLevelRaiser } from '../../src/consensus/membership/feature-level-raiser.js';
 import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
 import { SYSTEM_PARTITION } from '../../src/consensus/system-partition.js';
 import type { Logger } from '../../src/common/logger.js';

@@ -11,7 +11,7 @@ import { createEntryStamp } from '../../src/consensus/entry-stamp.js';
 import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin.js';
 import { KindChangeCoordinator } from '../../src/consensus/kinds/kind-changes.js';
 import { KindRecordChecker, type KindCheckRequest } from '../../src/consensus/kinds/kind-check.js';
-import { KindsPropagator } from '../../src/consensus/kinds/kinds-uptake.js';
+import { KindsPropagator } from '../../src/consensus/kinds/kinds-propagator.js';
 import { GPU_POOL } from '../../src/consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { PartitionDirectory } from '../../src/consensus/partition-directory.js';

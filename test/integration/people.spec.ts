@@ -4,14 +4,17 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { BearerTokenAuthenticator, type TokenHolder } from '../../src/auth/tokens/holders.js';
+import {
+  BearerTokenAuthenticator,
+  type TokenHolder,
+} from '../../src/auth/tokens/bearer-token-authenticator.js';
 import { newToken, hashToken } from '../../src/auth/tokens/tokens-file.js';
 import { OpenIdProvider } from '../../src/auth/oidc/open-id-provider.js';
-import { TokenStore } from '../../src/auth/tokens/token-book.js';
+import { TokenStore } from '../../src/auth/tokens/token-store.js';
 import express from 'express';
 import { generateKeyPair, SignJWT, UnsecuredJWT } from 'jose';
 import { callerName } from '../../src/http/access/caller.js';
-import { HttpAuthenticator } from '../../src/http/access/front-door.js';
+import { HttpAuthenticator } from '../../src/http/access/http-authenticator.js';
 import { TestProvider } from '../fixtures/secured/open-id-provider.js';
 
 // These tests use real keys, real signatures and an OpenID provider that runs locally.

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { logTime, partitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../src/common/logger.js';
-import { ReplicaDivergenceDetector } from '../../src/consensus/comparison/state-comparison.js';
+import { ReplicaDivergenceDetector } from '../../src/consensus/comparison/replica-divergence-detector.js';
 import { Consensus } from '../../src/consensus/consensus.js';
 import type { PartitionDirectory } from '../../src/consensus/partition-directory.js';
 import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';

@@ -5,7 +5,7 @@ import { StateMachineHarness } from '@metad/state-machine/testing';
 import { formatIsoTime, hasSameContent, type StoredRecord } from '@metad/eventsourcing';
 import { partitionId } from '@metad/foundation';
 import { checkSetRecord, BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { executeUndoPlan, type RevertRecord } from '../../src/cli/undo/carry-out.js';
+import { executeUndoPlan, type RevertRecord } from '../../src/cli/undo/execute-plan.js';
 import { planUndo } from '../../src/cli/undo/plan.js';
 import { buildRevertRequest, type ChangedRecord } from '../../src/cli/undo/changed-record.js';
 import { dueRuns } from '../fixtures/share.js';

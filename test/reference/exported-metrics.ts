@@ -1,16 +1,16 @@
-import { memoryMetrics } from '../../src/limits/memory/memory-readings.js';
-import { auditMetrics } from '../../src/audit/audit-readings.js';
+import { memoryMetrics } from '../../src/limits/memory/memory-metrics.js';
+import { auditMetrics } from '../../src/audit/audit-metrics.js';
 import {
   droppedConnectionMetrics,
   rejectedRequestMetrics,
-} from '../../src/http/open-front-door.js';
-import { NamespaceLimiters } from '../../src/limits/node-shares.js';
+} from '../../src/http/install-http-authenticator.js';
+import { NamespaceLimiters } from '../../src/limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
 import { Metrics } from '../../src/telemetry/metrics.js';
-import { processMetrics, requestMetrics } from '../../src/node/node-readings.js';
-import { raftMetrics } from '../../src/node/raft-readings.js';
-import { projectionMetrics, stateMachineMetrics } from '../../src/node/state-readings.js';
-import { watchMetrics } from '../../src/watch/session/watch-readings.js';
+import { processMetrics, requestMetrics } from '../../src/node/process-metrics.js';
+import { raftMetrics } from '../../src/node/raft-metrics.js';
+import { projectionMetrics, stateMachineMetrics } from '../../src/node/state-metrics.js';
+import { watchMetrics } from '../../src/watch/session/watch-metrics.js';
 
 export interface ExportedMetric {
   readonly name: string;

@@ -114,8 +114,8 @@ describe('the package @metad/client', () => {
       // @ts-expect-error a resource has a node
       export const wrong = (m: MetadClient) => m.command('AssignResource', { tenantId: '' });
     `;
-    writeFileSync(join(folder, 'typed.ts'), typed);
-    expect(compile('typed.ts')).toBe('');
+    writeFileSync(join(folder, 'coerce-field-types.ts'), typed);
+    expect(compile('coerce-field-types.ts')).toBe('');
   });
 
   it('takes the types of applied kinds, as metactl writes them', () => {

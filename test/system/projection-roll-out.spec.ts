@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import type { Job, JobOptions } from '../../src/projection/jobs/job-store.js';
-import type { NodeRebuildProgress } from '../../src/projection/jobs/roll-out.js';
+import type { NodeRebuildProgress } from '../../src/projection/jobs/rolling-rebuild.js';
 import type { PeerNodes } from '../../src/projection/projection-ports.js';
 import { eventually } from '../fixtures/eventually.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';

@@ -13,9 +13,9 @@ export {
   invalidField,
   unknownField,
   unknownNameError,
-} from './faults.js';
-export type { FieldError } from './faults.js';
-export { collectFieldErrors, parseWithSchema } from './schema-faults.js';
+} from './field-errors.js';
+export type { FieldError } from './field-errors.js';
+export { collectFieldErrors, parseWithSchema } from './schema-errors.js';
 export type {
   CommandRequest,
   CommandReply,

@@ -1,6 +1,6 @@
 import { logIndex, partitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import { MetadError } from './errors.js';
-import { invalidField } from './faults.js';
+import { invalidField } from './field-errors.js';
 
 /**
  * A log index for each of several partitions, within one incarnation of the cluster. Clients treat

@@ -1,4 +1,4 @@
-import { invalidField } from './faults.js';
+import { invalidField } from './field-errors.js';
 
 /** Returns builders for every NATS subject of the service. Callers must pass validated tokens. */
 export function createSubjects(prefix: string) {

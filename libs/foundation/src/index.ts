@@ -9,12 +9,12 @@ export { term, logIndex, partitionId, nodeName, logTime, logAge } from './brand.
 export type { Brand, Term, LogIndex, PartitionId, NodeName, LogTime, LogAge } from './brand.js';
 export { delay } from './clock.js';
 export type { Clock } from './clock.js';
-export { PeriodicTask } from './rounds.js';
+export { PeriodicTask } from './periodic-task.js';
 export { seededRandom } from './random.js';
 export type { Random } from './random.js';
 export { formatByteSize, parseByteSize } from './byte-size.js';
-export { findClosestName } from './nearest.js';
-export { memoizeByObject, once } from './made-once.js';
+export { findClosestName } from './closest-name.js';
+export { memoizeByObject, once } from './memoize.js';
 export { EMPTY_LIST, appendItem } from './short-list.js';
 export { FixedHistogram } from './fixed-histogram.js';
 export { parseLogLine, formatLogLine, formatLogMessage } from './log-line.js';

@@ -31,7 +31,7 @@ export type { EntrySource } from './processor/entry-source.js';
 export type { TableHint, TableHints } from './shared/table-hints.js';
 export { OrderedProcessor } from './processor/processor.js';
 export { ProjectionVersion } from './processor/projection-version.js';
-export { PendingTableDeclaration } from './processor/successor.js';
+export { PendingTableDeclaration } from './processor/pending-table-declaration.js';
 export type { ProjectionFault } from './processor/projection-version.js';
 export { backOffDelay, describeFailure } from './processor/delivery.js';
 export { startFreshnessReporting } from './checkpoint/freshness.js';
@@ -53,7 +53,7 @@ export type { RebuildSource, RebuildOptions } from './rebuild/rebuild-run.js';
 export { JobEntity } from './rebuild/job.entity.js';
 export type { JobKind, JobOptions, JobState } from './rebuild/job.entity.js';
 export { VersionEntity } from './rebuild/version.entity.js';
-export { JobThrottle, RunCancelled, RunSuspended } from './rebuild/pace.js';
+export { JobThrottle, RunCancelled, RunSuspended } from './rebuild/job-throttle.js';
 export { verifyVersion } from './rebuild/verification.js';
 export type { VerificationReport, RecordsAtIndex } from './rebuild/verification.js';
 export {

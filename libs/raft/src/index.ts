@@ -9,8 +9,8 @@
  * - A replica that may have lost acknowledged data does not campaign until it has recovered.
  */
 export type { Entry, ConfState, SnapshotMeta, WantedReplicas } from './core/index.js';
-export { entryFromJson, entryToJson } from './codec/told-entry.js';
-export type { JsonEntry } from './codec/told-entry.js';
+export { entryFromJson, entryToJson } from './codec/entry-json.js';
+export type { JsonEntry } from './codec/entry-json.js';
 export type { StateMachine, StateSnapshot } from './node/state-machine-port.js';
 export type { ProposalObserver, DropReason } from './node/state-machine-port.js';
 export type { RaftNode, LeaderChange, PartitionStatus } from './node/raft-node-port.js';
@@ -21,7 +21,7 @@ export { UnknownLogFormat } from './storage/wal/recovery/segment-scan.js';
 export { DirectoryError } from './storage/disk/directory-stamp.js';
 export { FileDiskIdentity } from './storage/disk/file-identity.js';
 export type { DiskIdentity, DiskIdsByNode } from './storage/identity-port.js';
-export { toDirectoryError } from './storage/disk/directory-fault.js';
+export { toDirectoryError } from './storage/disk/directory-error.js';
 export { LockedError, readWholeFile, writeFileAtomically } from './storage/file-system-port.js';
 export type { FileSystem } from './storage/file-system-port.js';
 export { realFileSystem } from './storage/disk/real-file-system.js';

@@ -19,7 +19,7 @@ import {
   type IncarnationPayload,
   type RenewalsPayload,
 } from './command-codec.js';
-import { DigestCheckedStateMachine } from './compared-machine.js';
+import { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 import { CommandRunner } from './command-runner.js';
 import { checkDeadline } from './checks/deadline.js';
 import {
@@ -42,11 +42,11 @@ import {
   answerRepeatedCommand,
   type NamespacedCommandRequest,
 } from './deduplication/repeated-command.js';
-import { captureState, restoreState, stateDigest } from './state/machine-image.js';
+import { captureState, restoreState, stateDigest } from './state/machine-snapshot.js';
 import { applyKindsChange, type MachineState } from './state/machine-state.js';
 import { RecordStore } from './records/record-store.js';
 import type { DeduplicationEntry } from './deduplication/command-rows.js';
-import { DeduplicationTable } from './deduplication/remembered-commands.js';
+import { DeduplicationTable } from './deduplication/deduplication-table.js';
 
 interface PartitionMachineOptions {
   readonly partition: PartitionId;

@@ -6,7 +6,7 @@ import type { AcceptedOutcome, ApplyResult, DryRunResult, PositionScope } from '
 
 /* Builds the JSON that every command produces: the reply, the event for watchers, and the
    outcome stored for retries. All three contain the event data and the record. They are
-   concatenated from one cached serialisation of the data (`jsonText`), because serialising three
+   concatenated from one cached serialisation of the data (`stringifyCached`), because serialising three
    times would cost more than deciding the command. Property order is not significant. Names of
    kinds, namespaces and events need no escaping. */
 

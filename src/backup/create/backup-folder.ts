@@ -20,7 +20,7 @@ import {
   sealManifest,
   type BackupManifest,
 } from '../manifest.js';
-import type { S3BackupLocation } from '../s3/s3-place.js';
+import type { S3BackupLocation } from '../s3/s3-backup-location.js';
 import type { BackupClusterInfo } from './backup-source.js';
 import type { BackupArchiveFile } from '../span.js';
 

@@ -4,14 +4,14 @@ import {
   type BackedUpPartition,
   type BackupManifest,
 } from '../manifest.js';
-import type { S3BackupLocation } from '../s3/s3-place.js';
+import type { S3BackupLocation } from '../s3/s3-backup-location.js';
 import type { PartitionBackupPosition } from './backup-source.js';
 import { BackupFolder, type BackupFolderOptions } from './backup-folder.js';
 import {
   PartitionCopier,
   type CopiedPartition,
   type PartitionCopyOptions,
-} from './partition-pull.js';
+} from './partition-copier.js';
 
 export interface MakeBackupOptions
   extends BackupFolderOptions, Omit<PartitionCopyOptions, 'onEntries'> {

@@ -2,7 +2,7 @@ import { realFileSystem, type FileSystem } from '@metad/raft';
 import { hashFile, fileSizeOrNull, type HashedFile } from '../file-hash.js';
 import { BackupFault, openManifest, type BackupManifest } from '../manifest.js';
 import { backedUpHistory } from './history.js';
-import { openBackupLocation, type BackupLocation } from './origin.js';
+import { openBackupLocation, type BackupLocation } from './backup-location.js';
 
 export interface ReadBackupOptions {
   /** Secret with which the manifest was sealed. */

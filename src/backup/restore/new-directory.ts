@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { realFileSystem } from '@metad/raft';
-import { RestoreRefused } from './moment.js';
+import { RestoreRefused } from './restore-time.js';
 
 /**
  * Staging directory for an incomplete restore. It is inside the data directory, because that may be

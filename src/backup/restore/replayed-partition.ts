@@ -2,7 +2,7 @@ import { logIndex, term, type LogTime, type PartitionId } from '@metad/foundatio
 import type { Entry, StateMachine } from '@metad/raft';
 import type { BackedUpHistory } from '../read/history.js';
 import type { PartitionStores } from '../read/stores.js';
-import { entriesBeforeCutoff } from './moment.js';
+import { entriesBeforeCutoff } from './restore-time.js';
 
 /**
  * Entries per archive file, as on a running node. Files are kept small because each read starts at

@@ -11,7 +11,7 @@ import {
   IncarnationEntryEncoder,
   incarnationCommand,
 } from './begin-incarnation.js';
-import { latestRestorableTime, RestoreRefused } from './moment.js';
+import { latestRestorableTime, RestoreRefused } from './restore-time.js';
 import { replayPartition, type LogEnd } from './replayed-partition.js';
 
 const SYSTEM = partitionId(0);

@@ -19,7 +19,7 @@ import { loadHasher } from '@metad/contract';
 import { dueRuns } from '../../../test/fixtures/share.js';
 import { makeBackup } from '../create/make-backup.js';
 import { BackupFault, MANIFEST_FILE_NAME, openManifest, sealManifest } from '../manifest.js';
-import { loadRestoredNode } from '../testing/begun-node.js';
+import { loadRestoredNode } from '../testing/restored-node.js';
 import { MemoryCluster } from '../testing/memory-cluster.js';
 import { restore, type RestoreOptions } from './restore.js';
 

@@ -10,7 +10,7 @@ import {
 import { readBackup, type OpenedBackup } from '../read/open-backup.js';
 import { openBackupStores } from '../read/stores.js';
 import { initializeRestoredLogs } from './begin-incarnation.js';
-import { checkRestoreTime } from './moment.js';
+import { checkRestoreTime } from './restore-time.js';
 import { checkRestoreTarget, createDataDirectory } from './new-directory.js';
 import { Restoration, type RestorationOptions } from './restoration.js';
 

@@ -1,1 +1,1 @@
-export { loadRestoredNode } from './begun-node.js';
+export { loadRestoredNode } from './restored-node.js';

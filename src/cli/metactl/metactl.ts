@@ -4,7 +4,7 @@ import { createMetactlProgram } from './program.js';
 /**
  * Runs metactl with the arguments of this process and sets the exit code.
  *
- * `words.ts` lists the subcommands. Results go to stdout; notes, progress and errors go to stderr.
+ * `subcommands.ts` lists the subcommands. Results go to stdout; notes, progress and errors go to stderr.
  * The exit codes in `errors.ts` are part of the public interface.
  */
 export async function metactl(): Promise<void> {

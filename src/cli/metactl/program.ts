@@ -2,7 +2,7 @@ import { Command, Option } from 'commander';
 import { readPackageVersion } from '../version.js';
 import type { SubcommandAction } from './action.js';
 import type { Flag } from './flags.js';
-import { SUBCOMMANDS, type SubcommandDefinition } from './words.js';
+import { SUBCOMMANDS, type SubcommandDefinition } from './subcommands.js';
 
 /** Loader functions of the subcommands that have not been loaded yet. */
 const loaders = new WeakMap<Command, () => Promise<SubcommandAction>>();

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError, type RecordBody } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
-import { executeUndoPlan } from './carry-out.js';
+import { executeUndoPlan } from './execute-plan.js';
 import { planUndo } from './plan.js';
-import { buildUndoReport } from './told.js';
+import { buildUndoReport } from './report.js';
 import type { ChangedRecord } from './changed-record.js';
 
 const pool = { kind: 'pool', parent: { kind: 'resource', by: ['tenantId'] }, events: {} };

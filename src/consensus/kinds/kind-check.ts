@@ -11,7 +11,7 @@ import { Consensus } from '../consensus.js';
 import { createEntryStamp } from '../entry-stamp.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-machines.js';
-import { KindsPropagator } from './kinds-uptake.js';
+import { KindsPropagator } from './kinds-propagator.js';
 
 /** Number of records that are checked before yielding to the event loop. */
 const recordsPerTurn = 500;

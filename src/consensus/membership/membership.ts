@@ -14,7 +14,7 @@ import {
   type SystemState,
 } from '@metad/state-machine';
 import { decideAdmission, NotAdmitted, type JoinHandshake } from '@metad/raft';
-import { FatalErrors } from '../../common/faults.js';
+import { FatalErrors } from '../../common/fatal-errors.js';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { Consensus } from '../consensus.js';

@@ -8,7 +8,7 @@ import {
   type RulesFingerprint,
   type SystemState,
 } from '@metad/state-machine';
-import { FatalErrors } from '../../common/faults.js';
+import { FatalErrors } from '../../common/fatal-errors.js';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, CONFIGURATION, LOGGER, PROGRAM_KINDS } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';

@@ -5,9 +5,9 @@ import { newestBackupTime } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
 import type { Configuration } from '../../config/configuration.js';
 import { NatsHealth } from '../../transport/nats/nats-connection.js';
-import { LocalNodeInfo } from '../../common/node-facts.js';
+import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK, CONFIGURATION } from '../../common/tokens.js';
-import { RecentRejections } from '../../command/refused-commands.js';
+import { RecentRejections } from '../../command/recent-rejections.js';
 import { OpenedRaft } from '../../consensus/opened-raft.js';
 import { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import { LiveEventSource } from '../../events/live-event-source.js';
@@ -22,7 +22,7 @@ import {
   type NodeReport,
   type ReplicaRow,
 } from './node-report.js';
-import { summarizeJob, summarizeProjection } from './projection-figures.js';
+import { summarizeJob, summarizeProjection } from './projection-summary.js';
 import { commandsMax, isCommandOrChangeEntry, recentCommands } from './recent-commands.js';
 
 /** Maximum number of projection jobs in one report. The newest are included. */

@@ -3,7 +3,7 @@ import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, logTime, partitionId, term } from '@metad/foundation';
 import { CommandRejections } from '../../command/command-rejections.js';
-import { RecentRejections, type RecentRejection } from '../../command/refused-commands.js';
+import { RecentRejections, type RecentRejection } from '../../command/recent-rejections.js';
 import { EntryRingBuffer } from '../../events/entry-ring.js';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { isCommandOrChangeEntry, recentCommands } from './recent-commands.js';

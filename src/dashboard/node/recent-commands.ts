@@ -1,6 +1,6 @@
 import { parsePosition } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import type { RecentRejection } from '../../command/refused-commands.js';
+import type { RecentRejection } from '../../command/recent-rejections.js';
 import type { KindRegistry } from '@metad/kinds/rules';
 import type { CommandSummary } from './node-report.js';
 

@@ -1,6 +1,6 @@
-import { findClusterProblems } from './data/judgement.js';
+import { findClusterProblems } from './data/cluster-health.js';
 import type { DashboardConnection } from './data/live.js';
-import { signInOptions } from './data/people.js';
+import { signInOptions } from './data/user-session.js';
 import type { DashboardState } from './data/store.js';
 import { openAccessDialog } from './dialogs/access-dialog.js';
 import { formatTime, formatDuration, toSentence } from './parts/format.js';

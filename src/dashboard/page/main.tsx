@@ -1,7 +1,7 @@
 import { render } from 'preact';
 import { setAccessDeniedListener } from './data/api.js';
 import { DashboardConnection } from './data/live.js';
-import { initializeSignIn } from './data/people.js';
+import { initializeSignIn } from './data/user-session.js';
 import { applyStreamEvent, type DashboardState } from './data/store.js';
 import { openAccessDialog } from './dialogs/access-dialog.js';
 import { messageOf } from './dialogs/dialog.js';

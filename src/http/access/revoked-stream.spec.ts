@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import express from 'express';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { hashToken, newToken } from '../../auth/tokens/tokens-file.js';
-import { TokenStore } from '../../auth/tokens/token-book.js';
-import { HttpAuthenticator } from './front-door.js';
+import { TokenStore } from '../../auth/tokens/token-store.js';
+import { HttpAuthenticator } from './http-authenticator.js';
 
 // A token is checked when an event stream opens, but may be revoked while the stream is open.
 

@@ -3,7 +3,7 @@ import type { ActiveKinds } from '@metad/kinds/rules';
 import { Controller, Get, Res } from '@nestjs/common';
 import type { Response } from 'express';
 import { KnownKinds } from '../../consensus/known-kinds.js';
-import { LocalNodeInfo } from '../../common/node-facts.js';
+import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { openApiDocument } from './openapi-document.js';
 
 /** Serves `/openapi.json`. The document is cached until the set of kinds changes. */

@@ -1,6 +1,6 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { PeriodicTask, type Clock } from '@metad/foundation';
-import { LifecycleHooks } from '../../common/stages.js';
+import { LifecycleHooks } from '../../common/lifecycle-hooks.js';
 import { CLOCK } from '../../common/tokens.js';
 import { MemoryGauge } from './memory-gauge.js';
 

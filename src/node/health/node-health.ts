@@ -1,5 +1,5 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
-import { ClockSkewMonitor } from '../../consensus/comparison/clock-watch.js';
+import { ClockSkewMonitor } from '../../consensus/comparison/clock-skew-monitor.js';
 import { Consensus } from '../../consensus/consensus.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { MemoryGauge } from '../../limits/memory/memory-gauge.js';

@@ -14,14 +14,23 @@ import {
   type SqlSession,
   VerificationFailed,
 } from '@metad/projection';
-import { ProjectionVersionCleaner } from './built-versions.js';
+import { ProjectionVersionCleaner } from './version-cleaner.js';
 import { JobRun } from './job-run.js';
-import { acquireBuildLock, insertJob, isUnfinished, loadJobs, newJob } from './job-store.js';
-import { saveJobOutcome, saveJob, saveProgress } from './job-store.js';
-import type { Job, JobOptions } from './job-store.js';
+import {
+  acquireBuildLock,
+  insertJob,
+  isUnfinished,
+  loadJobs,
+  newJob,
+  saveJob,
+  saveJobOutcome,
+  saveProgress,
+  type Job,
+  type JobOptions,
+} from './job-store.js';
 import type { JobsPorts } from './jobs-ports.js';
-import { RollingRebuild, createWaitingStep } from './roll-out.js';
-import { verifyLiveVersion } from './verify-present.js';
+import { RollingRebuild, createWaitingStep } from './rolling-rebuild.js';
+import { verifyLiveVersion } from './verify-live-version.js';
 
 type JobOutcome = Pick<Job, 'state' | 'reason' | 'report'>;
 

@@ -1,4 +1,4 @@
-import type { NamespaceLimiters } from '../../limits/node-shares.js';
+import type { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 
 /** Limits that grant a database connection to every query. */
 export const unlimitedConnections = {

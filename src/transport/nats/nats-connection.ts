@@ -13,7 +13,7 @@ import { newNodeInbox } from './inboxes.js';
 import type { NatsSettings } from '../../config/configuration.js';
 import type { Logger } from '../../common/logger.js';
 import { parseBrokerLogin, splitBrokerUrls, type BrokerLogin } from '../../config/broker-url.js';
-import { installFastPublish } from './lean-wire.js';
+import { installFastPublish } from './fast-publish.js';
 
 const reconnectWaitMs = 250;
 const pingIntervalMs = 5_000;

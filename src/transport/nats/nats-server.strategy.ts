@@ -7,7 +7,7 @@ import { isObservable, lastValueFrom } from 'rxjs';
 import { EXTENSIONS, type Extensions } from '../../common/extensions.js';
 import type { Logger } from '../../common/logger.js';
 import { CONFIGURATION, NATS_CONNECTION, LOGGER, SUBJECTS } from '../../common/tokens.js';
-import { waitAtMost } from '../../common/within.js';
+import { waitAtMost } from '../../common/wait-at-most.js';
 import type { Configuration } from '../../config/configuration.js';
 import { FailedAttemptCounter } from '../../limits/failed-attempts.js';
 import { MESSAGE_PATTERNS, type MessagePatternName } from '../patterns.js';

@@ -1,4 +1,4 @@
-import type { EncodedChange } from '../change-text.js';
+import type { EncodedChange } from '../encoded-change.js';
 import { changeMatchesFields, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchChannel } from './watch-channel.js';
 

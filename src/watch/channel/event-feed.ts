@@ -5,7 +5,7 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import type { Logger } from '../../common/logger.js';
 import { NATS_CONNECTION, LOGGER, SUBJECTS } from '../../common/tokens.js';
 import { Consensus } from '../../consensus/consensus.js';
-import { createSingleHeader } from '../../transport/nats/lean-wire.js';
+import { createSingleHeader } from '../../transport/nats/fast-publish.js';
 import type { EventSource } from '../../events/event-source.js';
 import { LiveEventSource } from '../../events/live-event-source.js';
 import { WatchMessages } from '../watch-message.js';

@@ -1,7 +1,7 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import type { WatchFilter } from '@metad/kinds/queries';
-import type { EncodedChange } from '../change-text.js';
+import type { EncodedChange } from '../encoded-change.js';
 import type { WatchMessages } from '../watch-message.js';
 import type { Watcher } from '../session/watcher.js';
 

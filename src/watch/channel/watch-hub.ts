@@ -8,7 +8,7 @@ import { WatchChannel } from './watch-channel.js';
 import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import { LOGGER } from '../../common/tokens.js';
 import { LiveEventSource } from '../../events/live-event-source.js';
-import type { EncodedChange } from '../change-text.js';
+import type { EncodedChange } from '../encoded-change.js';
 import { LocalRecords } from '../local-records.js';
 import { WatchMessages } from '../watch-message.js';
 import type { WatchedPartitions } from '../watch-ports.js';

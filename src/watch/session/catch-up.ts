@@ -4,10 +4,10 @@ import type { EventSource } from '../../events/event-source.js';
 import { encodeEntryMessages } from '../channel/watch-channel.js';
 import { changeMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchHub } from '../channel/watch-hub.js';
-import type { EncodedChange } from '../change-text.js';
+import type { EncodedChange } from '../encoded-change.js';
 import type { WatchMessages } from '../watch-message.js';
-import type { ConcurrencyLimiter } from '../../limits/shares.js';
-import { ReplayScheduler } from './replay-turns.js';
+import type { ConcurrencyLimiter } from '../../limits/concurrency-limiter.js';
+import { ReplayScheduler } from './replay-scheduler.js';
 import type { CatchUpPosition, Watcher } from './watcher.js';
 
 const entriesPerRead = 128;

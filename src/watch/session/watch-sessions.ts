@@ -12,7 +12,7 @@ import { LocalRecords } from '../local-records.js';
 import { WatchMessages, type WatchResetReason } from '../watch-message.js';
 import type { WatchedPartitions, WatchedRecords, WatchSink } from '../watch-ports.js';
 import { watchStartIndex, type WatchStart } from '../watch-request.js';
-import { WatchConcurrencyLimits } from './watch-shares.js';
+import { WatchConcurrencyLimits } from './watch-concurrency-limits.js';
 import { sendSnapshot } from './watch-snapshot.js';
 import { Watcher } from './watcher.js';
 import { defaultFlowControlLimits } from './watch-window.js';

@@ -2,7 +2,7 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import { createSubjects } from '@metad/contract';
 import { DEFAULT_QUOTA, type NamespaceQuota } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
-import { NamespaceLimiters } from '../../limits/node-shares.js';
+import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { ReadEventsHandler } from '../read-events.handler.js';
@@ -13,7 +13,7 @@ import {
   WatchSessions,
   type WatchSessionLimits,
 } from '../session/watch-sessions.js';
-import { WatchConcurrencyLimits } from '../session/watch-shares.js';
+import { WatchConcurrencyLimits } from '../session/watch-concurrency-limits.js';
 import type { Watcher } from '../session/watcher.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
 import { WatchMessages } from '../watch-message.js';

@@ -88,7 +88,7 @@ describe('a field that is declared in one line', () => {
       'USING btree (region, namespace, tenant_id) WHERE (region IS NOT NULL)',
     );
     writeFileSync(
-      join(house, 'typed.ts'),
+      join(house, 'coerce-field-types.ts'),
       `import type { MetadClient } from '@metad/client';
       export const regionOf = async (metad: MetadClient): Promise<string | undefined> =>
         (await metad.query('GetTenant', { tenantId: 'acme' })).item.data.region;
@@ -96,7 +96,7 @@ describe('a field that is declared in one line', () => {
       // @ts-expect-error a region is a text
       export const wrong = (metad: MetadClient) => metad.query('ListTenants', { region: 1 });`,
     );
-    const project = { extends: './tsconfig.json', include: ['typed.ts'] };
+    const project = { extends: './tsconfig.json', include: ['coerce-field-types.ts'] };
     writeFileSync(join(house, 'typed.json'), JSON.stringify(project));
     const compiler = join(root, 'node_modules/typescript/bin/tsc');
     execFileSync(process.execPath, [compiler, '--noEmit', '-p', join(house, 'typed.json')]);

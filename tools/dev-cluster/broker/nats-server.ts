@@ -1,4 +1,4 @@
-import { canRunProgram } from '../process/runs.js';
+import { canRunProgram } from '../process/can-run-program.js';
 import {
   ServerProcess,
   type RunningServer,

@@ -3,7 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nextFreePort } from '../process/free-port.js';
-import { loadOrCreateSecret } from '../process/kept-secret.js';
+import { loadOrCreateSecret } from '../process/secret-file.js';
 import type { Infrastructure } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
 import type { LogLine } from '@metad/foundation';

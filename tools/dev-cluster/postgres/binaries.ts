@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { canRunProgram } from '../process/runs.js';
+import { canRunProgram } from '../process/can-run-program.js';
 import { unprivilegedUser } from './unprivileged-user.js';
 
 /** PostgreSQL is not installed. The message says how to get it. */

@@ -1,17 +1,20 @@
-import { execFileSync, spawn } from 'node:child_process';
-import type { ChildProcess } from 'node:child_process';
+import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { mkdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
 import { freePort } from '../process/free-port.js';
-import { loadOrCreateSecret } from '../process/kept-secret.js';
+import { loadOrCreateSecret } from '../process/secret-file.js';
 import { withDeathSignal } from '../process/death-signal.js';
 import { findPostgres } from './binaries.js';
 import { isProcessAlive, readPostmaster, reclaimDataDirectory } from './postmaster.js';
-import { chownToUser, reachableDataFolder, unprivilegedUser } from './unprivileged-user.js';
-import type { ProcessUserIds } from './unprivileged-user.js';
+import {
+  chownToUser,
+  reachableDataFolder,
+  unprivilegedUser,
+  type ProcessUserIds,
+} from './unprivileged-user.js';
 
 /**
  * Runs a private PostgreSQL server for development, demonstrations and tests. The database is

@@ -12,7 +12,7 @@ import type {
   ParamsOf,
   Queries,
 } from '../kinds/catalog.js';
-import type { DynamicKindQueryName } from '../kinds/given.js';
+import type { DynamicKindQueryName } from '../kinds/dynamic-kinds.js';
 import type { ChangeMessage } from '../watch/watch-types.js';
 
 interface NamespaceOverride {

@@ -1,5 +1,9 @@
 import type { QueryReply } from '@metad/contract';
-import type { DynamicKindCommandData, DynamicKindEventData, DynamicKindQuery } from './given.js';
+import type {
+  DynamicKindCommandData,
+  DynamicKindEventData,
+  DynamicKindQuery,
+} from './dynamic-kinds.js';
 import type { KindDeclaration, RoutingTableEvents, ShardMapEvents } from '@metad/kinds';
 import type { AnyKindCommands, AnyKindQueries } from './any-kind.js';
 import type {

@@ -5,10 +5,10 @@ import type { ClientOptions } from '../client-options.js';
 import { MetadClient } from '../metad-client.js';
 import { systemClock } from '../wire/system-clock.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
-import { decideCommand } from './double/command-door.js';
+import { decideCommand } from './double/decide-command.js';
 import { MemoryPartitions } from './double/memory-partitions.js';
-import { MemoryQueryHandler } from './double/query-door.js';
-import { MemoryWatchHandler } from './double/watch-door.js';
+import { MemoryQueryHandler } from './double/memory-query-handler.js';
+import { MemoryWatchHandler } from './double/memory-watch-handler.js';
 import { MemoryBroker, type MemoryConnection } from './memory-broker.js';
 
 export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration> {

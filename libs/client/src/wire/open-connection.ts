@@ -1,6 +1,6 @@
 import { connect, errors, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { requiresTls } from '@metad/foundation';
-import { DeferredConnection } from './late-connection.js';
+import { DeferredConnection } from './deferred-connection.js';
 import type { WireConnection } from './wire-connection.js';
 
 /** Options for the NATS client (`@nats-io/transport-node`). Unlisted options are passed on too. */

@@ -1,6 +1,6 @@
 import { ALL_NAMESPACES, INVALID_NAME_MESSAGE, NAME_PATTERN } from '../subjects.js';
 import { RESERVED_PREFIX_MESSAGE, hasReservedIdentityPrefix } from '../identity.js';
-import { parseWithSchema } from '../schema-faults.js';
+import { parseWithSchema } from '../schema-errors.js';
 import type { CommandRequest } from '../envelope.js';
 import { isObject } from '@metad/foundation';
 import { z } from 'zod';

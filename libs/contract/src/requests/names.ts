@@ -1,5 +1,5 @@
 import { ALL_NAMESPACES, requireValidName } from '../subjects.js';
-import { invalidField } from '../faults.js';
+import { invalidField } from '../field-errors.js';
 
 const nameCharsMax = 64;
 

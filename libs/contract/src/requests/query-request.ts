@@ -1,5 +1,5 @@
-import { collectFieldErrors } from '../schema-faults.js';
-import { invalidArgument } from '../faults.js';
+import { collectFieldErrors } from '../schema-errors.js';
+import { invalidArgument } from '../field-errors.js';
 import { LIMITS } from '../limits.js';
 import type { Consistency, QueryRequest } from '../envelope.js';
 import { z } from 'zod';

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { invalidArgument, invalidField, type FieldError } from '../faults.js';
+import { invalidArgument, invalidField, type FieldError } from '../field-errors.js';
 import { replaceInexactIntegers } from '../exact-json.js';
 import { MetadError } from '../errors.js';
 import { isObject } from '@metad/foundation';

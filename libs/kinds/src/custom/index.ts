@@ -3,7 +3,7 @@
  * server binary. Custom rules must be deterministic, and only nodes whose rules have the same
  * fingerprint decide commands together.
  */
-export { defineKind, defineRules } from './own-kind.js';
+export { defineKind, defineRules } from './custom-kind.js';
 export type {
   AnyKindRules,
   CommandOf,
@@ -13,14 +13,14 @@ export type {
   CustomKind,
   RecordOf,
   CustomKindWithRules,
-} from './own-kind.js';
-export { defineProjection } from './own-projection.js';
+} from './custom-kind.js';
+export { defineProjection } from './custom-projection.js';
 export type {
   AnyProjection,
   CustomProjection,
   ProjectedKind,
   ProjectedRecord,
-} from './own-projection.js';
-export { buildCustomKind } from './ruled-kind.js';
-export { BUILT_IN_COMPILED_KINDS, compileKinds } from './program-kinds.js';
-export type { CompiledKinds } from './program-kinds.js';
+} from './custom-projection.js';
+export { buildCustomKind } from './build-kind.js';
+export { BUILT_IN_COMPILED_KINDS, compileKinds } from './compiled-kinds.js';
+export type { CompiledKinds } from './compiled-kinds.js';

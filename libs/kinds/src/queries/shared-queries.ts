@@ -5,7 +5,7 @@ import type { QueryDefinition } from './query-definition.js';
 import { browseQuery } from './search/browse.js';
 import { changedSinceQuery } from './search/changed-since.js';
 import { countByQuery, facetsQuery } from './search/counts.js';
-import { asOfQuery, historyQuery } from './search/past-queries.js';
+import { asOfQuery, historyQuery } from './search/history-queries.js';
 
 type Kinds = readonly KindDeclaration[];
 

@@ -61,7 +61,7 @@ export interface ProjectionDefinition {
   readonly name: string;
   readonly tables: readonly TableShape[];
   readonly onFailure: FailurePolicy;
-  /** Names of the event classes that the projection handles. Null means all but `PROLONGED`. */
+  /** Names of the event classes that the projection handles. Null means all but `LEASE_PROLONGED_EVENT`. */
   readonly events: ReadonlySet<string> | null;
   readonly handler: ProjectionHandler;
   /**

@@ -6,12 +6,13 @@ import { checkForLostCommits, loadCursors } from '../checkpoint/checkpoint-store
 import { loadParkedRecords } from '../dead-letter/parked.js';
 import { backOffMs, writeBatchWithRetry, describeFailure, isStatementTimeout } from './delivery.js';
 import {
-  readPartitionIntoBatch,
   HandlerFailure,
-  slowestVersions,
   lowestCursorIndex,
+  readPartitionIntoBatch,
+  slowestVersions,
+  type BatchReadLimits,
+  type ReadLimit,
 } from './feed.js';
-import type { BatchReadLimits, ReadLimit } from './feed.js';
 import type { LagMeter } from './lag-meter.js';
 import {
   defaultProcessorOptions,
@@ -21,9 +22,9 @@ import {
 import type { ProjectionVersion } from './projection-version.js';
 import { SharedCursors } from '../shared/shared-cursors.js';
 import { InterruptibleSleep } from './sleep.js';
-import { TimeSlicer } from './slices.js';
+import { TimeSlicer } from './time-slicer.js';
 import type { Watermark } from './watermark.js';
-import { CheckpointCache, type DurableCheckpoint } from './written-tables.js';
+import { CheckpointCache, type DurableCheckpoint } from './checkpoint-cache.js';
 
 type ProcessorState = 'starting' | 'running' | 'waiting' | 'stopped';
 

@@ -2,7 +2,7 @@ import { LEASE_PROLONGED_EVENT, type RecordChange } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import type { Cursor } from '../checkpoint/checkpoint.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
-import type { PendingTableDeclaration } from './successor.js';
+import type { PendingTableDeclaration } from './pending-table-declaration.js';
 import { tableHashSeed } from '../table/row-digest.js';
 import { tableName, type TableShape } from '../table/table-shape.js';
 

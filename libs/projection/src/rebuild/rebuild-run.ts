@@ -22,12 +22,18 @@ import {
 } from '../postgres/sql-database.js';
 import type { RowDigest } from '../table/row-digest.js';
 import { analyzeTables } from '../table/table-statistics.js';
-import type { JobThrottle } from './pace.js';
+import type { JobThrottle } from './job-throttle.js';
 import { loadRowsFromSnapshots } from './snapshot-load.js';
 import { activateVersion } from './version-catalog.js';
-import { digestRecords, verifyVersion, type RecordSource } from './verification.js';
-import type { StateMachineDigests, RecordsAtIndex, VerificationPorts } from './verification.js';
-import type { VerificationReport } from './verification.js';
+import {
+  digestRecords,
+  verifyVersion,
+  type RecordsAtIndex,
+  type RecordSource,
+  type StateMachineDigests,
+  type VerificationPorts,
+  type VerificationReport,
+} from './verification.js';
 
 interface RebuildPorts {
   readonly source: EntrySource & RebuildSource;

@@ -1,10 +1,9 @@
-import { partitionId, type LogIndex, type PartitionId } from '@metad/foundation';
+import { canonicalJson, partitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { SqlSession } from '../postgres/sql-database.js';
 import type { VersionedTable } from '../processor/projection-version.js';
-import type { TimeSlicer } from '../processor/slices.js';
+import type { TimeSlicer } from '../processor/time-slicer.js';
 import { RowDigest } from '../table/row-digest.js';
 import { quoteIdentifier, selectCellSql } from '../table/statements.js';
-import { canonicalJson } from '@metad/foundation';
 import type { Cell, Column, Row } from '../table/table-shape.js';
 
 const FETCH_ROWS = 2_000;

@@ -4,16 +4,16 @@ import type { Cursor } from '../checkpoint/checkpoint.js';
 import { loadCursors } from '../checkpoint/checkpoint-store.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import { ProjectionVersion, type VersionedTable } from '../processor/projection-version.js';
-import { TimeSlicer } from '../processor/slices.js';
+import { TimeSlicer } from '../processor/time-slicer.js';
 import { RowDigest } from '../table/row-digest.js';
-import { findHistoryDifferences, type HistoryLogSource } from './differing-past.js';
+import { findHistoryDifferences, type HistoryLogSource } from './history-differences.js';
 import {
-  maxReportedDifferences,
-  findRowDifferences,
   expectedRows,
+  findRowDifferences,
+  maxReportedDifferences,
   visitRows,
-} from './differing-rows.js';
-import type { KeyDifference } from './differing-rows.js';
+  type KeyDifference,
+} from './row-differences.js';
 import { missingIndexes } from './missing-indexes.js';
 import { digestRows } from './row-scan.js';
 import type { Row } from '../table/table-shape.js';
@@ -51,7 +51,7 @@ export interface VerificationReport {
   readonly version: number;
   readonly equal: boolean;
   readonly partitions: readonly PartitionFinding[];
-  /** The first `differencesMax` keys that differ from the state machine, or from the log. */
+  /** The first `maxReportedDifferences` keys that differ from the state machine, or from the log. */
   readonly differences: readonly KeyDifference[];
   /** The statements that recreate indexes which are missing from the tables. */
   readonly missingIndexes: readonly string[];

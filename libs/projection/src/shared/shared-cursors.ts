@@ -5,8 +5,8 @@ import { loadParkedRecords } from '../dead-letter/parked.js';
 import { lowestCursorIndex } from '../processor/feed.js';
 import type { ProcessorPorts } from '../processor/processor-options.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
-import type { CheckpointCache } from '../processor/written-tables.js';
-import { CheckpointPoller } from './followed-tables.js';
+import type { CheckpointCache } from '../processor/checkpoint-cache.js';
+import { CheckpointPoller } from './checkpoint-poller.js';
 import type { TableHint } from './table-hints.js';
 
 /** How long an `awaited` hint suspends batching. The sender repeats it while its reader waits. */

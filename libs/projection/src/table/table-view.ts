@@ -1,6 +1,5 @@
-import type { SqlSession } from '../postgres/sql-database.js';
-import { sqlStateOf } from '../postgres/sql-database.js';
-import { asOfFunctionName, createAsOfFunctionSql } from './past-rows.js';
+import { sqlStateOf, type SqlSession } from '../postgres/sql-database.js';
+import { asOfFunctionName, createAsOfFunctionSql } from './as-of-function.js';
 import { PARTITION_COLUMN, sqlTypeOf } from './table-definition.js';
 import { quoteIdentifier } from './statements.js';
 import { tableName, type Column, type TableShape } from './table-shape.js';

@@ -1,9 +1,15 @@
-import { invariant, logIndex, EMPTY_LIST } from '@metad/foundation';
-import type { LogIndex, NodeName, Term } from '@metad/foundation';
+import {
+  EMPTY_LIST,
+  invariant,
+  logIndex,
+  type LogIndex,
+  type NodeName,
+  type Term,
+} from '@metad/foundation';
 import type { ConfChange } from './entry.js';
 import type { Message, MessageKind, MessageOf } from './message.js';
 import type { Ready } from './ready.js';
-import type { MessageRejectionReason } from './state/refusal.js';
+import type { MessageRejectionReason } from './state/validate-message.js';
 import type {
   LogPosition,
   ProposeResult,
@@ -18,8 +24,7 @@ import { requestRead } from './leading/reads.js';
 import { startLeadershipTransfer } from './leading/transfer.js';
 import { RaftLog } from './log/raft-log.js';
 import { ConfHistory } from './membership/conf-history.js';
-import { resetElectionTimer } from './state/raft-state.js';
-import type { RaftState } from './state/raft-state.js';
+import { resetElectionTimer, type RaftState } from './state/raft-state.js';
 import { forwardRead } from './roles/follower.js';
 import { becomeFollower } from './roles/transitions.js';
 import { canQuiesce, getReplicaStatus } from './state/status.js';

@@ -2,9 +2,14 @@ import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, term } from '@metad/foundation';
 import { createConfState, testReplicaOptions, ReplicaGroup } from '../testing/replica-group.js';
 import { MemoryLog } from '../testing/memory-log.js';
-import { internalRaftState } from '../testing/simulation/nodes/raft-of.js';
-import { createReplica } from './index.js';
-import type { Entry, Message, MessageRejectionReason, Replica } from './index.js';
+import { internalRaftState } from '../testing/simulation/nodes/raft-internals.js';
+import {
+  createReplica,
+  type Entry,
+  type Message,
+  type MessageRejectionReason,
+  type Replica,
+} from './index.js';
 import { pendingReadsMax } from './leading/reads.js';
 
 // Tests of inputs that only a faulty or malicious peer, or a faulty driver, would produce.

@@ -20,7 +20,7 @@ export type {
   ProposeResult,
   LogPosition,
 } from './replica.js';
-export type { MessageRejectionReason } from './state/refusal.js';
+export type { MessageRejectionReason } from './state/validate-message.js';
 export { isAtLeastAsUpToDate } from './log/raft-log.js';
 export { createReplica } from './create-replica.js';
 export { nextMembershipStep } from './membership/next-step.js';

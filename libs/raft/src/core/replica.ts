@@ -2,7 +2,7 @@ import type { LogIndex, NodeName, Term } from '@metad/foundation';
 import type { ConfChange, ConfState } from './entry.js';
 import type { Message } from './message.js';
 import type { HardState, Ready, Role, StoredLog } from './ready.js';
-import type { MessageRejectionReason } from './state/refusal.js';
+import type { MessageRejectionReason } from './state/validate-message.js';
 
 /** Settings of one replica. Times are in ticks; the driver owns the length of a tick. */
 export interface ReplicaOptions {

@@ -1,13 +1,11 @@
 import { logIndex, term as asTerm } from '@metad/foundation';
 import type { Message, MessageKind, MessageOf } from './message.js';
 import type { Role } from './ready.js';
-import { validateMessage } from './state/refusal.js';
-import type { MessageRejectionReason } from './state/refusal.js';
-import { hasRecentLeader, sendAfterTermPersisted } from './state/raft-state.js';
-import type { RaftState } from './state/raft-state.js';
+import { validateMessage, type MessageRejectionReason } from './state/validate-message.js';
+import { hasRecentLeader, sendAfterTermPersisted, type RaftState } from './state/raft-state.js';
 import { candidateHandlers, preCandidateHandlers } from './roles/candidate.js';
 import { followerHandlers } from './roles/follower.js';
-import type { MessageHandler, RoleHandlers } from './roles/handler-row.js';
+import type { MessageHandler, RoleHandlers } from './roles/role-handlers.js';
 import { leaderHandlers } from './roles/leader.js';
 import { becomeFollower } from './roles/transitions.js';
 

@@ -1,23 +1,23 @@
 import type { LogIndex, NodeName, PartitionId } from '@metad/foundation';
 import type { Message, Ready, MessageRejectionReason } from '../core/index.js';
-import { QuiescenceTracker } from './activity.js';
+import { QuiescenceTracker } from './quiescence-tracker.js';
 import { Failover, isVoteRequest } from './leadership/failover.js';
-import { LeaderBalancer } from './leadership/leadership-spreader.js';
-import { LocalHeartbeat } from './leadership/own-beat.js';
+import { LeaderBalancer } from './leadership/leader-balancer.js';
+import { LocalHeartbeat } from './leadership/local-heartbeat.js';
 import { FRAME_KIND } from './frame/round-frame.js';
 import { tickTimes, type NodeLimits, type RaftNodeOptions } from './node-options.js';
 import { countFrames, countPartitions, NodeStats, type NodeStatsSnapshot } from './node-stats.js';
 import type { Partition } from './partition/partition.js';
-import { RecoveryManager } from './partition/refills.js';
-import { DeadlineSweeper } from './partition/watched.js';
+import { RecoveryManager } from './partition/recovery-manager.js';
+import { DeadlineSweeper } from './partition/deadline-sweeper.js';
 import type { LivenessChange } from './peer/liveness.js';
 import { PeerLogMarks } from './peer/marks.js';
 import { Peers } from './peer/peers.js';
 import type { LeaderChange } from './raft-node-port.js';
 import { Ticker } from './round/ticker.js';
 import { Applier } from './round/applier.js';
-import { RaftLoop } from './round/rounds.js';
-import { SnapshotManager } from './snapshot/snapshot-keeper.js';
+import { RaftLoop } from './round/raft-loop.js';
+import { SnapshotManager } from './snapshot/snapshot-manager.js';
 
 const intervalTicks = 20; // Ticks between updates of the load and worst-delay statistics.
 // A tick that is more than this many ticks late means that the event loop stalled.

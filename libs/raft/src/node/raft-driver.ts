@@ -1,5 +1,4 @@
-import { logIndex, term } from '@metad/foundation';
-import type { LogIndex, NodeName, PartitionId } from '@metad/foundation';
+import { logIndex, term, type LogIndex, type NodeName, type PartitionId } from '@metad/foundation';
 import type {
   ConfChange,
   ConfState,
@@ -7,21 +6,23 @@ import type {
   MembershipStep,
   WantedReplicas,
 } from '../core/index.js';
-import { JOINING_REPLICA_REASON } from '../storage/log-port.js';
-import type { RecoveredPartition } from '../storage/log-port.js';
+import { JOINING_REPLICA_REASON, type RecoveredPartition } from '../storage/log-port.js';
 import { RaftEngine } from './engine.js';
-import { DEFAULT_NODE_LIMITS } from './node-options.js';
-import type { NodeLimits, RaftNodeOptions } from './node-options.js';
+import { DEFAULT_NODE_LIMITS, type NodeLimits, type RaftNodeOptions } from './node-options.js';
 import type { NodeStatsSnapshot } from './node-stats.js';
 import { openPartition } from './partition/open-partition.js';
 import type { Partition } from './partition/partition.js';
-import { planMembershipStep } from './partition/step-towards.js';
-import { Proposal } from './partition/proposal-row.js';
+import { planMembershipStep } from './partition/plan-membership-step.js';
+import { Proposal } from './partition/proposal-list.js';
 import type { ProposalBudget } from './partition/proposals.js';
-import { NoLeaderError } from './raft-node-port.js';
-import type { LeaderChange, PartitionStatus, RaftNode } from './raft-node-port.js';
+import {
+  NoLeaderError,
+  type LeaderChange,
+  type PartitionStatus,
+  type RaftNode,
+} from './raft-node-port.js';
 import type { DropReason, ProposalObserver } from './state-machine-port.js';
-import { StartupReplay } from './snapshot/backlogs.js';
+import { StartupReplay } from './snapshot/startup-replay.js';
 import { LeadershipTransfers } from './leadership/transfers.js';
 
 /** Creates a Raft node, which stays inactive until `start` is called. */

@@ -6,7 +6,7 @@ import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
 import type { Entry, SnapshotMeta } from '../core/index.js';
 import { realFileSystem } from '../storage/disk/real-file-system.js';
 import { openNodeLog } from '../storage/wal/open-node-log.js';
-import { readEntriesAtLocations } from '../storage/wal/partition/entry-places.js';
+import { readEntriesAtLocations } from '../storage/wal/partition/entry-locations.js';
 import type { NodeLog, RecoveredPartition } from '../storage/log-port.js';
 import { MemorySnapshotStore } from '../testing/memory/memory-snapshot-store.js';
 import { ReplayThread, type ReplayThreadOptions } from './replay-thread.js';

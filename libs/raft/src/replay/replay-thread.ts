@@ -2,7 +2,7 @@ import { Worker } from 'node:worker_threads';
 import { logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { NodeLog, RecoveredPartition } from '../storage/log-port.js';
 import type { SnapshotStore } from '../storage/snapshot-port.js';
-import { totalRecordBytes } from '../storage/wal/partition/record-slots.js';
+import { totalRecordBytes } from '../storage/wal/partition/record-location-index.js';
 import { snapshotFileName } from '../storage/snapshots/snapshot-file.js';
 import type { ReplayAnswer, ReplayRequest } from './replay-messages.js';
 import type { Replayer, ReplayTask } from './replayer-port.js';

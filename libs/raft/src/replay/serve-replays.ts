@@ -2,7 +2,7 @@ import { isMainThread, parentPort } from 'node:worker_threads';
 import { invariant } from '@metad/foundation';
 import type { StateMachine, StateMachineFactory } from '../node/state-machine-port.js';
 import { realFileSystem } from '../storage/disk/real-file-system.js';
-import { readEntriesAtLocations } from '../storage/wal/partition/entry-places.js';
+import { readEntriesAtLocations } from '../storage/wal/partition/entry-locations.js';
 import { readSnapshot } from '../storage/snapshots/snapshot-file.js';
 import type { ReplayAnswer, ReplayRequest } from './replay-messages.js';
 

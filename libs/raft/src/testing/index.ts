@@ -8,8 +8,8 @@ export { runInteractionScript, readScriptPurpose } from './interaction/script.js
 export { SimulatedDisk, PowerLoss } from './simulated-disk.js';
 export type { CrashOutcome, DiskOperation } from './simulated-disk.js';
 export { generateSimulationPlan, restrictPlan } from './simulation/faults/plan.js';
-export { ALL_PLANTED_BUGS as PLANTED_BUGS } from './simulation/faults/sabotage.js';
-export type { PlantedBug } from './simulation/faults/sabotage.js';
+export { ALL_PLANTED_BUGS as PLANTED_BUGS } from './simulation/faults/planted-bugs.js';
+export type { PlantedBug } from './simulation/faults/planted-bugs.js';
 export { simulate } from './simulation/simulate.js';
 export type { SimulationDetailLevel as SimulationLevel } from './simulation/simulate.js';
 export { seedReplayCommand } from './simulation/cli/arguments.js';

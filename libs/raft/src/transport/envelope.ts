@@ -1,8 +1,7 @@
-import { nodeName } from '@metad/foundation';
-import type { NodeName } from '@metad/foundation';
+import { nodeName, type NodeName } from '@metad/foundation';
 import { ByteReader, DecodeError } from '../codec/index.js';
-import { FrameSigner, SIGNATURE_BYTES } from './frame-seal.js';
-import type { FrameRejectionReason } from './refusals.js';
+import { FrameSigner, SIGNATURE_BYTES } from './frame-signer.js';
+import type { FrameRejectionReason } from './transport-counters.js';
 
 /**
  * The wire format of the envelope around a frame's content:

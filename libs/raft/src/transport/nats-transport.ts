@@ -1,10 +1,8 @@
 import type { Clock, NodeName, Random } from '@metad/foundation';
-import { EnvelopeCodec, ENVELOPE_BYTES_MAX } from './envelope.js';
-import type { DecodedEnvelope } from './envelope.js';
+import { ENVELOPE_BYTES_MAX, EnvelopeCodec, type DecodedEnvelope } from './envelope.js';
 import type { NatsConnectionPort, NatsMessage } from './nats-connection-port.js';
-import { PendingReplies } from './pending-replies.js';
-import type { PendingRequest } from './pending-replies.js';
-import { TransportCounters } from './refusals.js';
+import { PendingReplies, type PendingRequest } from './pending-replies.js';
+import { TransportCounters } from './transport-counters.js';
 import { ReplayWindow } from './replay-window.js';
 import type {
   FrameHandler,

@@ -11,7 +11,7 @@ import {
   type DeduplicationEntry,
 } from './command-rows.js';
 import { encodeOutcome, decodeOutcome } from './outcome-text.js';
-import { SHARED_NAMESPACE_NUMBER, type EvictedCommandIds } from './forgotten-commands.js';
+import { SHARED_NAMESPACE_NUMBER, type EvictedCommandIds } from './evicted-command-ids.js';
 
 /** Point-in-time view of a deduplication queue. The view stays valid until it is released. */
 export interface DeduplicationQueueSnapshot {

@@ -10,7 +10,7 @@ import {
 import type { ApplyResult, CommandOutcome } from '../outcome.js';
 import type { EntryExecution } from '../state/execution.js';
 import { commandIdTimestamp } from './command-id.js';
-import type { EvictedCommandIds } from './forgotten-commands.js';
+import type { EvictedCommandIds } from './evicted-command-ids.js';
 import type { DeduplicationEntry } from './command-rows.js';
 
 /** A command request together with the namespace and command name from its log entry. */

@@ -1,6 +1,6 @@
 import { invariant } from '@metad/foundation';
 import { CHUNK_BYTES, ChunkPool, type OffHeapChunk } from '../off-heap/chunks.js';
-import { DELETED_MARK_OFFSET, RECORD_PREFIX_BYTES, RecordSnapshot } from './record-image.js';
+import { DELETED_MARK_OFFSET, RECORD_PREFIX_BYTES, RecordSnapshot } from './record-snapshot.js';
 import type { KindAndNamespace } from './record-names.js';
 import type { RecordRows } from './record-rows.js';
 import { recordEndOffset } from './stored-record.js';

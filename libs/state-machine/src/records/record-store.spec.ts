@@ -5,7 +5,7 @@ import { Digest, recordHash, type Lease, type StoredRecord } from '@metad/events
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { same } from '../../../../test/fixtures/same.js';
 import { dueRuns } from '../../../../test/fixtures/share.js';
-import { BLOCK_HEADER_BYTES, readRecordBlock, type RecordSnapshot } from './record-image.js';
+import { BLOCK_HEADER_BYTES, readRecordBlock, type RecordSnapshot } from './record-snapshot.js';
 import { RecordStore } from './record-store.js';
 
 const kinds = ['tenant', 'resource', 'instance'];

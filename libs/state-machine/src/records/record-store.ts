@@ -12,7 +12,7 @@ import { UniqueIndex, type KindDefinition, type KindRegistry } from '@metad/kind
 import { NO_ROW, RowHashIndex } from '../off-heap/row-index.js';
 import { LeaseSchedule } from './lease-schedule.js';
 import { RecordHeap } from './record-heap.js';
-import type { RecordSnapshot } from './record-image.js';
+import type { RecordSnapshot } from './record-snapshot.js';
 import { KindNamespaceTable, type NamespaceRecordUsage } from './record-names.js';
 import { RecordRows } from './record-rows.js';
 import {

@@ -3,7 +3,7 @@ import type { ActiveKinds } from '@metad/kinds/rules';
 import type { LogClock } from '../log-clock.js';
 import type { MachineSettings } from '../machine-settings.js';
 import type { RecordStore } from '../records/record-store.js';
-import type { DeduplicationTable } from '../deduplication/remembered-commands.js';
+import type { DeduplicationTable } from '../deduplication/deduplication-table.js';
 
 /** The replicated state of a user partition, which is also the content of its snapshots. */
 export interface MachineState {

@@ -4,7 +4,7 @@ import {
   type SystemCommandOfType,
   type SystemDecision,
 } from './decision.js';
-import { initialActiveRules } from './agreed-rules.js';
+import { initialActiveRules } from './active-rules.js';
 import type { Member, SystemState } from './system-state.js';
 
 /** Number of former incarnations kept. A disk from an older one does not recognise the cluster. */

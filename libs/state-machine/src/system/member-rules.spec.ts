@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeName, partitionId } from '@metad/foundation';
-import { lacksMajority } from './member-standing.js';
+import { lacksMajority } from './member-status.js';
 import { memberDisks, bootstrapReplicas, desiredReplicas } from './placement.js';
 import { decideSystemCommand } from './system-rules.js';
 import type { SystemCommand, SystemState } from './system-state.js';

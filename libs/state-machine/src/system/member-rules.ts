@@ -1,4 +1,4 @@
-import { updateActiveRules } from './agreed-rules.js';
+import { updateActiveRules } from './active-rules.js';
 import {
   acceptWithState,
   rejectSystemCommand,

@@ -1,10 +1,8 @@
-import { invariant } from '@metad/foundation';
-import type { LogIndex, LogTime } from '@metad/foundation';
+import { invariant, type LogIndex, type LogTime } from '@metad/foundation';
 import { Digest, hashContent, hasSameContent } from '@metad/eventsourcing';
 import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/raft';
-import { decodeEntry } from '../command-codec.js';
-import type { DigestPayload } from '../command-codec.js';
-import { DigestCheckedStateMachine } from '../compared-machine.js';
+import { decodeEntry, type DigestPayload } from '../command-codec.js';
+import { DigestCheckedStateMachine } from '../digest-checked-state-machine.js';
 import { FEATURE_LEVELS, assertLevelSupported, UnreadableEntry } from '../feature-level.js';
 import { decideSystemCommand } from './system-rules.js';
 import type { SystemCommand, SystemResult, SystemState } from './system-state.js';

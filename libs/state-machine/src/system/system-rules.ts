@@ -1,5 +1,5 @@
 import { kindsStateAfter } from '@metad/kinds/rules';
-import { initialActiveRules } from './agreed-rules.js';
+import { initialActiveRules } from './active-rules.js';
 import {
   acceptWithState,
   rejectSystemCommand,

@@ -1,7 +1,7 @@
 import type { KindsChange, KindsState } from '@metad/kinds/rules';
 import type { InitialClusterConfig, DiskIdsByNode } from '@metad/raft';
 import type { NamespaceQuota } from '../checks/namespace-quota.js';
-import type { ActiveRules, RulesFingerprint } from './agreed-rules.js';
+import type { ActiveRules, RulesFingerprint } from './active-rules.js';
 import type { QuotaOverrides } from './quota-rules.js';
 
 /** The cluster-wide state that partition 0 replicates to every node. It is plain JSON. */

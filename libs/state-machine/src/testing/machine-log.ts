@@ -8,7 +8,7 @@ import { FEATURE_LEVELS } from '../feature-level.js';
 import type { MachineSettings } from '../machine-settings.js';
 import type { ApplyResult } from '../outcome.js';
 import { PartitionMachine } from '../partition-machine.js';
-import { findConstraintViolations } from '../records/misfits.js';
+import { findConstraintViolations } from '../records/constraint-violations.js';
 import { decideKindCommand, type KindCommand } from '../system/kind-rules.js';
 
 /** Optional envelope fields of a test command. Omitted fields get defaults. */

@@ -1,6 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { AUDIT_KINDS, type StoredAuditEvent } from '../../../audit/audit-event.js';
-import { AuditChainVerifier, type AuditChainVerification } from '../../../audit/chain-check.js';
+import {
+  AuditChainVerifier,
+  type AuditChainVerification,
+} from '../../../audit/audit-chain-verifier.js';
 import { CheckFailedError, UsageError } from '../../errors.js';
 import { NODE_FLAG, requestSubcommand } from '../action.js';
 import { stringFlag, integerFlag } from '../flags.js';

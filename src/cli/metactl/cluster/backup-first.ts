@@ -1,6 +1,6 @@
 import { stringFlag, booleanFlag } from '../flags.js';
 import type { Session } from '../session/session.js';
-import { resolveBackupLocation } from './backup-place.js';
+import { resolveBackupLocation } from './backup-location.js';
 
 /** Flags of irreversible subcommands, which create a backup before they change anything. */
 export const BACKUP_FIRST_FLAGS = {

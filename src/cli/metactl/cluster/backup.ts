@@ -1,12 +1,12 @@
-import { AdminApiBackupSource } from '../../../backup/create/asked-cluster.js';
+import { AdminApiBackupSource } from '../../../backup/create/admin-api-backup-source.js';
 import {
   BackupFault,
   restorableTimeRange,
   type BackupErrorCode,
   type BackupManifest,
 } from '../../../backup/manifest.js';
-import { backUpContinuously } from '../../../backup/create/follow-cluster.js';
-import { resolveStagingDirectory } from '../../../backup/s3/s3-place.js';
+import { backUpContinuously } from '../../../backup/create/continuous-backup.js';
+import { resolveStagingDirectory } from '../../../backup/s3/s3-backup-location.js';
 import { makeBackup } from '../../../backup/create/make-backup.js';
 import { readManifest } from '../../../backup/read/open-backup.js';
 import { verifyBackup } from '../../../backup/read/verify-backup.js';
@@ -24,7 +24,7 @@ import type { Printer } from '../output/printer.js';
 import { ProgressBar } from '../output/progress.js';
 import type { Row } from '../output/table.js';
 import type { Session } from '../session/session.js';
-import { resolveBackupLocation } from './backup-place.js';
+import { resolveBackupLocation } from './backup-location.js';
 
 const CREATE_FLAGS = {
   node: NODE_FLAG,

@@ -3,7 +3,7 @@ import { requestSubcommand } from '../action.js';
 import { CheckFailedError } from '../../errors.js';
 import { integerFlag } from '../flags.js';
 import type { Session } from '../session/session.js';
-import { maxReplicaLag, fetchClusterOverview, type ClusterOverview } from './survey.js';
+import { maxReplicaLag, fetchClusterOverview, type ClusterOverview } from './overview.js';
 
 /**
  * Prints the result of a check as one line for monitoring tools. The exit code is 0, or 7 if there

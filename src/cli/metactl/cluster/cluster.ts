@@ -5,7 +5,7 @@ import { NODE_FLAG, requestSubcommand } from '../action.js';
 import { fieldColumn, fieldColumns, truncatedFirst, type Row } from '../output/table.js';
 import { rowsByNode } from '../session/session.js';
 import { parsePartitionNumber } from './admin.js';
-import { maxReplicaLag, fetchClusterOverview } from './survey.js';
+import { maxReplicaLag, fetchClusterOverview } from './overview.js';
 
 const REPLICA_COLUMNS = [
   ...fieldColumns('partition', 'node', 'role', 'term'),

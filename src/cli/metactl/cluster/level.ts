@@ -1,4 +1,4 @@
-import type { FeatureLevelRaiseResult } from '../../../consensus/membership/level-raises.js';
+import type { FeatureLevelRaiseResult } from '../../../consensus/membership/feature-level-raiser.js';
 import { requestSubcommand } from '../action.js';
 import { BACKUP_FIRST_FLAGS, backUpBeforeChange } from './backup-first.js';
 import { UsageError } from '../../errors.js';

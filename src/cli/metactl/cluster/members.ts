@@ -6,7 +6,7 @@ import { ProgressBar } from '../output/progress.js';
 import { fieldColumn, fieldColumns, truncatedFirst, type Row } from '../output/table.js';
 import { replyRows, type Session } from '../session/session.js';
 import { parsePartitionNumber } from './admin.js';
-import { fetchClusterOverview } from './survey.js';
+import { fetchClusterOverview } from './overview.js';
 
 const pollMs = 250;
 const COLUMNS = [

@@ -3,10 +3,14 @@ import type { Readable } from 'node:stream';
 import type { KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
 import { parseAssignments } from '../input/assignments.js';
-import { coerceFieldTypes } from '../input/typed.js';
+import { coerceFieldTypes } from '../input/coerce-field-types.js';
 import { readCsv } from './csv.js';
-import { parseImportLine } from './import-line.js';
-import type { CsvMapping, ImportCommand, ImportLine } from './import-line.js';
+import {
+  parseImportLine,
+  type CsvMapping,
+  type ImportCommand,
+  type ImportLine,
+} from './import-line.js';
 
 interface SourceOptions {
   /** Path of the input file, or `-` for stdin. */

@@ -11,7 +11,7 @@ import { parse } from 'yaml';
 import { CannotConnect, EXIT_CODES, UsageError } from '../../errors.js';
 import { connectedSubcommand, NAMESPACE_FLAG, createInterruptSignal } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
-import { coerceFieldTypes } from '../input/typed.js';
+import { coerceFieldTypes } from '../input/coerce-field-types.js';
 import { ProgressBar } from '../output/progress.js';
 import { sendCommand } from '../sending/send.js';
 import type { Session } from '../session/session.js';

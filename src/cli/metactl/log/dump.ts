@@ -3,7 +3,7 @@ import { dumpLog, type DumpedRecord, type Entry } from '@metad/raft';
 import { UnreadableEntry, decodeEntry } from '@metad/state-machine';
 import { offlineSubcommand } from '../action.js';
 import { integerFlag } from '../flags.js';
-import { directoryErrorToUsageError } from './explained.js';
+import { directoryErrorToUsageError } from './directory-errors.js';
 
 const FLAGS = { partition: integerFlag('<n>', 'dump only this partition', 0, 1_000_000) };
 

@@ -4,7 +4,7 @@ import { CheckFailedError, UsageError } from '../../errors.js';
 import { stringFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import { fieldColumn } from '../output/table.js';
-import { directoryErrorToUsageError } from './explained.js';
+import { directoryErrorToUsageError } from './directory-errors.js';
 import { addIdentityCheck, type DataDirectoryReport } from './verify-identity.js';
 
 const PARTITION_COLUMNS = [

@@ -2,12 +2,12 @@ import { createWriteStream } from 'node:fs';
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
 import {
-  dataFieldsOf,
-  createCommandData,
   BUILT_IN_DECLARATIONS,
+  createCommandData,
   createCommandName,
+  dataFieldsOf,
+  type KindDeclaration,
 } from '@metad/kinds';
-import type { KindDeclaration } from '@metad/kinds';
 import { requestSubcommand } from '../action.js';
 import { UsageError } from '../../errors.js';
 import { enumFlag, stringFlag } from '../flags.js';
@@ -17,7 +17,7 @@ import { formatCell, type Row } from '../output/table.js';
 import { isForbidden } from '../session/kinds.js';
 import type { Session } from '../session/session.js';
 import { flattenRecord, resolveListQuery } from './shape.js';
-import { QUERY_FLAGS_ANY_NAMESPACE, fetchPages, buildQueryRequest } from './reading.js';
+import { QUERY_FLAGS_ANY_NAMESPACE, fetchPages, buildQueryRequest } from './query-request.js';
 
 const FORMATS = ['records', 'commands', 'csv'] as const;
 const FLAGS = {

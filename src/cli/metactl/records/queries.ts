@@ -12,7 +12,7 @@ import {
   QUERY_FLAGS_ANY_NAMESPACE,
   fetchPages,
   buildQueryRequest,
-} from './reading.js';
+} from './query-request.js';
 
 /** Prints one record: `metactl get resource acme/db-1 -n prod`. */
 export const getRecord = requestSubcommand(

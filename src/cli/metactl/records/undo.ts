@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { uuidV7 } from '@metad/client';
-import { executeUndoPlan, type RevertRecord } from '../../undo/carry-out.js';
-import { conflictToReportRow, buildUndoReport, type UndoReportRow } from '../../undo/told.js';
+import { executeUndoPlan, type RevertRecord } from '../../undo/execute-plan.js';
+import { conflictToReportRow, buildUndoReport, type UndoReportRow } from '../../undo/report.js';
 import { fetchDeclarationsWithAncestors } from '../../undo/declarations.js';
 import { planUndo, type UndoPlan } from '../../undo/plan.js';
 import { buildRevertRequest, type ChangedRecord } from '../../undo/changed-record.js';
@@ -10,7 +10,7 @@ import { currentUserAtHost } from '../../service-requester.js';
 import { NAMESPACE_OR_ALL_FLAG, requestSubcommand } from '../action.js';
 import { stringFlag, booleanFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
-import { parsePastTime } from '../input/moment.js';
+import { parsePastTime } from '../input/past-time.js';
 import { ProgressBar } from '../output/progress.js';
 import {
   fieldColumn,
@@ -20,7 +20,7 @@ import {
   type Row,
 } from '../output/table.js';
 import type { Session } from '../session/session.js';
-import { fetchPages } from './reading.js';
+import { fetchPages } from './query-request.js';
 import { formatFields } from '../output/record-text.js';
 
 const recordsMax = 100_000;

@@ -7,7 +7,7 @@ import { NAMESPACE_FLAG, connectedSubcommand, timeoutFlag } from '../action.js';
 import { UsageError } from '../../errors.js';
 import { keyValueFlag, stringFlag, booleanFlag, type FlagValues } from '../flags.js';
 import { parseAssignments, parseExpectation } from '../input/assignments.js';
-import { coerceFieldTypes } from '../input/typed.js';
+import { coerceFieldTypes } from '../input/coerce-field-types.js';
 import type { KindDeclaration } from '@metad/kinds';
 import { defaultCommandTimeoutMs, sendCommand } from './send.js';
 

@@ -1,7 +1,7 @@
 import { readUserNameFromToken } from '../../../auth/browser/person-name.js';
 import { token } from '../data/api.js';
 import type { DashboardConnection as LiveStream } from '../data/live.js';
-import { signInOptions, signIn } from '../data/people.js';
+import { signInOptions, signIn } from '../data/user-session.js';
 import { Button, Field } from '../parts/parts.js';
 import { openDialog, type DialogOptions } from './dialog.js';
 

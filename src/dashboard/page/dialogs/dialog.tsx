@@ -1,7 +1,7 @@
 import { render, type ComponentChildren, type TargetedSubmitEvent } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { ApiError } from '../data/api.js';
-import { CopyableCommand } from '../parts/by-hand.js';
+import { CopyableCommand } from '../parts/copyable-command.js';
 
 /** Validation error messages by form field name. */
 export type FieldErrors = Readonly<Record<string, string>>;

@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { fetchWithToken, newCommandId, token } from '../data/api.js';
 import { messageOf, showNotification } from '../dialogs/dialog.js';
-import { CopyableCommand } from '../parts/by-hand.js';
+import { CopyableCommand } from '../parts/copyable-command.js';
 import { PageSection, Button, Field, Heading, StatusBadge } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
 import type { ApiOperation, Field as FieldFacts, OpenApiReader } from './openapi/interface.js';

@@ -1,7 +1,7 @@
 import { render } from 'preact';
 import { useState } from 'preact/hooks';
 import { fetchOrThrow, newCommandId } from '../data/api.js';
-import { initializeSignIn } from '../data/people.js';
+import { initializeSignIn } from '../data/user-session.js';
 import { EmptyState, Filter, Heading } from '../parts/parts.js';
 import { TopBar } from '../parts/top.js';
 import { applyTheme } from '../theme.js';

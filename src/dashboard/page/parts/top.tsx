@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { signInButtonLabel } from '../data/people.js';
+import { signInButtonLabel } from '../data/user-session.js';
 import { openAccessDialog } from '../dialogs/access-dialog.js';
 import { Icon } from './parts.js';
 import { nextTheme, theme } from '../theme.js';

@@ -4,7 +4,7 @@ import { formatDateTime, pluralize } from '../parts/format.js';
 import { PageSection, EmptyState, StatusBadge } from '../parts/parts.js';
 import { diffRecords, flattenRecord, type FieldChange, type RecordBody } from './diff.js';
 import type { RecordLookupResult, Change } from './lookup.js';
-import { RecordActions } from './record-acts.js';
+import { RecordActions } from './record-actions.js';
 import { recordAddress } from './record-address.js';
 
 type RecordPageParts = Omit<RecordLookupResult, 'items'> & {

@@ -5,7 +5,7 @@ import {
   nodeSeverity,
   partitionSeverity,
   findClusterProblems,
-} from '../data/judgement.js';
+} from '../data/cluster-health.js';
 import { newestBackupOf } from '../data/newest-backup.js';
 import { rateSamplesMax, type DashboardState } from '../data/store.js';
 import {

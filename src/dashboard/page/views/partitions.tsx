@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { PartitionView, ReplicaView } from '../../cluster/snapshot.js';
-import { partitionSeverity, PARTITION_PROBLEM_LABELS } from '../data/judgement.js';
+import { partitionSeverity, PARTITION_PROBLEM_LABELS } from '../data/cluster-health.js';
 import type { DashboardState } from '../data/store.js';
 import { openLeaderDialog } from '../dialogs/cluster-dialog.js';
 import { formatCount, UNKNOWN_VALUE_TEXT, pluralize } from '../parts/format.js';

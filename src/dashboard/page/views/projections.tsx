@@ -1,12 +1,12 @@
 import type { JobSummary, ProjectionView } from '../../cluster/snapshot.js';
-import { projectionSeverity } from '../data/judgement.js';
+import { projectionSeverity } from '../data/cluster-health.js';
 import type { DashboardState } from '../data/store.js';
 import {
   confirmJobAction,
   jobActionLabel,
   openProjectionDialog,
+  type JobAction,
 } from '../dialogs/projection-dialog.js';
-import type { JobAction } from '../dialogs/projection-dialog.js';
 import {
   formatCount,
   formatDuration,

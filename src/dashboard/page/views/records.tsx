@@ -5,7 +5,7 @@ import { RecordBrowser } from '../records/browse.js';
 import { findRecord } from '../records/lookup.js';
 import { Kinds } from '../records/kind-table.js';
 import { allKinds, findBuiltInKind, loadKindDeclaration } from '../records/kinds.js';
-import { RecordActions } from '../records/record-acts.js';
+import { RecordActions } from '../records/record-actions.js';
 import { recordAddress, parseRecordSearch, type RecordSearch } from '../records/record-address.js';
 import { RecordPage } from '../records/record-page.js';
 import { SearchForm } from '../records/search-form.js';

@@ -10,7 +10,7 @@ import {
   type ListQuery,
   type QueryDefinition,
 } from '../query-definition.js';
-import { kindParam } from './past-queries.js';
+import { kindParam } from './history-queries.js';
 import { queriesOf } from '../coded-queries.js';
 
 type Kinds = readonly KindDeclaration[];

@@ -5,13 +5,18 @@ import { nonEmptyTextSchema } from '../../rules/fields.js';
 import {
   listQuery,
   type BindSqlParameter,
-  type QueryResultItem,
   type QueryDefinition,
+  type QueryResultItem,
+  type SqlRow,
 } from '../query-definition.js';
-import type { SqlRow } from '../query-definition.js';
 import { isoTime } from '../record-columns.js';
 import { equalsFilter } from './filters.js';
-import { kindFilter, kindParam, recordPartitionKey, historyRowToRecord } from './past-queries.js';
+import {
+  kindFilter,
+  kindParam,
+  recordPartitionKey,
+  historyRowToRecord,
+} from './history-queries.js';
 
 /**
  * Event type of a record's first history row if the history was started from a snapshot. The

@@ -11,7 +11,7 @@ import {
   selectionParams,
   type RecordSelection,
 } from './browse.js';
-import { kindParam } from './past-queries.js';
+import { kindParam } from './history-queries.js';
 import { queriesOf } from '../coded-queries.js';
 
 type Kinds = readonly KindDeclaration[];

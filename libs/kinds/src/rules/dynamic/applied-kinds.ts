@@ -2,7 +2,7 @@ import type { KindDeclaration } from '../../index.js';
 import { buildKindDefinition } from '../define-kind.js';
 import type { KindDefinition } from '../kind.js';
 import { KindRegistry } from '../kind-registry.js';
-import { withRecordValidation } from './fitting.js';
+import { withRecordValidation } from './record-validation.js';
 import { readKind } from './read-kind.js';
 
 /** A dynamic kind's declaration as the application submitted it: plain JSON, already validated. */

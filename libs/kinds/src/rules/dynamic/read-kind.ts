@@ -7,7 +7,7 @@ import type {
   IntegerKeyField,
 } from '../../declaration.js';
 import { filterNameOf, toPascalCase, queryNames } from '../../names.js';
-import { kindDeclarationSchema, type ParsedKindDeclaration } from './written-form.js';
+import { kindDeclarationSchema, type ParsedKindDeclaration } from './declaration-schema.js';
 
 /** Reserved field names. A field with such a name would hide record metadata in filters or SQL. */
 const RESERVED = new Set([

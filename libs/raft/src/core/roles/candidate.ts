@@ -11,8 +11,7 @@ import {
   rejectReadRequest,
   becomeFollowerThen,
 } from './follower.js';
-import { ignoreMessage } from './handler-row.js';
-import type { RoleHandlers } from './handler-row.js';
+import { ignoreMessage, type RoleHandlers } from './role-handlers.js';
 
 function onVoteResponse(raft: RaftState, response: MessageOf<'voteResponse'>): void {
   recordVote(raft, response.from, response.granted);

@@ -1,5 +1,4 @@
-import { invariant, logIndex, term as asTerm } from '@metad/foundation';
-import type { LogIndex } from '@metad/foundation';
+import { invariant, logIndex, term as asTerm, type LogIndex } from '@metad/foundation';
 import type { Entry } from '../entry.js';
 import type {
   AppendRequest,
@@ -14,13 +13,12 @@ import {
   send,
   sendAfterPersist,
   sendAfterTermPersisted,
+  type RaftState,
 } from '../state/raft-state.js';
-import type { RaftState } from '../state/raft-state.js';
 import { startElection } from './election.js';
 import { becomeFollower } from './transitions.js';
 import { onPreVote, onVote } from './voter.js';
-import { ignoreMessage } from './handler-row.js';
-import type { RoleHandlers } from './handler-row.js';
+import { ignoreMessage, type RoleHandlers } from './role-handlers.js';
 
 const ZERO_INDEX = logIndex(0);
 const ZERO_TERM = asTerm(0);

@@ -1,15 +1,13 @@
 import { unreachable } from '@metad/foundation';
 import type { AppendResponse, HeartbeatResponse, MessageOf } from '../message.js';
-import { requireLeaderState } from '../state/raft-state.js';
-import type { RaftState } from '../state/raft-state.js';
+import { requireLeaderState, type RaftState } from '../state/raft-state.js';
 import { maybeCommit } from '../leading/commit.js';
 import type { LeaderState } from '../leading/leadership.js';
 import { confirmReads, requestRead } from '../leading/reads.js';
 import { maybeSendTimeoutNow } from '../leading/transfer.js';
 import type { PeerProgress } from '../leading/peer-progress.js';
 import { onPreVote, onVote } from './voter.js';
-import { ignoreMessage } from './handler-row.js';
-import type { RoleHandlers } from './handler-row.js';
+import { ignoreMessage, type RoleHandlers } from './role-handlers.js';
 
 function onAppendResponse(raft: RaftState, response: AppendResponse): void {
   const leadership = requireLeaderState(raft);

@@ -1,9 +1,15 @@
-import { logIndex, partitionId, term } from '@metad/foundation';
-import type { LogIndex, PartitionId, Term } from '@metad/foundation';
+import {
+  logIndex,
+  partitionId,
+  term,
+  type LogIndex,
+  type PartitionId,
+  type Term,
+} from '@metad/foundation';
 import { ByteWriter, readEntries, writeEntries } from '../../codec/index.js';
 import type { Entry } from '../../core/index.js';
 import { FRAME_KIND, FRAME_VERSION } from './round-frame.js';
-import { createFrameReader } from './side-frame.js';
+import { createFrameReader } from './frame-reader.js';
 
 /** A request for the last entries of a peer's log. See `ReplicaRecovery`. */
 interface TailInquiry {

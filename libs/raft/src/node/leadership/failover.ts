@@ -1,6 +1,6 @@
 import type { NodeName } from '@metad/foundation';
 import type { Message, MessageOf } from '../../core/index.js';
-import type { QuiescenceTracker } from '../activity.js';
+import type { QuiescenceTracker } from '../quiescence-tracker.js';
 import type { Partition } from '../partition/partition.js';
 import type { LivenessChange } from '../peer/liveness.js';
 import type { Peers } from '../peer/peers.js';

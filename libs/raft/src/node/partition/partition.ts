@@ -1,5 +1,10 @@
-import { logIndex } from '@metad/foundation';
-import type { LogIndex, NodeName, PartitionId, Term } from '@metad/foundation';
+import {
+  logIndex,
+  type LogIndex,
+  type NodeName,
+  type PartitionId,
+  type Term,
+} from '@metad/foundation';
 import type { HardState, Replica, Role, StoredLog } from '../../core/index.js';
 import type { PartitionStatus } from '../raft-node-port.js';
 import type { StateMachine } from '../state-machine-port.js';
@@ -8,7 +13,7 @@ import { ApplyQueue } from './apply-queue.js';
 import type { ApplyWaiters } from './apply-waiters.js';
 import type { ProposalTracker } from './proposals.js';
 import type { ReadIndexBatcher } from './reads.js';
-import type { ReplicaRecovery } from './refill.js';
+import type { ReplicaRecovery } from './replica-recovery.js';
 
 /** The components that a partition is constructed from. */
 interface PartitionParts {

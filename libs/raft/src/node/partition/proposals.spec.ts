@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, term } from '@metad/foundation';
-import { Proposal } from './proposal-row.js';
+import { Proposal } from './proposal-list.js';
 import { ProposalTracker } from './proposals.js';
 
 const n2 = nodeName('n2');

@@ -1,9 +1,14 @@
-import { invariant, EMPTY_LIST, appendItem } from '@metad/foundation';
-import type { LogIndex, NodeName, Term } from '@metad/foundation';
+import {
+  appendItem,
+  EMPTY_LIST,
+  invariant,
+  type LogIndex,
+  type NodeName,
+  type Term,
+} from '@metad/foundation';
 import type { Entry } from '../../core/index.js';
 import type { DropReason } from '../state-machine-port.js';
-import { ProposalList } from './proposal-row.js';
-import type { Proposal } from './proposal-row.js';
+import { ProposalList, type Proposal } from './proposal-list.js';
 
 /** The count of unsettled proposals across all partitions of a node, and its limit. */
 export interface ProposalBudget {

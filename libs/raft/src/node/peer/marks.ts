@@ -1,5 +1,5 @@
 import type { NodeLog } from '../../storage/log-port.js';
-import type { LocalHeartbeat } from '../leadership/own-beat.js';
+import type { LocalHeartbeat } from '../leadership/local-heartbeat.js';
 import type { Peers } from './peers.js';
 
 /**

@@ -1,15 +1,14 @@
 import type { NodeName, PartitionId } from '@metad/foundation';
 import type { ByteWriter } from '../../codec/index.js';
-import { entryBytes } from '../../core/index.js';
-import type { Message } from '../../core/index.js';
+import { entryBytes, type Message } from '../../core/index.js';
 import {
-  writeWakeNotice,
   writeMessageItem,
   writeQuiesceNotice,
   writeReplicaStoppedNotice,
+  writeWakeNotice,
+  type QuiesceNotice,
 } from '../frame/round-frame.js';
-import type { QuiesceNotice } from '../frame/round-frame.js';
-import { HeartbeatSuppressor } from './lately-sent.js';
+import { HeartbeatSuppressor } from './heartbeat-suppressor.js';
 
 /** Called when an append is dropped, so that the Raft core probes the peer again. */
 type AppendDropped = (partition: PartitionId, peer: NodeName) => void;

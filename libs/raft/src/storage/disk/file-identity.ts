@@ -1,8 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { readWholeFile, writeFileAtomically } from '../file-system-port.js';
-import type { FileSystem } from '../file-system-port.js';
+import { readWholeFile, writeFileAtomically, type FileSystem } from '../file-system-port.js';
 import type { DiskIdentity, MemberList } from '../identity-port.js';
-import { toDirectoryError } from './directory-fault.js';
+import { toDirectoryError } from './directory-error.js';
 import { DirectoryError, LOST_FILE_ADVICE } from './directory-stamp.js';
 import { realFileSystem } from './real-file-system.js';
 

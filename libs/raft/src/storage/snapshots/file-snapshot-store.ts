@@ -1,22 +1,25 @@
-import { logIndex } from '@metad/foundation';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import { logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
 import { realFileSystem } from '../disk/real-file-system.js';
 import type { FileSystem } from '../file-system-port.js';
-import type { IncomingSnapshot, SnapshotStore, StoredSnapshot } from '../snapshot-port.js';
-import { SnapshotCorruption } from '../snapshot-port.js';
-import { IncomingSnapshotFile } from './file-snapshot-receipt.js';
+import {
+  SnapshotCorruption,
+  type IncomingSnapshot,
+  type SnapshotStore,
+  type StoredSnapshot,
+} from '../snapshot-port.js';
+import { IncomingSnapshotFile } from './incoming-snapshot-file.js';
 import {
   CHUNK_HEADER_BYTES,
   padLogIndex,
+  parseSnapshotFileName,
   readChunkAt,
-  readSnapshotFooter,
   readSnapshot,
+  readSnapshotFooter,
   SNAPSHOT_HEADER_BYTES,
   snapshotFileName,
-  parseSnapshotFileName,
+  type SnapshotFooter,
 } from './snapshot-file.js';
-import type { SnapshotFooter } from './snapshot-file.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 
 interface SnapshotStoreOptions {

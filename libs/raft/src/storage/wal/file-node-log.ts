@@ -1,29 +1,34 @@
-import { invariant } from '@metad/foundation';
-import type { Clock, LogIndex, PartitionId, Term } from '@metad/foundation';
+import {
+  invariant,
+  type Clock,
+  type LogIndex,
+  type PartitionId,
+  type Term,
+} from '@metad/foundation';
 import type { HardState, SnapshotMeta, StoredLog } from '../../core/index.js';
 import type { Archive } from '../archive-port.js';
-import { RECORDS_LOST_REASON } from '../log-port.js';
-import type {
-  EntryLocations,
-  LogStats,
-  NodeLog,
-  PartitionWrite,
-  RecoveredPartition,
-  RecoveryReport,
+import {
+  RECORDS_LOST_REASON,
+  type EntryLocations,
+  type LogStats,
+  type NodeLog,
+  type PartitionWrite,
+  type RecoveredPartition,
+  type RecoveryReport,
 } from '../log-port.js';
 import type { BatchWriter } from './write/batch-writer.js';
 import { Archiver } from './archiver.js';
-import type { DiskSpaceMonitor } from './disk-watch.js';
-import type { PeerDurabilityMarkStore } from './kept-marks.js';
+import type { DiskSpaceMonitor } from './disk-space-monitor.js';
+import type { PeerDurabilityMarkStore } from './peer-durability-mark-store.js';
 import type { DurabilityMarks } from './log-marks.js';
 import { PartitionLog } from './partition/partition-log.js';
 import type { RecordEncoder } from './write/record-encoder.js';
 import type { RecordReader } from './record-reader.js';
 import type { SegmentCleaner } from './segment-cleaner.js';
-import type { SegmentUsageTracker } from './partition/segment-use.js';
+import type { SegmentUsageTracker } from './partition/segment-usage-tracker.js';
 import type { SegmentFiles } from './segments.js';
-import type { FsyncStrategy } from './write/sync-pace.js';
-import type { EntryCacheBudget } from './partition/tail-budget.js';
+import type { FsyncStrategy } from './write/fsync-strategy.js';
+import type { EntryCacheBudget } from './partition/entry-cache-budget.js';
 
 /** The components of a `FileNodeLog`, which `openNodeLog` creates. */
 interface LogParts {

@@ -18,33 +18,30 @@ import {
   readDirectoryStamp,
   STAMP_FORMAT_VERSION,
   writeDirectoryStamp,
+  type DirectoryOwner,
+  type DirectoryStamp,
 } from '../disk/directory-stamp.js';
-import type { DirectoryStamp, DirectoryOwner } from '../disk/directory-stamp.js';
-import { toDirectoryError } from '../disk/directory-fault.js';
+import { toDirectoryError } from '../disk/directory-error.js';
 import { realFileSystem } from '../disk/real-file-system.js';
 import type { Archive } from '../archive-port.js';
 import type { FileSystem } from '../file-system-port.js';
 import type { NodeLog } from '../log-port.js';
-import { BatchWriter } from './write/batch-writer.js';
-import type { SegmentPosition } from './write/batch-writer.js';
-import { DiskSpaceMonitor } from './disk-watch.js';
-import type { DiskLimits } from './disk-watch.js';
+import { BatchWriter, type SegmentPosition } from './write/batch-writer.js';
+import { DiskSpaceMonitor, type DiskLimits } from './disk-space-monitor.js';
 import { FileNodeLog } from './file-node-log.js';
 import { rejectFirstReleaseDirectory } from './first-release.js';
-import { PeerDurabilityMarkStore } from './kept-marks.js';
+import { PeerDurabilityMarkStore } from './peer-durability-mark-store.js';
 import { DurabilityMarks, newLogSessionId } from './log-marks.js';
 import { PartitionLog } from './partition/partition-log.js';
 import { RecordEncoder } from './write/record-encoder.js';
 import { RecordReader } from './record-reader.js';
-import { replayLogSegments } from './recovery/replay.js';
-import type { ReplayResult } from './recovery/replay.js';
+import { replayLogSegments, type ReplayResult } from './recovery/replay.js';
 import type { ReplayedPartition } from './recovery/replayed-partition.js';
 import { SegmentCleaner } from './segment-cleaner.js';
-import { SegmentUsageTracker } from './partition/segment-use.js';
+import { SegmentUsageTracker } from './partition/segment-usage-tracker.js';
 import { isBlankSegment, listSegments, segmentFileName, SegmentFiles } from './segments.js';
-import { FsyncStrategy } from './write/sync-pace.js';
-import type { SyncMode } from './write/sync-pace.js';
-import { EntryCacheBudget } from './partition/tail-budget.js';
+import { FsyncStrategy, type SyncMode } from './write/fsync-strategy.js';
+import { EntryCacheBudget } from './partition/entry-cache-budget.js';
 
 export interface NodeLogOptions extends DirectoryOwner {
   /** The node's data directory; the log lives in `log/` below it. */

@@ -11,7 +11,7 @@ import {
   RecordType,
   segmentChecksumSeed,
 } from './format/record.js';
-import type { RecordLocation } from './partition/record-slots.js';
+import type { RecordLocation } from './partition/record-location-index.js';
 import type { SegmentFiles } from './segments.js';
 
 const WINDOW_BYTES = 256 * 1024;

@@ -1,11 +1,10 @@
-import type { LogIndex, PartitionId } from '@metad/foundation';
-import { logIndex } from '@metad/foundation';
+import { logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { BatchWriter } from './write/batch-writer.js';
 import type { PartitionLog } from './partition/partition-log.js';
 import type { RecordEncoder } from './write/record-encoder.js';
 import type { RecordReader } from './record-reader.js';
-import { RecordLocation } from './partition/record-slots.js';
-import type { SegmentUsageTracker } from './partition/segment-use.js';
+import { RecordLocation } from './partition/record-location-index.js';
+import type { SegmentUsageTracker } from './partition/segment-usage-tracker.js';
 import type { SegmentFiles } from './segments.js';
 
 /** Number of segments of extra space tolerated before live records are copied to free old ones. */

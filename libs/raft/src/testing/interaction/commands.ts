@@ -1,11 +1,16 @@
-import { invariant, logIndex, nodeName, term } from '@metad/foundation';
-import type { NodeName } from '@metad/foundation';
-import type { ConfChange, ConfStep, Entry, LogPosition } from '../../core/index.js';
-import type { Message, ProposeResult } from '../../core/index.js';
+import { invariant, logIndex, nodeName, term, type NodeName } from '@metad/foundation';
+import type {
+  ConfChange,
+  ConfStep,
+  Entry,
+  LogPosition,
+  Message,
+  ProposeResult,
+} from '../../core/index.js';
 import { formatConfState, formatEntry, formatMessage } from './format.js';
-import { internalRaftState } from '../simulation/nodes/raft-of.js';
-import type { ScriptCluster } from './stage.js';
-import type { MessageFilter } from './wires.js';
+import { internalRaftState } from '../simulation/nodes/raft-internals.js';
+import type { ScriptCluster } from './script-cluster.js';
+import type { MessageFilter } from './script-network.js';
 
 /** One command of an interaction script. It changes the scripted cluster and may print output. */
 type Command = (stage: ScriptCluster, args: readonly string[]) => void;

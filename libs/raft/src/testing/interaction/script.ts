@@ -1,5 +1,5 @@
 import { SCRIPT_COMMANDS } from './commands.js';
-import { ScriptCluster } from './stage.js';
+import { ScriptCluster } from './script-cluster.js';
 
 // An interaction script is its own golden file. It starts with a comment that explains its purpose.
 // Blocks separated by empty lines follow, each with commands, `---` and the expected output.

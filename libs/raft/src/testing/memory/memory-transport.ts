@@ -1,6 +1,6 @@
 import type { Clock, NodeName } from '@metad/foundation';
 import { PendingReplies } from '../../transport/pending-replies.js';
-import { TransportCounters } from '../../transport/refusals.js';
+import { TransportCounters } from '../../transport/transport-counters.js';
 import type {
   FrameHandler,
   Membership,

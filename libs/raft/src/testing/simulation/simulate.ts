@@ -4,19 +4,17 @@
  * invariants after every event, and the clients' history is checked for linearizability at the end.
  */
 import type { NodeName } from '@metad/foundation';
-import { FaultInjector } from './faults/nemesis.js';
+import { FaultInjector } from './faults/fault-injector.js';
 import type { DiskFaults, SimulationPlan } from './faults/plan.js';
-import type { PlantedBug } from './faults/sabotage.js';
+import type { PlantedBug } from './faults/planted-bugs.js';
 import { MemberRecords } from './members/member-records.js';
 import { SimulatedOperator } from './members/operator.js';
-import { createCoreNodes, createFullNodes } from './nodes/cast.js';
+import { createCoreNodes, createFullNodes } from './nodes/create-nodes.js';
 import type { SimulatedNode } from './nodes/sim-node.js';
-import { Oracle } from './oracle/oracle.js';
-import type { ObservedNodeState } from './oracle/oracle.js';
+import { Oracle, type ObservedNodeState } from './oracle/oracle.js';
 import { Violation, assertInvariant } from './oracle/violation.js';
 import { SimulatedClient, ClientHistory } from './workload/client.js';
-import { findLinearizabilityViolation } from './workload/history.js';
-import type { RegisterOperation } from './workload/history.js';
+import { findLinearizabilityViolation, type RegisterOperation } from './workload/history.js';
 import { FAULT_FREE_LINKS, SimulatedNetwork } from './world/network.js';
 import { SimulationScheduler } from './world/world.js';
 

@@ -1,16 +1,15 @@
-import { partitionId } from '@metad/foundation';
-import type { PartitionId } from '@metad/foundation';
+import { partitionId, type PartitionId } from '@metad/foundation';
 import type { Entry, HardState } from '../../../core/index.js';
 import { ByteReader, readEntries } from '../../../codec/index.js';
-import { RECORD_HEADER_BYTES, RecordType } from '../format/record.js';
-import type { RecordHeader } from '../format/record.js';
-import { readPartitionLogState, readVote } from '../format/standing.js';
-import type { PartitionLogState } from '../format/standing.js';
-import { loadSegment } from '../recovery/segment-scan.js';
-import type { SegmentScanner } from '../recovery/segment-scan.js';
+import { RECORD_HEADER_BYTES, RecordType, type RecordHeader } from '../format/record.js';
+import {
+  readPartitionLogState,
+  readVote,
+  type PartitionLogState,
+} from '../format/partition-log-state.js';
+import { loadSegment, type SegmentScanner } from '../recovery/segment-scan.js';
 import { SEGMENT_HEADER_BYTES, segmentFileName } from '../segments.js';
-import { inspectDirectory } from './inspected-directory.js';
-import type { InspectOptions } from './inspected-directory.js';
+import { inspectDirectory, type InspectOptions } from './inspected-directory.js';
 
 interface DumpOptions extends InspectOptions {
   /** If set, only the records of this partition are dumped. */

@@ -1,14 +1,13 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { HardState } from '../../../core/index.js';
 import { PartitionLog } from '../partition/partition-log.js';
-import { SegmentUsageTracker } from '../partition/segment-use.js';
-import { EntryCacheBudget } from '../partition/tail-budget.js';
+import { SegmentUsageTracker } from '../partition/segment-usage-tracker.js';
+import { EntryCacheBudget } from '../partition/entry-cache-budget.js';
 import { RecordReader } from '../record-reader.js';
 import { replayLogSegments } from '../recovery/replay.js';
 import type { ReplayedPartition } from '../recovery/replayed-partition.js';
 import { segmentFileName, SegmentFiles } from '../segments.js';
-import { inspectDirectory } from './inspected-directory.js';
-import type { InspectOptions } from './inspected-directory.js';
+import { inspectDirectory, type InspectOptions } from './inspected-directory.js';
 
 export interface VerifiedPartition {
   readonly partition: PartitionId;

@@ -1,12 +1,23 @@
-import { invariant, logIndex, term } from '@metad/foundation';
-import type { LogIndex, PartitionId, Term } from '@metad/foundation';
-import type { Entry, HardState, SnapshotMeta, StoredLog } from '../../../core/index.js';
-import { entryBytes } from '../../../core/index.js';
-import { RecentEntryCache, cachedEntryBytes } from './entry-tail.js';
-import { RecordLocationIndex, RecordLocation } from './record-slots.js';
-import type { SegmentUsageTracker } from './segment-use.js';
-import type { PartitionLogState } from '../format/standing.js';
-import type { EntryCacheBudget } from './tail-budget.js';
+import {
+  invariant,
+  logIndex,
+  term,
+  type LogIndex,
+  type PartitionId,
+  type Term,
+} from '@metad/foundation';
+import {
+  entryBytes,
+  type Entry,
+  type HardState,
+  type SnapshotMeta,
+  type StoredLog,
+} from '../../../core/index.js';
+import { RecentEntryCache, cachedEntryBytes } from './recent-entry-cache.js';
+import { RecordLocationIndex, RecordLocation } from './record-location-index.js';
+import type { SegmentUsageTracker } from './segment-usage-tracker.js';
+import type { PartitionLogState } from '../format/partition-log-state.js';
+import type { EntryCacheBudget } from './entry-cache-budget.js';
 import { RunLengthTermIndex } from './term-runs.js';
 
 const EMPTY_SNAPSHOT: SnapshotMeta = {

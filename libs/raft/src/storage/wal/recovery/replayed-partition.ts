@@ -2,15 +2,15 @@ import { logIndex, term } from '@metad/foundation';
 import { ByteReader, readEntries } from '../../../codec/index.js';
 import type { PartitionLog } from '../partition/partition-log.js';
 import {
-  FLAG_SINGLE_TERM,
   FLAG_SEQUENCE_RESET,
+  FLAG_SINGLE_TERM,
   RECORD_HEADER_BYTES,
   RecordType,
+  type RecordHeader,
 } from '../format/record.js';
-import type { RecordHeader } from '../format/record.js';
-import { RecordLocation } from '../partition/record-slots.js';
+import { RecordLocation } from '../partition/record-location-index.js';
 import { segmentFileName } from '../segments.js';
-import { readPartitionLogState, readVote } from '../format/standing.js';
+import { readPartitionLogState, readVote } from '../format/partition-log-state.js';
 
 const slot = new RecordLocation();
 

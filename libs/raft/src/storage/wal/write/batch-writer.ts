@@ -1,5 +1,4 @@
-import { invariant } from '@metad/foundation';
-import type { Clock } from '@metad/foundation';
+import { invariant, type Clock } from '@metad/foundation';
 import { LogFailure } from '../../log-port.js';
 import { WriteBatch } from './batch.js';
 import {
@@ -9,9 +8,8 @@ import {
   segmentChecksumSeed,
 } from '../format/record.js';
 import type { LogSession } from '../log-marks.js';
-import type { Segment, SegmentFiles } from '../segments.js';
-import { SEGMENT_HEADER_BYTES } from '../segments.js';
-import type { FsyncStrategy } from './sync-pace.js';
+import { SEGMENT_HEADER_BYTES, type Segment, type SegmentFiles } from '../segments.js';
+import type { FsyncStrategy } from './fsync-strategy.js';
 
 /** Size at which a batch is closed and a new one is started, which bounds the write buffers. */
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;

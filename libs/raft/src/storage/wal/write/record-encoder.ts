@@ -1,5 +1,4 @@
-import { invariant, logIndex } from '@metad/foundation';
-import type { LogIndex } from '@metad/foundation';
+import { invariant, logIndex, type LogIndex } from '@metad/foundation';
 import type { Entry, HardState } from '../../../core/index.js';
 import { writeEntries } from '../../../codec/index.js';
 import type { PartitionWrite } from '../../log-port.js';
@@ -14,8 +13,8 @@ import {
   RecordType,
   finishLogRecord,
 } from '../format/record.js';
-import { RecordLocation } from '../partition/record-slots.js';
-import { writePartitionLogState, writeVote } from '../format/standing.js';
+import { RecordLocation } from '../partition/record-location-index.js';
+import { writePartitionLogState, writeVote } from '../format/partition-log-state.js';
 
 /** Size at which a record of entries is closed, so that reading a single entry stays cheap. */
 const RECORD_BYTES_MAX = 128 * 1024;

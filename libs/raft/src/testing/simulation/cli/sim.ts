@@ -1,5 +1,5 @@
 import { generateSimulationPlan, restrictPlan } from '../faults/plan.js';
-import { ALL_PLANTED_BUGS } from '../faults/sabotage.js';
+import { ALL_PLANTED_BUGS } from '../faults/planted-bugs.js';
 import { simulate } from '../simulate.js';
 import { parseSimulationLevel, parseArguments } from './arguments.js';
 

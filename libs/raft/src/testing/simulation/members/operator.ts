@@ -1,8 +1,7 @@
 import type { NodeName } from '@metad/foundation';
-import { activeMemberNames, desiredReplicasOf } from './member-records.js';
-import type { MemberRecords } from './member-records.js';
+import { activeMemberNames, desiredReplicasOf, type MemberRecords } from './member-records.js';
 import type { ReplicaStatus } from '../../../core/index.js';
-import type { FullNode } from '../nodes/whole-node.js';
+import type { FullNode } from '../nodes/full-node.js';
 import type { SimulationScheduler } from '../world/world.js';
 
 /**

@@ -1,5 +1,4 @@
-import { logIndex, term } from '@metad/foundation';
-import type { LogIndex, NodeName } from '@metad/foundation';
+import { logIndex, term, type LogIndex, type NodeName } from '@metad/foundation';
 import type {
   ConfChange,
   ConfState,
@@ -13,12 +12,11 @@ import type {
 import { testReplicaOptions } from '../../replica-group.js';
 import type { DiskFaults } from '../faults/plan.js';
 import type { Oracle, ObservedNodeState } from '../oracle/oracle.js';
-import { KvStateMachine } from '../workload/kv-machine.js';
-import type { KvStateMachineBugs } from '../workload/kv-machine.js';
+import { KvStateMachine, type KvStateMachineBugs } from '../workload/kv-machine.js';
 import type { SimulatedHost } from '../world/host.js';
 import { CoreOnlyNodeDisk } from './core-disk.js';
 import { PendingOutcomes } from './pending-outcomes.js';
-import { internalRaftState } from './raft-of.js';
+import { internalRaftState } from './raft-internals.js';
 import type { ProposalOutcome, SimulatedNode } from './sim-node.js';
 
 /** The settings and callbacks shared by all core-only nodes of a simulation run. */

@@ -1,0 +1,125 @@
+import { invalidArgument, unknownField, type FieldError } from './field-errors.js';
+
+/** The fields of a zod validation issue that are used to build error messages. */
+interface Issue {
+  readonly code?: string;
+  readonly path?: readonly PropertyKey[];
+  readonly message?: string;
+  readonly input?: unknown;
+  readonly expected?: string;
+  readonly format?: string;
+  readonly origin?: string;
+  readonly minimum?: number;
+  readonly maximum?: number;
+  readonly values?: readonly unknown[];
+  readonly keys?: readonly string[];
+  readonly discriminator?: string;
+  readonly errors?: readonly (readonly Issue[])[];
+  /** The schema that raised the issue. It provides an object's keys or a union's discriminators. */
+  readonly inst?: {
+    readonly _zod: {
+      readonly def: { readonly shape?: object };
+      readonly propValues?: Readonly<Record<string, ReadonlySet<unknown>>>;
+    };
+  };
+}
+
+/** The part of a zod schema's interface that request validation uses. */
+export interface Schema<Value> {
+  safeParse(
+    value: unknown,
+    how: { readonly error: (issue: object) => string; readonly reportInput: true },
+  ): {
+    readonly success: boolean;
+    readonly data?: Value | undefined;
+    readonly error?: { readonly issues: readonly unknown[] } | undefined;
+  };
+}
+
+/** Parses a request with a schema. Throws INVALID_ARGUMENT that lists every invalid field. */
+export function parseWithSchema<Value>(schema: Schema<Value>, request: unknown): Value {
+  const { success, data, error } = schema.safeParse(request, PARSE_OPTIONS);
+  if (!success) throw invalidArgument(toFieldErrors(error?.issues as readonly Issue[], []));
+  return data as Value;
+}
+
+/** Validates a value and returns its field errors. `path` is the value's place in the request. */
+export function collectFieldErrors(
+  schema: Schema<unknown>,
+  value: unknown,
+  path: string,
+): FieldError[] {
+  const { error } = schema.safeParse(value, PARSE_OPTIONS);
+  return error === undefined
+    ? []
+    : toFieldErrors(error.issues as readonly Issue[], path === '' ? [] : [path]);
+}
+
+const toFieldErrors = (issues: readonly Issue[], root: readonly string[]): FieldError[] =>
+  issues.flatMap((issue) => {
+    const { code, keys = [], input, message = '', discriminator } = issue;
+    const path = [...root, ...(issue.path ?? []).map(String)];
+    const field = path.join('.');
+    if (code === 'unrecognized_keys') {
+      return keys.map((key) => unknownField([...path, key].join('.'), message.split(' ')));
+    }
+    const given =
+      discriminator === undefined
+        ? input
+        : (Object(input) as Readonly<Record<string, unknown>>)[discriminator];
+    const isMissing = given === undefined && code !== 'custom';
+    return [{ field, reason: isMissing ? 'is required' : message }];
+  });
+
+const TYPES: Readonly<Record<string, string>> = {
+  string: 'a string',
+  number: 'a number',
+  int: 'a whole number',
+  boolean: 'true or false',
+  array: 'a list',
+  object: 'an object',
+  record: 'an object',
+};
+const FORMATS: Readonly<Record<string, string>> = {
+  uuid: 'a UUID',
+  datetime: 'a time such as 2026-11-22T12:00:00Z',
+};
+const UNITS: Readonly<Record<string, string>> = { string: ' characters', array: ' entries' };
+
+/**
+ * Returns the message for a zod issue. For unknown fields it returns the valid field names instead,
+ * because the schema is no longer available when the suggestion is computed.
+ */
+function describeIssue(issue: Issue): string {
+  const { code, expected = '', format = '', values, origin = '', inst, errors = [] } = issue;
+  switch (code) {
+    case 'unrecognized_keys':
+      return Object.keys(inst?._zod.def.shape ?? {}).join(' ');
+    case 'invalid_type':
+      return `must be ${TYPES[expected] ?? expected}`;
+    case 'invalid_format':
+      return `must be ${FORMATS[format] ?? 'in the required format'}`;
+    case 'invalid_value':
+      return `must be ${listed(values)}`;
+    case 'too_small': {
+      if (issue.minimum === 1 && origin !== 'number') return 'must not be empty';
+      return `must be at least ${issue.minimum}${UNITS[origin] ?? ''}`;
+    }
+    case 'too_big':
+      return `must not exceed ${issue.maximum}${UNITS[origin] ?? ''}`;
+    case 'invalid_union': {
+      const { discriminator } = issue;
+      if (discriminator !== undefined) {
+        return `must be ${listed([...(inst?._zod.propValues?.[discriminator] ?? [])])}`;
+      }
+      const reasons = errors.map(([first]) => first?.message?.replace(/^must be /, '') ?? '');
+      return `must be ${listed([...new Set(reasons)])}`;
+    }
+    default:
+      return 'has a value that is not allowed';
+  }
+}
+
+const listed = (values: readonly unknown[] = []): string => values.map(String).join(' or ');
+
+const PARSE_OPTIONS = { error: describeIssue, reportInput: true } as const;

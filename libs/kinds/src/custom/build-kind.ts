@@ -1,0 +1,156 @@
+import { invalidArgument, MetadError } from '@metad/contract';
+import {
+  reject,
+  rejection,
+  type Decision,
+  type DomainEvent,
+  type Rejection,
+  type Value,
+} from '@metad/eventsourcing';
+import { recordKeyOf, type KindDeclaration } from '../index.js';
+import { SET_RECORD } from '../rules/declared/set-record.js';
+import { recordRouting, declaredCommands } from '../rules/commands.js';
+import { buildKindDefinition } from '../rules/define-kind.js';
+import type { CommandDefinition, KindDefinition } from '../rules/kind.js';
+import { readKind, readNewKind } from '../rules/dynamic/read-kind.js';
+import type { AnyKindRules, CustomKind, CustomKindWithRules } from './custom-kind.js';
+
+/** Callback for an error thrown by custom rules. The command that caused it is rejected. */
+export type RuleErrorHandler = (kind: string, command: string, error: unknown) => void;
+
+/**
+ * Builds the definition of a custom kind, including its rules. `others` are the kinds that already
+ * exist. Throws INVALID_ARGUMENT with every error in the declaration.
+ */
+export function buildCustomKind(
+  { rules, ...written }: CustomKindWithRules,
+  others: readonly KindDeclaration[],
+  onFailure: RuleErrorHandler = () => undefined,
+): KindDefinition {
+  const declared = readNewKind(written, others);
+  const plain = buildKindDefinition(declared);
+  if (rules === undefined) return plain;
+  const { commands = {}, events = [] } = rules;
+  assertNamesAvailable(Object.keys(commands), events, [...others, declared]);
+  const declaration: KindDeclaration = {
+    ...declared,
+    commands: { ...mapped(Object.keys(commands), 'rule'), ...declared.commands },
+    // Declared events come last, because `Put` and `Patch` emit the last event with effect `put`.
+    events: { ...mapped(events, 'put'), ...declared.events },
+  };
+  const own = Object.keys(commands).map((name) => formOf(name, written, commands, declared));
+  const decide = decideBy(rules, plain, onFailure);
+  return {
+    ...buildKindDefinition(declaration, { commands: own, decider: { decide, evolve: noRule } }),
+    decide,
+  };
+}
+
+const noRule = () => null;
+
+const mapped = <T extends string>(names: readonly string[], to: T): Record<string, T> =>
+  Object.fromEntries(names.map((name) => [name, to]));
+
+const nameForm = /^[A-Z][a-zA-Z0-9]{0,63}$/;
+
+function assertNamesAvailable(
+  commands: readonly string[],
+  events: readonly string[],
+  kinds: readonly KindDeclaration[],
+): void {
+  const faultsIn = (field: 'commands' | 'events', names: readonly string[]) =>
+    names.flatMap((name) => {
+      const owner = kinds.find((kind) => Object.hasOwn(kind[field], name));
+      const reason =
+        owner !== undefined
+          ? `is already defined by kind ${owner.kind}`
+          : nameForm.test(name)
+            ? null
+            : 'must begin with a capital letter and contain only letters and digits, such as ReserveGpus';
+      return reason === null ? [] : [{ field: `rules.${field}.${name}`, reason }];
+    });
+  const faults = [...faultsIn('commands', commands), ...faultsIn('events', events)];
+  if (faults.length > 0) throw invalidArgument(faults);
+}
+
+/** Builds the definition of a custom command, which takes the record's key plus its own fields. */
+function formOf(
+  name: string,
+  { kind, key }: CustomKind,
+  commands: NonNullable<AnyKindRules['commands']>,
+  declared: KindDeclaration,
+): CommandDefinition {
+  const written = { kind, about: name, key, fields: commands[name] };
+  const form = withErrorPrefix(`command ${name}`, () => readKind(written, []));
+  const [definition] = declaredCommands({ ...form, commands: { [name]: 'put' } });
+  return { ...(definition as CommandDefinition), ...recordRouting(declared) };
+}
+
+/** Calls `read` and prefixes the message of any `MetadError` that it throws with `what`. */
+export function withErrorPrefix<T>(what: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof MetadError)) throw error;
+    throw new MetadError(error.code, `${what}: ${error.message}`, error.details);
+  }
+}
+
+function decideBy(
+  rules: AnyKindRules,
+  plain: KindDefinition,
+  onFailure: RuleErrorHandler,
+): KindDefinition['decide'] {
+  const { kind, declaration } = plain;
+  const misfitOf = recordValidator(plain);
+  const stated = (type: string): boolean =>
+    declaration.events[type] === 'put' || rules.events?.includes(type) === true;
+
+  const checked = (decision: Decision, data: Value | null): Decision => {
+    if (!decision.accepted) return decision;
+    for (const event of decision.events) {
+      if (!stated(event.type)) continue;
+      const misfit = (data && misfitOf(event, data)) ?? rules.check?.(event.data) ?? null;
+      if (misfit !== null) return { accepted: false, rejection: misfit };
+    }
+    return decision;
+  };
+  return (state, command, context) => {
+    try {
+      if (command.name === SET_RECORD) return checked(plain.decide(state, command, context), null);
+      const own = rules.decide(state, command, context);
+      if (own !== null) return checked(own, command.data as Value);
+      // If the record does not exist, the declared decider rejects every command except `Put`.
+      if (state.value === null || declaration.commands[command.name] !== undefined) {
+        return checked(plain.decide(state, command, context), null);
+      }
+      throw new Error(
+        'decide() returned null for a custom command; it must accept or reject the command',
+      );
+    } catch (error) {
+      // Keep the error's text out of the result, because the text varies between Node versions.
+      onFailure(kind, command.name, error);
+      const message = `the rules of ${kind} failed on this command; the log of a node says why`;
+      return reject('RULE_VIOLATED', 'rules-failed', message);
+    }
+  };
+}
+
+/**
+ * Returns a check that validates the records that custom rules produce against the kind's schema,
+ * because tables and clients rely on that schema.
+ */
+function recordValidator({ declaration, form }: KindDefinition) {
+  return ({ data }: DomainEvent, command: Value): Rejection | null => {
+    const [issue] = form.schema().safeParse(data).error?.issues ?? [];
+    const fault =
+      issue !== undefined
+        ? `${issue.path.join('.')} ${issue.message}`
+        : recordKeyOf(declaration, data) === recordKeyOf(declaration, command)
+          ? null
+          : 'its key is not the one that the command names';
+    if (fault === null) return null;
+    const message = `the rules of ${declaration.kind} would make a record that is unfit: ${fault}`;
+    return rejection('RULE_VIOLATED', 'record-fits', message);
+  };
+}

@@ -1,0 +1,161 @@
+import { parseWithSchema } from '@metad/contract';
+import { formatIsoTime, type StoredRecord, type Value } from '@metad/eventsourcing';
+import {
+  rowKeyOf,
+  type Cell,
+  type ProjectionDefinition,
+  type Row,
+  type TableShape,
+} from '@metad/projection';
+import { columnName, type FieldDeclaration, type KindDeclaration } from '../index.js';
+import type { RecordColumn } from '../queries/record-columns.js';
+import { fieldColumnsWithCells } from '../queries/table.js';
+import { declaredCommands } from '../rules/commands.js';
+import { fieldDefaultsFiller } from '../rules/declared/whole-record.js';
+import type { CommandDefinition } from '../rules/kind.js';
+import type { ValidatedProjection } from './validate-projections.js';
+
+/** Maximum number of rows that a custom projection may return for one record. */
+const rowsMax = 1_000;
+
+const KIND: RecordColumn = { name: 'kind', type: 'text', cell: ({ kind }) => kind };
+const OF_RECORD: readonly RecordColumn[] = [
+  { name: 'namespace', type: 'text', cell: ({ namespace }) => namespace },
+  { name: 'id', type: 'text', about: 'Of the record whose row it is', cell: ({ key }) => key },
+];
+const RECORDS: RecordColumn = {
+  name: 'records',
+  type: 'sum',
+  cell: () => 1,
+  about: 'How many records gave something to the row',
+};
+
+/**
+ * Wraps a projection's fields in a kind declaration, so that its rows are validated and stored by
+ * the same code as record data.
+ */
+const declared = (fields: Readonly<Record<string, unknown>>): KindDeclaration =>
+  ({ kind: 'row', key: [], fields, commands: { row: 'put' } }) as never;
+
+const wholeNumbers = (sums: Readonly<Record<string, string>>): Record<string, FieldDeclaration> =>
+  Object.fromEntries(
+    Object.entries(sums).map(([name, about]) => [name, { type: 'integer', about }]),
+  );
+
+/** Builds a runnable projection from the validated definition of a custom projection. */
+export function buildCustomProjection(written: ValidatedProjection): ProjectionDefinition {
+  const { name, version, of, key, sums, columns = {} } = written;
+  const values = sums ? wholeNumbers(sums) : columns;
+  const ofKey = fieldColumnsWithCells(declared(key));
+  const rest = fieldColumnsWithCells(declared(values));
+  const all: readonly RecordColumn[] = sums
+    ? [...ofKey, RECORDS, ...rest.map((column) => ({ ...column, type: 'sum' as const }))]
+    : [...(of.length > 1 ? [KIND] : []), ...OF_RECORD, ...ofKey, ...rest];
+  const table: TableShape = {
+    name,
+    about: written.about,
+    revision: version,
+    columns: all,
+    keyColumns: all.length - rest.length - (sums ? 1 : 0),
+    writes: sums ? 'sum' : 'upsert',
+    filters: written.indexes.filter((index) => typeof index === 'string').map(columnName),
+    indexes: written.indexes.flatMap((index) =>
+      typeof index === 'string' ? [] : [index.map(columnName)],
+    ),
+  };
+  const [form] = declaredCommands(declared({ ...key, ...values }));
+  const rowsOf = rowsBy(written, table, form as CommandDefinition);
+  const kinds = new Set(of.map(({ kind }) => kind));
+  const [only] = kinds;
+  return {
+    name,
+    tables: [table],
+    onFailure: 'halt',
+    events: null,
+    applied: { since: null, generation: 0 },
+    handler: {
+      ...(kinds.size === 1 && only !== undefined && { kind: only }),
+      handle({ kind, before, after }, rows) {
+        if (kinds.has(kind))
+          rows.replace(table, before ? rowsOf(before) : [], after ? rowsOf(after) : []);
+      },
+      rowsOf: (record) => (kinds.has(record.kind) ? [{ table, rows: rowsOf(record) }] : []),
+    },
+  };
+}
+
+/** Creates the error that halts a projection. The code comes first, for operators to search for. */
+const projectionError = (code: string, reason: string): Error => new Error(`${code}: ${reason}`);
+
+type RowsOf = (record: StoredRecord) => readonly Row[];
+
+/** Returns a function that calls the application's `from` and validates the rows it returns. */
+function rowsBy(
+  { of, from }: ValidatedProjection,
+  table: TableShape,
+  { plain, schema }: CommandDefinition,
+): RowsOf {
+  const completed = new Map(of.map((kind) => [kind.kind, fieldDefaultsFiller(kind)]));
+  const columns = table.columns as readonly RecordColumn[];
+  const call = ({ kind, namespace, key: id, ownership, createdAt, value }: StoredRecord) => {
+    const data = completed.get(kind)?.(value);
+    const about = { owner: ownership?.owner, createdAt: formatIsoTime(createdAt) };
+    try {
+      return from({ kind, namespace, id, ...about, data } as never) as unknown;
+    } catch (error) {
+      throw projectionError('FUNCTION_FAILED', String(error));
+    }
+  };
+  return (record) => {
+    const { kind, namespace, key } = record;
+    const given = call(record);
+    if (!Array.isArray(given))
+      throw projectionError(
+        'ROWS_UNFIT',
+        "the projection's from function must return a list of rows",
+      );
+    if (given.length > rowsMax) {
+      throw projectionError(
+        'ROWS_TOO_MANY',
+        `${given.length} rows were returned for one record; the limit is ${rowsMax}`,
+      );
+    }
+    const rows = given.map((value: Value): Row => {
+      if (plain?.(value) !== true) assertValidRow(schema, value);
+      const row = { kind, namespace, key, value } as StoredRecord;
+      return columns.map((column) => column.cell(row));
+    });
+    return rows.length < 2 ? rows : mergeDuplicateKeys(table, rows);
+  };
+}
+
+function assertValidRow(schema: CommandDefinition['schema'], value: unknown): void {
+  try {
+    parseWithSchema(schema, value);
+  } catch (error) {
+    throw projectionError('ROWS_UNFIT', (error as Error).message);
+  }
+}
+
+/**
+ * Merges one record's rows that have the same key, so that the record counts once in each row of
+ * sums. Throws on a duplicate key if the table has no sums.
+ */
+function mergeDuplicateKeys(table: TableShape, rows: readonly Row[]): readonly Row[] {
+  const { keyColumns, writes } = table;
+  const byKey = new Map<string, Row>();
+  for (const row of rows) {
+    const key = rowKeyOf(table, row);
+    const other = byKey.get(key);
+    if (other !== undefined && writes !== 'sum') {
+      throw projectionError(
+        'ROWS_UNFIT',
+        `two rows have the key ${key.split('\u0000').join(', ')}`,
+      );
+    }
+    const add = (cell: Cell, at: number): Cell =>
+      at <= keyColumns ? cell : String(BigInt(cell ?? 0) + BigInt(other?.[at] ?? 0));
+    byKey.set(key, other === undefined ? row : row.map(add));
+  }
+  return [...byKey.values()];
+}

@@ -1,0 +1,68 @@
+import { hashContent } from '@metad/eventsourcing';
+import type { ProjectionDefinition } from '@metad/projection';
+import type { KindDeclaration } from '../index.js';
+import { BUILT_IN_KINDS, KindRegistry } from '../rules/index.js';
+import type { CustomKindWithRules } from './custom-kind.js';
+import type { AnyProjection } from './custom-projection.js';
+import { buildCustomProjection } from './build-projection.js';
+import { withErrorPrefix, buildCustomKind, type RuleErrorHandler } from './build-kind.js';
+import { validateProjections } from './validate-projections.js';
+
+/** The kinds and projections that are compiled into a binary, as opposed to dynamic kinds. */
+export interface CompiledKinds {
+  readonly registry: KindRegistry;
+  /**
+   * Fingerprint of each kind that differs from stock metad: the version of its rules and a digest
+   * of its declaration. Nodes whose fingerprints differ never decide commands together.
+   */
+  readonly fingerprint: Readonly<Record<string, string>>;
+  /** The application's custom projections. They do not affect how commands are decided. */
+  readonly projections: readonly ProjectionDefinition[];
+}
+
+/** The kinds of a stock metad binary: the built-in kinds, with no custom kinds or projections. */
+export const BUILT_IN_COMPILED_KINDS: CompiledKinds = {
+  registry: BUILT_IN_KINDS,
+  fingerprint: {},
+  projections: [],
+};
+
+/**
+ * Validates and compiles an application's custom kinds and projections. A parent kind must be
+ * listed before its children. Throws INVALID_ARGUMENT with all errors of the first invalid kind, or
+ * with the errors of all projections.
+ */
+export function compileKinds(
+  kinds: readonly CustomKindWithRules[],
+  withBuiltIn = true,
+  onFailure?: RuleErrorHandler,
+  projections: readonly AnyProjection[] = [],
+): CompiledKinds {
+  const definitions = withBuiltIn ? [...BUILT_IN_KINDS.kinds] : [];
+  const leftOut = withBuiltIn
+    ? []
+    : BUILT_IN_KINDS.kinds.map(({ kind }) => [kind, 'left out'] as const);
+  const fingerprint: Record<string, string> = Object.fromEntries(leftOut);
+  for (const kind of kinds) {
+    const others = definitions.map(({ declaration }): KindDeclaration => declaration);
+    definitions.push(
+      withErrorPrefix(`kind ${kind.kind}`, () => buildCustomKind(kind, others, onFailure)),
+    );
+    fingerprint[kind.kind] = fingerprintOf(kind);
+  }
+  const declarations = definitions.map(({ declaration }): KindDeclaration => declaration);
+  const written = validateProjections(projections, declarations);
+  const registry = new KindRegistry(definitions);
+  return { registry, fingerprint, projections: written.map(buildCustomProjection) };
+}
+
+/**
+ * Fingerprints a kind as the application wrote it, so that the result stays the same if a later
+ * release fills in different defaults.
+ */
+function fingerprintOf({ rules, ...written }: CustomKindWithRules): string {
+  const { version = 0, commands = {}, events = [] } = rules ?? {};
+  const { high, low } = hashContent({ written, commands, events });
+  const digest = [high, low].map((lane) => (lane >>> 0).toString(16).padStart(8, '0')).join('');
+  return `rules ${version}, declaration ${digest}`;
+}

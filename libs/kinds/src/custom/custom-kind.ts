@@ -1,0 +1,153 @@
+import type {
+  DecideContext,
+  Decision,
+  DomainEvent,
+  KindCommand,
+  RecordState,
+  Rejection,
+  Value,
+} from '@metad/eventsourcing';
+import type { z } from 'zod';
+import type { CommandsOf, EventsOf, KindDeclaration, PutDataOf, RecordDataOf } from '../index.js';
+import type { kindDeclarationSchema } from '../rules/dynamic/declaration-schema.js';
+
+type Immutable<T> = T extends object ? { readonly [N in keyof T]: Immutable<T[N]> } : T;
+
+/** Declaration of an application's custom kind. It has the same structure as a kind in YAML. */
+export type CustomKind = Immutable<z.input<typeof kindDeclarationSchema>>;
+type Fields = NonNullable<CustomKind['fields']>;
+
+/** Declares a custom kind, keeping the literal types from which record and command types derive. */
+export const defineKind = <const K extends CustomKind>(kind: K): K => kind;
+
+type Pascal<S extends string> = S extends `${infer First}-${infer Rest}`
+  ? `${Capitalize<First>}${Pascal<Rest>}`
+  : Capitalize<S>;
+type As<T, U> = T extends U ? T : never;
+
+interface Verbs {
+  readonly Put: 'put';
+  readonly Patch: 'patch';
+  readonly Delete: 'delete';
+}
+interface OwnerVerbs {
+  readonly Claim: 'claim';
+  readonly Transfer: 'transfer';
+  readonly Release: 'release';
+}
+interface Effects {
+  readonly Changed: 'put';
+  readonly Deleted: 'delete';
+}
+interface OwnerEffects {
+  readonly Claimed: 'claim';
+  readonly Renewed: 'renew';
+  readonly Transferred: 'transfer';
+  readonly Released: 'release';
+  readonly Abandoned: 'lapse';
+}
+type Owned<K, T> = K extends { readonly owner: true } ? T : unknown;
+
+/** Adds `max` to the type of every list field, because a list without one gets a default limit. */
+type Sized<F> = {
+  readonly [N in keyof F]: F[N] extends { readonly type: 'list' }
+    ? F[N] & { readonly max: number }
+    : F[N];
+};
+
+/** Type of the full declaration that `readKind` derives from a custom kind. */
+type Completed<K extends CustomKind, F = K['fields']> = As<
+  {
+    readonly kind: K['kind'];
+    readonly about: string;
+    readonly key: K['key'];
+    readonly partitionKey: string;
+    readonly fields: F extends Fields ? Omit<Sized<F>, K['key'][number]> : Record<never, never>;
+    readonly numbered: Pick<K['fields'], Extract<keyof K['fields'], K['key'][number]>>;
+    readonly commands: {
+      readonly [
+        V in keyof (Verbs & Owned<K, OwnerVerbs>) & string as `${V}${Pascal<K['kind']>}`
+      ]: (Verbs & OwnerVerbs)[V & keyof (Verbs & OwnerVerbs)];
+    };
+    readonly events: {
+      readonly [
+        E in keyof (Effects & Owned<K, OwnerEffects>) & string as `${Pascal<K['kind']>}${E}`
+      ]: (Effects & OwnerEffects)[E & keyof (Effects & OwnerEffects)];
+    };
+  } & (K extends { readonly ttl: 'required' }
+    ? { readonly ttl: true }
+    : K extends { readonly ttl: 'optional' }
+      ? { readonly ttl: 'optional' }
+      : unknown),
+  KindDeclaration
+>;
+
+/** Type of the data in a record of kind `K`. */
+export type RecordOf<K extends CustomKind> = RecordDataOf<Completed<K>>;
+
+/** Commands that custom rules add: maps each command name to its fields other than the key. */
+export type CustomCommands = Readonly<Record<string, Fields>>;
+
+type Named<T> = { [N in keyof T & string]: KindCommand<N, T[N]> }[keyof T & string];
+type OwnData<K extends CustomKind, C extends CustomCommands> = {
+  [N in keyof C]: PutDataOf<Completed<Omit<K, 'ttl'> & { ttl?: never }, C[N]>>;
+};
+
+/** Union of all commands of a kind: the declared ones and those that its rules add. */
+export type CommandOf<K extends CustomKind, C extends CustomCommands = Record<never, never>> =
+  Named<CommandsOf<Completed<K>>> | Named<OwnData<K, C>>;
+
+type Happened<T> = { [N in keyof T & string]: DomainEvent<N, As<T[N], Value>> }[keyof T & string];
+/** Union of all events of a kind. An event that the rules add carries the whole updated record. */
+export type EventOf<K extends CustomKind, E extends string = never> =
+  Happened<EventsOf<Completed<K>>> | (E extends E ? DomainEvent<E, As<RecordOf<K>, Value>> : never);
+
+/**
+ * Business rules of a custom kind that its declaration cannot express. The rules must be pure and
+ * synchronous, because every replica runs them at a different time and must reach the same result.
+ * They must not use randomness, I/O or any clock other than `context.now`.
+ */
+export interface KindRules<
+  K extends CustomKind,
+  C extends CustomCommands = CustomCommands,
+  E extends string = string,
+> {
+  /**
+   * Increase this version whenever the rules change. Nodes whose versions differ never decide
+   * commands together.
+   */
+  readonly version: number;
+  readonly commands?: C;
+  readonly events?: readonly E[];
+  /**
+   * Decides a command before the declared behaviour does. Return null to fall back to the
+   * declaration, which rejects a custom command if the record does not exist.
+   */
+  decide(
+    state: RecordState<As<RecordOf<K>, Value>>,
+    command: CommandOf<K, C>,
+    context: DecideContext,
+  ): Decision<EventOf<K, NoInfer<E>>> | null;
+  /** Validates the record that any command would produce. Returns a rejection, or null if valid. */
+  check?(record: RecordOf<K>): Rejection | null;
+}
+
+/** Defines the rules of a custom kind, inferring their types from the kind's declaration. */
+export const defineRules = <
+  K extends CustomKind,
+  const C extends CustomCommands = Record<never, never>,
+  const E extends string = never,
+>(
+  _kind: K,
+  rules: KindRules<K, C, E>,
+): KindRules<K, C, E> => rules;
+
+/** Rules of a custom kind, without the types that are specific to the kind. */
+export interface AnyKindRules {
+  readonly version: number;
+  readonly commands?: CustomCommands;
+  readonly events?: readonly string[];
+  decide(state: RecordState, command: KindCommand, context: DecideContext): Decision | null;
+  check?(record: Value): Rejection | null;
+}
+export type CustomKindWithRules = CustomKind & { readonly rules?: AnyKindRules };

@@ -1,0 +1,123 @@
+import { collectFieldErrors, invalidArgument, type FieldError } from '@metad/contract';
+import { z } from 'zod';
+import type { KindDeclaration } from '../index.js';
+import { hasPostgresPrefix, isReservedKindName } from '../rules/dynamic/read-kind.js';
+import {
+  descriptionSchema,
+  fieldDeclarationSchema,
+  fieldNameSchema,
+  fieldsMax,
+  indexesSchema,
+} from '../rules/dynamic/declaration-schema.js';
+import type { AnyProjection } from './custom-projection.js';
+
+const few = (all: object): boolean => Object.keys(all).length <= fieldsMax;
+const fields = z
+  .record(fieldNameSchema, fieldDeclarationSchema)
+  .refine(few, `must have at most ${fieldsMax} fields`);
+
+const form = z.strictObject({
+  name: z
+    .string()
+    .max(40, 'must not exceed 40 characters')
+    .regex(
+      /^[a-z][a-z0-9]*(_[a-z0-9]+)*$/,
+      'must consist of lower-case letters, digits and underscores, such as node_load',
+    ),
+  about: descriptionSchema.min(1, 'must describe the rows of the projection'),
+  version: z.int('must be a whole number').min(1, 'must be 1 or more'),
+  of: z
+    .array(z.union([z.string(), z.looseObject({ kind: z.string() })], 'must be a kind or its name'))
+    .min(1, 'must name a kind'),
+  key: fields.default({}),
+  sums: z
+    .record(fieldNameSchema, descriptionSchema)
+    .refine(few, `must have at most ${fieldsMax} fields`)
+    .optional(),
+  columns: fields.optional(),
+  indexes: indexesSchema.default([]),
+  from: z.custom((from) => typeof from === 'function', 'must be a function'),
+});
+
+/** The definition of a custom projection after validation. */
+export type ValidatedProjection = Omit<z.output<typeof form>, 'of' | 'from'> & {
+  readonly of: readonly KindDeclaration[];
+  readonly from: AnyProjection['from'];
+};
+
+/** Field types allowed in a projection's key. Only scalar values can be compared as a whole. */
+const KEY_TYPES: readonly string[] = ['id', 'text', 'integer', 'boolean', 'time', 'enum'];
+const RESERVED = {
+  sums: ['records', 'partition'],
+  columns: ['kind', 'namespace', 'id', 'partition'],
+} as const;
+
+/**
+ * Validates custom projections against the binary's `kinds`. Throws INVALID_ARGUMENT with the
+ * errors of all projections.
+ */
+export function validateProjections(
+  projections: readonly AnyProjection[],
+  kinds: readonly KindDeclaration[],
+): readonly ValidatedProjection[] {
+  const tables = new Set(kinds.map(({ kind }) => kind.replaceAll('-', '_')));
+  const faults: FieldError[] = [];
+  const read: ValidatedProjection[] = [];
+  for (const [at, projection] of projections.entries()) {
+    const path = `projections.${String((projection as Partial<AnyProjection>).name ?? at)}`;
+    const misformed = collectFieldErrors(form, projection, path);
+    faults.push(...misformed);
+    if (misformed.length > 0) continue;
+    const { of, ...written } = form.parse(projection);
+    const seen = of.map((one) => (typeof one === 'string' ? one : one.kind));
+    const add = (field: string, reason: string): void =>
+      void faults.push({ field: `${path}.${field}`, reason });
+    for (const name of seen) {
+      const isKnown = kinds.some(({ kind }) => kind === name);
+      if (!isKnown)
+        add('of', `names ${name}, which is not a built-in or custom kind of this server`);
+    }
+    const { name } = written;
+    const kind = name.replaceAll('_', '-');
+    if (isReservedKindName(kind) || hasPostgresPrefix(kind)) add('name', 'is a reserved name');
+    if (tables.has(name)) add('name', 'is the name of another table');
+    tables.add(name);
+    validateColumns(written, add);
+    const known = kinds.filter(({ kind }) => seen.includes(kind));
+    read.push({ ...written, of: known, from: projection.from });
+  }
+  if (faults.length > 0) throw invalidArgument(faults);
+  return read;
+}
+
+function validateColumns(
+  { key, sums, columns, indexes: searched }: Omit<z.output<typeof form>, 'of'>,
+  add: (field: string, reason: string) => void,
+): void {
+  const place = sums === undefined ? 'columns' : 'sums';
+  const rest = sums ?? columns ?? {};
+  if ((sums === undefined) === (columns === undefined)) {
+    add('sums', 'or columns must be set, but not both');
+  }
+  if (sums !== undefined && Object.keys(key).length === 0) add('key', 'must name a column');
+  for (const [column, field] of Object.entries(key)) {
+    const isKey = KEY_TYPES.includes(field.type) && !('optional' in field && field.optional);
+    if (!isKey)
+      add(
+        `key.${column}`,
+        `must not be optional, and must have one of the types ${KEY_TYPES.join(', ')}`,
+      );
+    if (Object.hasOwn(rest, column)) add(`${place}.${column}`, 'is already a key column');
+  }
+  for (const column of [...Object.keys(key), ...Object.keys(rest)]) {
+    if ((RESERVED[place] as readonly string[]).includes(column)) {
+      add(`${Object.hasOwn(key, column) ? 'key' : place}.${column}`, 'is a reserved column name');
+    }
+  }
+  const known = [...Object.keys(key), ...Object.keys(columns ?? {})];
+  for (const [at, index] of searched.entries()) {
+    const unknown = [index].flat().find((column) => !known.includes(column));
+    if (unknown !== undefined)
+      add(`indexes.${at}`, `names ${unknown}, which is not in key or columns`);
+  }
+}

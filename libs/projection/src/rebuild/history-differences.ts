@@ -1,0 +1,106 @@
+import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
+import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { RowSink } from '../handler/projection-handler.js';
+import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
+import { rowKeyOf, rowText, type Row, type TableShape } from '../table/table-shape.js';
+import {
+  differingColumns,
+  RowDifferenceCollector,
+  type KeyDifference,
+  type PartitionScan,
+} from './row-differences.js';
+import { scanRows } from './row-scan.js';
+
+/** Reads the log entries that are still available, for the verification of history tables. */
+export interface HistoryLogSource {
+  /** Returns up to `entriesMax` consecutive entries after index `after`. */
+  read(
+    partition: PartitionId,
+    after: LogIndex,
+    entriesMax: number,
+  ): Promise<readonly AppliedEntry[]>;
+  /** Returns the lowest index after which all log entries are still available. */
+  lowestCursor(partition: PartitionId): Promise<LogIndex>;
+}
+
+/** Number of log entries compared at a time, which limits memory use. */
+const entriesMax = 1_000;
+
+/**
+ * Finds the rows of a history table that differ from the log up to index `end`. It regenerates the
+ * rows and compares them in chunks, since both are in log order. It reports nothing for entries
+ * that are no longer available or that precede the snapshot from which the table was built.
+ */
+export async function findHistoryDifferences(
+  { session, version, partition, slices }: PartitionScan,
+  source: HistoryLogSource,
+  end: LogIndex,
+): Promise<readonly KeyDifference[]> {
+  const found = new RowDifferenceCollector(partition);
+  const early = new RowDifferenceCollector(partition);
+  let hasBegun = false;
+  /** Log index of the first stored row that matches its regenerated row. */
+  let first = Number.POSITIVE_INFINITY;
+  let after = await source.lowestCursor(partition);
+  while (after < end && !found.isFull) {
+    const read = await source.read(partition, after, Math.min(entriesMax, end - after));
+    const last = read.at(-1);
+    if (!last) break;
+    const { rows: made, begins } = regenerateHistoryRows(version, read);
+    for (const [table, missing] of made) {
+      for await (const rows of scanRows(session, table, partition, { after, to: last.index })) {
+        for (const { row } of rows) {
+          const key = rowKeyOf(table.shape, row);
+          const expected = missing.get(key);
+          missing.delete(key);
+          if (expected && rowText(expected) === rowText(row)) first = Math.min(first, indexOf(row));
+          else if (begins.has(rowText(row))) hasBegun = true;
+          else if (!expected) found.add(table, key, 'unexpected');
+          else found.add(table, key, 'changed', differingColumns(table.shape, expected, row));
+          if (slices.isOver) await slices.next();
+        }
+      }
+      for (const [key, row] of missing) {
+        (indexOf(row) < first ? early : found).add(table, key, 'missing');
+      }
+    }
+    after = last.index;
+  }
+  return hasBegun ? found.all : [...early.all, ...found.all];
+}
+
+const indexOf = (row: Row): number => Number(row[0]);
+
+interface HistoryRows {
+  /** The regenerated history rows, by table and key. */
+  readonly rows: ReadonlyMap<VersionedTable, Map<string, Row>>;
+  /** The text of each initial row that a rebuild from a snapshot at these entries would produce. */
+  readonly begins: ReadonlySet<string>;
+}
+
+function regenerateHistoryRows(
+  version: ProjectionVersion,
+  entries: readonly AppliedEntry[],
+): HistoryRows {
+  const { handler } = version.definition;
+  const rows = new Map(version.tables.map((table) => [table, new Map<string, Row>()]));
+  const begins = new Set<string>();
+  const sinkOf = (append: (shape: TableShape, row: Row) => void): RowSink => ({
+    append,
+    replace: () => {
+      throw new TypeError(`projection ${version.name} is append-only and cannot replace rows`);
+    },
+  });
+  const made = sinkOf((shape, row) =>
+    rows.get(version.tableOf(shape))?.set(rowKeyOf(shape, row), row),
+  );
+  const begun = sinkOf((_shape, row) => begins.add(rowText(row)));
+  for (const entry of entries) {
+    for (const change of [...entry.changes, ...entry.prolonged]) {
+      if (!version.handles(change.type)) continue;
+      handler.handle(createEvent(change, entry), made);
+      if (change.after) handler.beginWith?.(change.after, begun);
+    }
+  }
+  return { rows, begins };
+}

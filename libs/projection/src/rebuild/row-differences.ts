@@ -1,0 +1,143 @@
+import type { StoredRecord } from '@metad/eventsourcing';
+import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { Cursor } from '../checkpoint/checkpoint.js';
+import type { SqlSession } from '../postgres/sql-database.js';
+import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
+import type { TimeSlicer } from '../processor/time-slicer.js';
+import { rowHash } from '../table/row-digest.js';
+import { RowSums } from '../table/sums.js';
+import { rowKeyOf, type Row, type TableShape } from '../table/table-shape.js';
+import { scanRows } from './row-scan.js';
+
+export interface KeyDifference {
+  readonly table: string;
+  readonly partition: PartitionId;
+  readonly key: readonly string[];
+  readonly difference: 'missing' | 'unexpected' | 'changed';
+  /** For a `changed` row, the names of the columns whose values differ. */
+  readonly columns?: readonly string[];
+}
+
+/** Maximum number of differing keys that a verification report lists. */
+export const maxReportedDifferences = 100;
+
+export interface PartitionScan {
+  readonly session: SqlSession;
+  readonly version: ProjectionVersion;
+  readonly partition: PartitionId;
+  readonly slices: TimeSlicer;
+}
+
+/** Calls `visit` once for each row that the state machine's records should produce. */
+type ExpectedRows = (visit: (table: VersionedTable, row: Row) => void) => Promise<void>;
+
+export function expectedRows(
+  version: ProjectionVersion,
+  { partition, index }: Cursor,
+  source: RecordSource,
+  slices: TimeSlicer,
+): ExpectedRows {
+  return async (visit) => {
+    const { records } = await source.recordsAt(partition, index);
+    await visitRows(version, records, slices, visit);
+  };
+}
+
+/**
+ * Calls `visit` for each row that the records produce. Yields the event loop regularly, because a
+ * partition may hold hundreds of thousands of records.
+ */
+export async function visitRows(
+  version: ProjectionVersion,
+  records: Iterable<StoredRecord>,
+  slices: TimeSlicer,
+  visit: (table: VersionedTable, row: Row) => void,
+): Promise<void> {
+  const { handler } = version.definition;
+  const summed = version.tables.filter(({ shape }) => shape.writes === 'sum');
+  const sums = new Map(summed.map((table) => [table, new RowSums(table.shape)]));
+  for (const record of records) {
+    for (const { table: shape, rows } of handler.rowsOf?.(record) ?? []) {
+      const table = version.tableOf(shape);
+      const added = sums.get(table);
+      for (const row of rows) {
+        if (added) added.add(row, 1n);
+        else visit(table, row);
+      }
+    }
+    if (slices.isOver) await slices.next();
+  }
+  for (const [table, added] of sums) for (const row of added.rows()) visit(table, row);
+}
+
+interface RecordSource {
+  recordsAt(
+    partition: PartitionId,
+    index: LogIndex,
+  ): Promise<{ readonly records: Iterable<StoredRecord> }>;
+}
+
+/**
+ * Finds the stored rows that differ from the state machine's records. It makes one pass over the
+ * records, one over the rows, and a third to name the columns of changed rows.
+ */
+export async function findRowDifferences(
+  scan: PartitionScan,
+  expected: ExpectedRows,
+): Promise<readonly KeyDifference[]> {
+  const { session, version, partition, slices } = scan;
+  const hashes = new Map(version.tables.map((table) => [table, new Map<string, string>()]));
+  await expected((table, row) => {
+    hashes.get(table)?.set(rowKeyOf(table.shape, row), rowHash(table.seed, row));
+  });
+  const found = new RowDifferenceCollector(partition);
+  const changed = new Map<string, Row>();
+  for (const [table, missing] of hashes) {
+    for await (const rows of scanRows(session, table, partition)) {
+      for (const { row } of rows) {
+        const key = rowKeyOf(table.shape, row);
+        const hash = missing.get(key);
+        missing.delete(key);
+        if (hash === undefined) found.add(table, key, 'unexpected');
+        else if (hash !== rowHash(table.seed, row) && !found.isFull) {
+          changed.set(`${table.name} ${key}`, row);
+        }
+        if (slices.isOver) await slices.next();
+      }
+    }
+    for (const key of missing.keys()) found.add(table, key, 'missing');
+  }
+  if (changed.size > 0) {
+    await expected((table, row) => {
+      const key = rowKeyOf(table.shape, row);
+      const other = changed.get(`${table.name} ${key}`);
+      if (other) found.add(table, key, 'changed', differingColumns(table.shape, row, other));
+    });
+  }
+  return found.all;
+}
+
+export const differingColumns = ({ columns }: TableShape, row: Row, other: Row): string[] =>
+  columns.filter((_column, at) => row[at] !== other[at]).map(({ name }) => name);
+
+/** Collects the first `maxReportedDifferences` differing keys of a partition. */
+export class RowDifferenceCollector {
+  readonly all: KeyDifference[] = [];
+
+  constructor(private readonly partition: PartitionId) {}
+
+  get isFull(): boolean {
+    return this.all.length >= maxReportedDifferences;
+  }
+
+  add(
+    { name: table }: VersionedTable,
+    key: string,
+    difference: KeyDifference['difference'],
+    columns?: readonly string[],
+  ): void {
+    if (this.isFull) return;
+    const found = { table, partition: this.partition, key: key.split('\u0000'), difference };
+    this.all.push(columns ? { ...found, columns } : found);
+  }
+}

@@ -1,0 +1,51 @@
+import type { NodeHeartbeat } from '../frame/round-frame.js';
+import { LoadMonitor } from './load-monitor.js';
+import type { Partition } from '../partition/partition.js';
+
+/** Weight of the latest interval in a partition's load average, which spans about ten intervals. */
+const loadSmoothing = 0.1;
+
+/** Maintains the heartbeat that this node sends in every frame, and measures partition loads. */
+export class LocalHeartbeat {
+  current: NodeHeartbeat;
+  private readonly leisure = new LoadMonitor();
+
+  /**
+   * `coreUse` reports recent CPU use. If it is null, leaders are never concentrated on one node.
+   */
+  constructor(
+    boot: number,
+    mark: Uint8Array,
+    private readonly coreUse: (() => number) | null,
+  ) {
+    const gathers = coreUse !== null;
+    this.current = { boot, draining: false, gathers, leaders: 0, load: 0, mark };
+  }
+
+  /** Updates the log mark in this node's heartbeat. */
+  setMark(mark: Uint8Array): void {
+    if (mark !== this.current.mark) this.current = { ...this.current, mark };
+  }
+
+  /** Recomputes the partition loads and the leader count at the end of a measurement interval. */
+  measure(partitions: Iterable<Partition>, seconds: number, areTogether: boolean): void {
+    let leaders = 0;
+    let load = 0;
+    for (const partition of partitions) {
+      const perSecond = partition.appliedSince / seconds;
+      partition.load += (perSecond - partition.load) * loadSmoothing;
+      partition.appliedSince = 0;
+      if (partition.role !== 'leader') continue;
+      leaders += 1;
+      load += partition.load;
+    }
+    const { coreUse } = this;
+    const gathers = coreUse !== null && this.leisure.sample(coreUse(), leaders > 0, areTogether);
+    this.current = { ...this.current, gathers, leaders, load };
+  }
+
+  /** Sets the draining flag, which stops peers from transferring leadership to this node. */
+  setDraining(draining: boolean): void {
+    this.current = { ...this.current, draining };
+  }
+}

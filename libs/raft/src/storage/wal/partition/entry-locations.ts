@@ -1,0 +1,39 @@
+import type { Entry } from '../../../core/index.js';
+import type { FileSystem } from '../../file-system-port.js';
+import type { EntryLocations } from '../../log-port.js';
+import { RecordReader } from '../record-reader.js';
+import { SegmentFiles } from '../segments.js';
+import { RecordLocationIndex, RecordLocation } from './record-location-index.js';
+import { SegmentUsageTracker } from './segment-usage-tracker.js';
+
+/**
+ * Reads the entries at the given disk locations, one record at a time. It is safe in any thread
+ * while another thread writes the log. Throws `LogCorruption` if a record is damaged or its segment
+ * was reused.
+ */
+export function* readEntriesAtLocations(
+  { directory, salt, partition, records }: EntryLocations,
+  fileSystem: FileSystem,
+): Generator<readonly Entry[]> {
+  const segments = new SegmentFiles(fileSystem, directory, 0, salt);
+  const reader = new RecordReader(segments);
+  const slots = new RecordLocationIndex(new SegmentUsageTracker());
+  slots.adopt(records);
+  const slot = new RecordLocation();
+  const known = new Set<number>();
+  try {
+    for (let at = 0; at < slots.count; at += 1) {
+      slots.get(at, slot);
+      const { segment: sequence } = slot;
+      if (!known.has(sequence)) {
+        const file = fileSystem.open(segments.pathOf(sequence), 'read');
+        segments.adopt({ sequence, file, end: file.size() });
+        known.add(sequence);
+      }
+      // Entries beyond `count` in this record were truncated from the log.
+      yield reader.entriesAt(slot, partition).slice(0, slot.count);
+    }
+  } finally {
+    for (const { file } of segments.all()) file.close();
+  }
+}

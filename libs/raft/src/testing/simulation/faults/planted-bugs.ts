@@ -1,0 +1,376 @@
+import { logIndex, type LogIndex, type Term } from '@metad/foundation';
+import type { ConfState, Entry, Message, Ready, Replica } from '../../../core/index.js';
+import { answerRead, type RaftState } from '../../../core/state/raft-state.js';
+import type { DiskFile, FileSystem } from '../../../storage/file-system-port.js';
+import type { NodeLog } from '../../../storage/log-port.js';
+import type { PlanRestriction } from './plan.js';
+import { internalRaftState } from '../nodes/raft-internals.js';
+import type { SimulationDetailLevel } from '../simulate.js';
+import type { KvStateMachineBugs } from '../workload/kv-machine.js';
+
+/**
+ * A deliberate bug that is injected into every node of a simulation run, to prove that the
+ * simulation detects it. Bugs are patched in from outside, so production code has no hooks for
+ * them.
+ */
+export interface PlantedBug {
+  readonly name: string;
+  /** A one-sentence description of the bug. */
+  readonly bug: string;
+  /** The simulation levels that must detect the bug. The default is `core`. */
+  readonly levels?: readonly SimulationDetailLevel[];
+  /** Number of seeds within which the bug must be detected. The default is 100. */
+  readonly seedsMax?: number;
+  /** The faults and settings that expose the bug, for bugs that random plans expose too rarely. */
+  readonly focus?: PlanRestriction;
+  plant?(replica: Replica, raft: RaftState): void;
+  /** If true, peers are accepted by node name alone, without checking their disk id. */
+  readonly trustsNames?: boolean;
+  /** If true, a new disk is admitted under a node name while the old disk is still a member. */
+  readonly admitsHastily?: boolean;
+  /** If true, a joining node votes before it has caught up. */
+  readonly newcomersVote?: boolean;
+  /** If true, leaders change all members at once, without waiting for new voters to catch up. */
+  readonly rushes?: boolean;
+  /** Injects the bug into a full node's write-ahead log. */
+  readonly spoil?: (log: NodeLog) => void;
+  /** Wraps the file system that a full node's write-ahead log uses. */
+  readonly fileSystem?: (disk: FileSystem) => FileSystem;
+  readonly machine?: KvStateMachineBugs;
+}
+
+/** Patches a replica so that every `Ready` it returns passes through `alter`. */
+function alterReady(replica: Replica, alter: (ready: Ready) => Ready): void {
+  const take = replica.takeReady.bind(replica);
+  replica.takeReady = () => alter(take());
+}
+
+/** Overrides a getter on one object. `get` receives the value of the original getter. */
+function overrideGetter(target: object, name: string, get: (original: unknown) => unknown): void {
+  const found = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(target), name);
+  Object.defineProperty(target, name, { get: () => get(found?.get?.call(target)) });
+}
+
+function readAll(raft: RaftState, from: number): readonly Entry[] {
+  const entries: Entry[] = [];
+  for (let at = from; at <= raft.log.lastIndex;) {
+    const read = raft.log.read(logIndex(at), 1 << 20) ?? [];
+    if (read.length === 0) break;
+    entries.push(...read);
+    at += read.length;
+  }
+  return entries;
+}
+
+const CONSENSUS: readonly PlantedBug[] = [
+  {
+    name: 'old-term-commit',
+    bug: 'a leader commits an entry from an earlier term because a quorum stored it',
+    focus: {
+      mischief: ['crashes', 'ambushes', 'splits'],
+      settings: {
+        voters: 3,
+        spares: 0,
+        clients: 6,
+        thinkMs: 4,
+        appendBytesMax: 60,
+        inflightAppendsMax: 1,
+        ambushRate: 0.1,
+        leaderHunt: 0.9,
+        mischiefEveryMs: 600,
+        links: { loss: 0, duplication: 0, delayMs: 20, straggling: 0 },
+        disk: { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 },
+      },
+    },
+    seedsMax: 300,
+    plant(_replica, raft) {
+      const matches = raft.log.matches.bind(raft.log);
+      raft.log.matches = (index: LogIndex, term: Term) =>
+        raft.role === 'leader' ? index <= raft.log.lastIndex : matches(index, term);
+    },
+  },
+  {
+    name: 'vote-not-persisted',
+    bug: 'a vote is granted but not persisted across a restart',
+    focus: {
+      mischief: ['crashes', 'duels'],
+      settings: {
+        voters: 3,
+        spares: 0,
+        mischiefEveryMs: 400,
+        leaderHunt: 0.2,
+        links: { loss: 0, duplication: 0, delayMs: 12, straggling: 0 },
+        disk: { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 },
+      },
+    },
+    plant(replica) {
+      alterReady(replica, (ready) => {
+        const { hardState } = ready;
+        return hardState === null ? ready : { ...ready, hardState: { ...hardState, vote: null } };
+      });
+    },
+  },
+  {
+    name: 'no-durability-wait',
+    bug: 'responses are sent before the state that they acknowledge is durable',
+    focus: {
+      mischief: ['crashes', 'blackouts'],
+      settings: {
+        voters: 3,
+        spares: 0,
+        thinkMs: 2,
+        mischiefEveryMs: 300,
+        disk: { syncMs: 30, laggardFactor: 1, stalling: 0, stallMs: 100 },
+        links: { loss: 0, duplication: 0, delayMs: 1, straggling: 0 },
+      },
+    },
+    levels: ['core', 'whole'],
+    plant(replica) {
+      alterReady(replica, (ready) => ({
+        ...ready,
+        messages: [...ready.messages, ...ready.messagesAfterPersist],
+        messagesAfterPersist: [],
+      }));
+    },
+  },
+  {
+    name: 'leader-counts-unsynced',
+    bug: 'a leader counts itself before its own write is durable',
+    focus: {
+      mischief: ['crashes', 'slowDisks', 'ambushes', 'oneWay'],
+      settings: { voters: 3, spares: 0, ambushRate: 0.1, leaderHunt: 0.9, mischiefEveryMs: 150 },
+    },
+    plant(replica, raft) {
+      const propose = replica.propose.bind(replica);
+      replica.propose = (datas) => {
+        const result = propose(datas);
+        const self = raft.leadership?.self ?? null;
+        if (self !== null) self.match = raft.log.lastIndex;
+        return result;
+      };
+    },
+  },
+  {
+    name: 'no-truncation',
+    bug: 'conflicting entries are overwritten, but the entries after them are kept',
+    focus: {
+      mischief: ['splits', 'ambushes', 'deadLeaderSignals'],
+      settings: { leaderHunt: 0.9, mischiefEveryMs: 300 },
+    },
+    seedsMax: 300,
+    plant(_replica, raft) {
+      const append = raft.log.append.bind(raft.log);
+      raft.log.append = (entries: readonly Entry[]) => {
+        const last = entries[entries.length - 1];
+        const kept = last === undefined ? [] : readAll(raft, last.index + 1);
+        append(entries);
+        append(kept);
+      };
+    },
+  },
+  {
+    name: 'no-election-restriction',
+    bug: 'a vote is granted to a candidate whose log is not up to date',
+    levels: ['core', 'whole'],
+    plant(_replica, raft) {
+      raft.log.isUpToDate = () => true;
+    },
+  },
+  {
+    name: 'no-consistency-check',
+    bug: 'a follower appends entries without checking the preceding entry',
+    levels: ['core', 'whole'],
+    plant(_replica, raft) {
+      const matches = raft.log.matches.bind(raft.log);
+      raft.log.matches = (index: LogIndex, term: Term) =>
+        matches(index, term) || (raft.role === 'follower' && index === raft.log.lastIndex);
+    },
+  },
+  {
+    name: 'commit-beyond-match',
+    bug: 'followers are sent a commit index beyond their match index',
+    levels: ['core', 'whole'],
+    plant(replica, raft) {
+      const tell = (message: Message): Message =>
+        message.kind === 'heartbeat' || message.kind === 'commit'
+          ? { ...message, commit: raft.log.commitIndex }
+          : message;
+      alterReady(replica, (ready) => ({ ...ready, messages: ready.messages.map(tell) }));
+    },
+  },
+];
+
+const SERVICE: readonly PlantedBug[] = [
+  {
+    name: 'read-without-quorum',
+    bug: 'a leader serves reads without confirming its leadership with a quorum',
+    focus: {
+      mischief: ['splits', 'deadLeaderSignals'],
+      settings: { leaderHunt: 0.9, clients: 8, thinkMs: 4, keys: 1 },
+    },
+    levels: ['core', 'whole'],
+    plant(replica, raft) {
+      const readIndex = replica.readIndex.bind(replica);
+      replica.readIndex = (context) => {
+        if (raft.leadership === null) readIndex(context);
+        else answerRead(raft, context, raft.log.commitIndex);
+      };
+    },
+  },
+  {
+    name: 'applied-twice',
+    bug: 'some entries are applied a second time after a restart',
+    levels: ['core', 'whole'],
+    plant(_replica, raft) {
+      const { log } = raft;
+      const again = logIndex(Math.max(log.firstIndex() - 1, log.appliedIndex - 3));
+      log.appliedIndex = again;
+      log.handedIndex = again;
+    },
+  },
+  {
+    name: 'deduplication-not-in-snapshot',
+    bug: 'snapshots omit the deduplication table',
+    levels: ['core', 'whole'],
+    machine: { deduplicationNotInSnapshot: true },
+  },
+];
+
+const MEMBERSHIP: readonly PlantedBug[] = [
+  {
+    name: 'no-joint-configuration',
+    bug: 'several voters change in one step, without a majority of the outgoing voters',
+    plant(_replica, raft) {
+      const known = new Map<unknown, ConfState>();
+      const strip = (original: unknown): ConfState => {
+        const conf = original as ConfState;
+        const stripped = known.get(conf) ?? { ...conf, votersOutgoing: [], learnersNext: [] };
+        known.set(conf, stripped);
+        return stripped;
+      };
+      overrideGetter(raft.confs, 'latest', strip);
+      overrideGetter(raft.confs, 'applied', strip);
+    },
+  },
+  {
+    name: 'changes-in-parallel',
+    bug: 'a membership change is accepted while another one is uncommitted',
+    focus: {
+      mischief: ['splits', 'membership', 'crashes'],
+      settings: { voters: 3, spares: 2, leaderHunt: 0.7, mischiefEveryMs: 150 },
+    },
+    plant(_replica, raft) {
+      overrideGetter(raft.confs, 'latestIndex', () => 0);
+    },
+  },
+  {
+    name: 'snapshot-without-membership',
+    bug: 'a snapshot is installed without its membership',
+    focus: {
+      mischief: ['splits', 'membership', 'crashes'],
+      settings: { voters: 3, spares: 2, snapshotEntries: 30 },
+    },
+    plant(_replica, raft) {
+      raft.confs.reset = () => undefined;
+    },
+  },
+];
+
+/** Wraps a file system so that file syncs do nothing. */
+function withoutSyncs(disk: FileSystem): FileSystem {
+  const open = (path: string, mode: 'create' | 'write' | 'read'): DiskFile =>
+    Object.assign(disk.open(path, mode), {
+      sync: () => Promise.resolve(),
+      syncBlocking: () => undefined,
+    });
+  return Object.assign(Object.create(disk) as FileSystem, { open });
+}
+
+const DISK_BUG_SETTINGS = { voters: 3, spares: 0, thinkMs: 4, mischiefEveryMs: 200 };
+
+const STORAGE: readonly PlantedBug[] = [
+  {
+    name: 'log-not-synced',
+    bug: 'writes to the log are not synced',
+    focus: {
+      mischief: ['crashes', 'blackouts'],
+      settings: {
+        voters: 3,
+        spares: 0,
+        thinkMs: 2,
+        clients: 8,
+        mischiefEveryMs: 300,
+        disk: { syncMs: 12, laggardFactor: 20, stalling: 0, stallMs: 100 },
+        links: { loss: 0, duplication: 0, delayMs: 1, straggling: 0 },
+        snapshotEntries: 1_000_000,
+      },
+    },
+    levels: ['whole'],
+    fileSystem: withoutSyncs,
+  },
+  {
+    name: 'names-are-disks',
+    bug: 'a node with an empty disk votes under its old name',
+    focus: { mischief: ['lostDisks', 'crashes', 'splits'], settings: DISK_BUG_SETTINGS },
+    levels: ['whole'],
+    trustsNames: true,
+  },
+  {
+    name: 'deaf-to-marks',
+    bug: 'a node whose disk was rolled back ignores the durability marks that reveal the loss',
+    focus: { mischief: ['disksPutBack', 'crashes', 'splits'], settings: DISK_BUG_SETTINGS },
+    levels: ['whole'],
+    seedsMax: 200,
+    spoil: (log) => {
+      log.hasLost = () => false;
+    },
+  },
+];
+
+const MEMBER_BUG_SETTINGS = {
+  voters: 3,
+  spares: 2,
+  clients: 2,
+  thinkMs: 64,
+  mischiefEveryMs: 600,
+  ordersEveryMs: 80,
+  links: { loss: 0, duplication: 0, delayMs: 2, straggling: 0 },
+  disk: { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 },
+};
+
+const MEMBERS: readonly PlantedBug[] = [
+  {
+    name: 'hasty-admission',
+    bug: 'an empty disk is admitted under a node name while the old disk is still a member',
+    focus: { mischief: [], settings: { ...MEMBER_BUG_SETTINGS, ordersEveryMs: 300 } },
+    levels: ['members'],
+    admitsHastily: true,
+  },
+  {
+    name: 'newcomers-vote',
+    bug: 'a joining node votes before it has caught up',
+    focus: { mischief: ['splits'], settings: { ...MEMBER_BUG_SETTINGS, faultsMs: 15_000 } },
+    levels: ['members'],
+    newcomersVote: true,
+  },
+  {
+    name: 'rushed-changes',
+    bug: 'nodes become voters before they have caught up, while the up-to-date voters leave',
+    focus: { mischief: ['crashes', 'splits'], settings: MEMBER_BUG_SETTINGS },
+    levels: ['members'],
+    rushes: true,
+  },
+];
+
+export const ALL_PLANTED_BUGS: readonly PlantedBug[] = [
+  ...CONSENSUS,
+  ...SERVICE,
+  ...MEMBERSHIP,
+  ...STORAGE,
+  ...MEMBERS,
+];
+
+export function injectPlantedBug(sabotage: PlantedBug | null, replica: Replica): Replica {
+  sabotage?.plant?.(replica, internalRaftState(replica));
+  return replica;
+}

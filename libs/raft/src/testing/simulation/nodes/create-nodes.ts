@@ -1,0 +1,148 @@
+import { nodeName, type Clock, type NodeName } from '@metad/foundation';
+import {
+  createReplica,
+  type ConfState,
+  type Message,
+  type ReplicaOptions,
+} from '../../../core/index.js';
+import type { JoinHandshake } from '../../../node/joining/join.js';
+import { MemoryNetwork } from '../../memory/memory-transport.js';
+import { createConfState } from '../../replica-group.js';
+import type { SimulationPlan } from '../faults/plan.js';
+import { injectPlantedBug, type PlantedBug } from '../faults/planted-bugs.js';
+import type { MemberRecords, MemberRecordsVersion } from '../members/member-records.js';
+import type { SharedMembership } from '../members/membership-tracker.js';
+import type { Oracle } from '../oracle/oracle.js';
+import type { Violation } from '../oracle/violation.js';
+import { NO_STATE_MACHINE_BUGS } from '../workload/kv-machine.js';
+import { SimulatedHost } from '../world/host.js';
+import type { SimulatedNetwork } from '../world/network.js';
+import type { SimulationScheduler } from '../world/world.js';
+import { CoreOnlyNode } from './core-node.js';
+import type { SimulatedNode } from './sim-node.js';
+import { FullNode } from './full-node.js';
+
+/** The shared objects from which the nodes of a simulation run are created. */
+interface SimulationContext {
+  readonly plan: SimulationPlan;
+  readonly world: SimulationScheduler;
+  readonly network: SimulatedNetwork;
+  readonly oracle: Oracle;
+  readonly sabotage: PlantedBug | null;
+  /** The simulated member records, or null if the run has no operator. */
+  readonly records: MemberRecords | null;
+}
+
+const tickMs = 20;
+const electionTicks = 10;
+
+const namesOf = ({ voters, spares }: SimulationPlan): readonly NodeName[] =>
+  Array.from({ length: voters + spares }, (_, at) => nodeName(`n${at + 1}`));
+
+function hostOf({ plan, world }: SimulationContext, name: NodeName): SimulatedHost {
+  const rate = 1 + (world.random.fraction() * 2 - 1) * plan.drift;
+  return new SimulatedHost(name, world, rate, world.random.below(5_000));
+}
+
+export function createCoreNodes(cast: SimulationContext): readonly SimulatedNode[] {
+  const { plan, network, oracle, sabotage } = cast;
+  const nodes = new Map<NodeName, CoreOnlyNode>();
+  const names = namesOf(plan);
+  const group = {
+    oracle,
+    bootstrap: createConfState(names.slice(0, plan.voters)),
+    tickMs,
+    makesUpTicks: plan.makesUpTicks,
+    options: {
+      electionTimeoutTicks: electionTicks,
+      appendBytesMax: plan.appendBytesMax,
+      inflightAppendsMax: plan.inflightAppendsMax,
+    },
+    snapshotEntries: plan.snapshotEntries,
+    bugs: sabotage?.machine ?? NO_STATE_MACHINE_BUGS,
+    createReplica: (options: ReplicaOptions) => injectPlantedBug(sabotage, createReplica(options)),
+    send: (message: Message, image: Uint8Array | null): void => {
+      network.send(message.from, message.to, () => nodes.get(message.to)?.receive(message, image));
+    },
+  };
+  for (const name of names) nodes.set(name, new CoreOnlyNode(hostOf(cast, name), group));
+  return [...nodes.values()];
+}
+
+export function createFullNodes(cast: SimulationContext): readonly FullNode[] {
+  const { plan, world, network, oracle, sabotage } = cast;
+  const names = namesOf(plan);
+  const trueClock: Clock = {
+    now: () => world.now,
+    monotonic: () => world.now,
+    after: (delayMs, callback) => world.after(delayMs, callback),
+  };
+  const hub = new MemoryNetwork(trueClock, { frameBytesMax: 64 * 1024 });
+  hub.route = (from, to) => network.route(from, to);
+  const nodes = new Map<NodeName, FullNode>();
+  const ask = (from: NodeName, to: NodeName): Promise<JoinHandshake | null> =>
+    new Promise((resolve) => {
+      world.after(1_000, () => resolve(null));
+      network.send(from, to, () => {
+        const hello = nodes.get(to)?.hello() ?? null;
+        // A node that is down yields null without a timeout, as with NATS.
+        network.send(to, from, () => resolve(hello));
+      });
+    });
+  const group = {
+    oracle,
+    bootstrap: createConfState(names.slice(0, plan.voters)),
+    sabotage,
+    hub,
+    trueClock,
+    members: cast.records === null ? names : names.slice(0, plan.voters),
+    changing: createSharedMembership(cast, nodes),
+    ask,
+    limits: {
+      heartbeatMs: 2 * tickMs,
+      electionMs: electionTicks * tickMs,
+      proposalTimeoutMs: 1_500,
+      quietAfterTicks: 5,
+      spreadMs: 700,
+      keepMarksMs: 200,
+      snapshotEntries: plan.snapshotEntries,
+      lateEntriesMax: 5,
+      trailingEntries: world.random.below(20),
+      snapshotChunkBytes: 1_024,
+      appendBytesMax: plan.appendBytesMax,
+      inflightAppendsMax: plan.inflightAppendsMax,
+    },
+  };
+  for (const name of names) {
+    nodes.set(name, new FullNode(hostOf(cast, name), group, world.random.below(1 << 30)));
+  }
+  return [...nodes.values()];
+}
+
+function createSharedMembership(
+  { world, oracle, records, sabotage }: SimulationContext,
+  nodes: ReadonlyMap<NodeName, FullNode>,
+): SharedMembership | null {
+  if (records === null) return null;
+  // Member records bypass the simulated network, because a node that is cut off from this partition
+  // may still reach partition 0.
+  const consult = (from: NodeName): Promise<MemberRecordsVersion | null> =>
+    new Promise((resolve) => {
+      const host = nodes.get(from)?.host;
+      const delay = (): number => world.random.fraction() * 20;
+      host?.later(delay(), () => {
+        const { latest } = records;
+        host.later(delay(), () => resolve(latest));
+      });
+    });
+  const onProposed = (by: NodeName, conf: ConfState): void => {
+    oracle.onProposed(
+      by,
+      conf,
+      [...nodes.values()].flatMap(({ lastSeen }) => lastSeen ?? []),
+      world.now,
+    );
+  };
+  const onViolation = (fault: Violation): void => world.fail(fault);
+  return { records, rushes: sabotage?.rushes === true, consult, onProposed, onViolation };
+}

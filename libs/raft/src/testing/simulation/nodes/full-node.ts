@@ -1,0 +1,411 @@
+import {
+  partitionId,
+  seededRandom,
+  type Clock,
+  type NodeName,
+  type Random,
+} from '@metad/foundation';
+import type { ConfChange, ConfState, ReplicaStatus } from '../../../core/index.js';
+import type { NodeLimits } from '../../../node/node-options.js';
+import { NotAdmitted, type JoinHandshake } from '../../../node/joining/join.js';
+import { createRaftNode } from '../../../node/raft-driver.js';
+import type { PartitionStatus, RaftNode } from '../../../node/raft-node-port.js';
+import { FileDiskIdentity } from '../../../storage/disk/file-identity.js';
+import type { NodeLog } from '../../../storage/log-port.js';
+import { openNodeLog } from '../../../storage/wal/open-node-log.js';
+import { openSnapshotStore } from '../../../storage/snapshots/file-snapshot-store.js';
+import type { MemoryNetwork } from '../../memory/memory-transport.js';
+import type { Transport } from '../../../transport/transport-port.js';
+import type { SimulatedDisk } from '../../simulated-disk.js';
+import type { DiskFaults } from '../faults/plan.js';
+import { injectPlantedBug, type PlantedBug } from '../faults/planted-bugs.js';
+import { MembershipTracker, type SharedMembership } from '../members/membership-tracker.js';
+import type { LastObservedReplica, Oracle, ObservedNodeState } from '../oracle/oracle.js';
+import { Violation } from '../oracle/violation.js';
+import { NO_STATE_MACHINE_BUGS, KvStateMachine } from '../workload/kv-machine.js';
+import type { SimulatedHost } from '../world/host.js';
+import { SIMULATED_DATA_DIRECTORY, SwappableDisks } from './swappable-disks.js';
+import { internalPartition, internalRaftState } from './raft-internals.js';
+import type { ProposalOutcome, SimulatedNode } from './sim-node.js';
+import { corruptLogSegment } from './corrupt-log-segment.js';
+import { SimulatedReplayer } from './sim-replayer.js';
+import { createSimulatedTransport } from './sim-transport.js';
+
+const PARTITION = partitionId(1);
+const SEGMENT_BYTES = 32 * 1024;
+
+/** The settings and services shared by all full nodes of a simulation run. */
+interface FullNodeGroup {
+  readonly oracle: Oracle;
+  readonly bootstrap: ConfState;
+  readonly limits: Partial<NodeLimits>;
+  readonly sabotage: PlantedBug | null;
+  readonly hub: MemoryNetwork;
+  /** The simulation's clock without drift or offset, used by disks and the network. */
+  readonly trueClock: Clock;
+  /** The names of the cluster's initial members. */
+  readonly members: readonly NodeName[];
+  ask(from: NodeName, to: NodeName): Promise<JoinHandshake | null>;
+  /** The shared membership state, or null if the run has no operator. */
+  readonly changing: SharedMembership | null;
+}
+
+/** The components of one running process of a simulated node. */
+interface RunningProcess {
+  readonly node: RaftNode;
+  readonly log: NodeLog;
+  readonly transport: Transport;
+  readonly machine: () => KvStateMachine | null;
+  /** Returns true if the member records currently list this disk for the node's name. */
+  readonly isMember: () => boolean;
+}
+
+/** A production Raft node that runs on a simulated disk, network, clock and event loop. */
+export class FullNode implements SimulatedNode {
+  readonly name: NodeName;
+  readonly shelf: SwappableDisks;
+  readonly counts: Record<string, number> = {};
+  /**
+   * The process generation (`Host.life`) in which the log was last damaged, or null once a later
+   * process has a healthy log.
+   */
+  private damagedIn: number | null = null;
+  lastTrouble: string | null = null;
+  private readonly random: Random;
+  private running: RunningProcess | null = null;
+  /** Builds the node's reply to a peer's join request. Null while the node cannot reply. */
+  private greeting: (() => JoinHandshake) | null = null;
+  private syncMs = 1;
+  /** The replica's state when it was last observed running on its correct disk. */
+  lastSeen: LastObservedReplica | null = null;
+
+  constructor(
+    readonly host: SimulatedHost,
+    private readonly group: FullNodeGroup,
+    seed: number,
+  ) {
+    this.name = host.name;
+    this.random = seededRandom(seed);
+    this.shelf = new SwappableDisks(group.trueClock, this.random);
+  }
+
+  private get disk(): SimulatedDisk {
+    return this.shelf.mounted;
+  }
+
+  hello(): JoinHandshake | null {
+    return this.greeting?.() ?? null;
+  }
+
+  get damaged(): boolean {
+    if (this.shelf.isRemoved) return true;
+    if (this.running !== null && this.shelf.isUnaware(this.running.log)) return true;
+    const isWhole = this.damagedIn !== this.host.life && this.partition() !== null;
+    if (isWhole) this.damagedIn = null;
+    return this.damagedIn !== null;
+  }
+
+  /** True if the node is running on its own disk, with every entry that it has acknowledged. */
+  get isWhole(): boolean {
+    return !this.damaged && this.partition() !== null;
+  }
+
+  start(): void {
+    const { host } = this;
+    host.boot();
+    const { life } = host;
+    this.boot().then(
+      (running) => {
+        if (host.life !== life) return;
+        this.running = running;
+        this.lastTrouble = null;
+        this.shelf.opened(running.log);
+      },
+      (fault: unknown) => {
+        if (host.life === life) this.onBootFailed(fault);
+      },
+    );
+  }
+
+  crash(): void {
+    this.count('powerLosses');
+    this.leave();
+    this.disk.crash();
+  }
+
+  loseDisk(): void {
+    this.count('lostDisks');
+    this.shelf.remove();
+  }
+
+  giveDiskBack(): boolean {
+    if (!this.shelf.isRemoved) return false;
+    this.crash();
+    this.shelf.giveBack();
+    this.count('disksGivenBack');
+    return true;
+  }
+
+  /** Permanently replaces the node's disk with an empty one. The node must be down. */
+  replaceDisk(): void {
+    this.count('replacedDisks');
+    this.shelf.replace();
+    this.lastSeen = null;
+    this.damagedIn = this.host.life;
+  }
+
+  /** Crashes the node and mounts its old, replaced disk. Returns false if there is no such disk. */
+  mistakeDisk(): boolean {
+    if (!this.shelf.hasFormer) return false;
+    this.count('oldDisksBack');
+    this.crash();
+    this.shelf.mistake();
+    this.lastTrouble = null;
+    return true;
+  }
+
+  /** True if the node is running on a disk other than its own. */
+  get isMistaken(): boolean {
+    return this.running !== null && this.shelf.isRemoved;
+  }
+
+  copyDisk(): void {
+    this.shelf.takeCopy();
+  }
+
+  putDiskBack(nodes: readonly SimulatedNode[]): boolean {
+    const { running } = this;
+    const others = nodes.filter((node) => node instanceof FullNode && node !== this);
+    const shelves = (others as FullNode[]).map(({ shelf }) => shelf);
+    if (running === null || !this.shelf.putBack(this.name, running.log, shelves)) return false;
+    this.count('disksPutBack');
+    this.damagedIn = this.host.life;
+    this.crash();
+    return true;
+  }
+
+  /**
+   * Ends the process after a disk error and restarts it after a delay. Power is cycled too, because
+   * after a failed sync the page cache holds data that is not on the disk.
+   */
+  private die(reason: string): void {
+    this.count(reason);
+    this.leave();
+    this.disk.crash();
+    this.startAfter(200);
+  }
+
+  private startAfter(delayMs: number): void {
+    this.host.world.after(delayMs, () => {
+      if (!this.host.up) this.start();
+    });
+  }
+
+  propose(data: Uint8Array, done: (fate: ProposalOutcome) => void): void {
+    if (this.running === null) return done('dropped');
+    this.running.node.propose(PARTITION, data, {
+      applied: (_result, index) => done({ index }),
+      dropped: () => done('dropped'),
+      unknown: () => done('unknown'),
+    });
+  }
+
+  read(key: string, done: (value: string | null) => void): void {
+    const { running } = this;
+    if (running === null) return;
+    const read = async (): Promise<string | null> => {
+      const index = await running.node.readIndex(PARTITION, 1_000);
+      const applied = await running.node.waitApplied(PARTITION, index, 1_000);
+      return applied ? (running.machine()?.get(key) ?? null) : null;
+    };
+    read().then(done, () => done(null));
+  }
+
+  status(): ReplicaStatus | null {
+    return this.partition();
+  }
+
+  witness(): ObservedNodeState | null {
+    if (this.running === null) return null;
+    const { state, replica, isLive } = internalPartition(this.running.node, PARTITION);
+    const isWhole = state !== 'stopped' && state !== 'corrupt';
+    const raft = internalRaftState(replica);
+    if (isLive && this.running.isMember()) {
+      this.lastSeen = { raft, at: this.host.world.now, isWhole };
+    }
+    if (!isWhole) return null;
+    return { name: this.name, life: this.host.life, raft };
+  }
+
+  transfer(to: NodeName): void {
+    this.host.run(() => {
+      this.running?.node.transferLeadership(PARTITION, to).catch(() => this.count('noTransfer'));
+    });
+  }
+
+  changeMembers(change: ConfChange): void {
+    const ignore = (): void => undefined;
+    const observer = { applied: ignore, dropped: ignore, unknown: ignore };
+    this.host.run(() => this.running?.node.proposeConfChange(PARTITION, change, observer));
+  }
+
+  leaderGone(): void {
+    // The production driver detects a dead leader through the transport.
+  }
+
+  snapshot(): void {
+    // The production driver schedules its own snapshots.
+  }
+
+  diskFaults({ syncMs }: DiskFaults): void {
+    this.syncMs = syncMs;
+    this.disk.syncMs = syncMs;
+  }
+
+  slowDisk(factor: number): void {
+    this.disk.syncMs = Math.min(3_000, this.syncMs * factor);
+  }
+
+  fullDisk(full: boolean): void {
+    if (full) this.count('fullDisks');
+    this.disk.capacityBytes = full ? 0 : Infinity;
+  }
+
+  failSync(): void {
+    this.count('failingSyncs');
+    this.disk.failNextSyncs(1);
+  }
+
+  rot(): void {
+    const kinds = corruptLogSegment(this.disk, this.random, SEGMENT_BYTES);
+    if (kinds.length > 0) this.damagedIn = this.host.life;
+    for (const kind of kinds) this.count(kind);
+  }
+
+  private async boot(): Promise<RunningProcess> {
+    const { host, group, name, disk } = this;
+    const { clock } = host;
+    const owner = { cluster: 'simulation', node: name };
+    const mounted = disk.mounted();
+    const fileSystem = group.sabotage?.fileSystem?.(mounted) ?? mounted;
+    const found = FileDiskIdentity.read(SIMULATED_DATA_DIRECTORY, fileSystem);
+    const options = { ...owner, directory: SIMULATED_DATA_DIRECTORY, clock, fileSystem };
+    const log = await openNodeLog({ ...options, segmentBytes: SEGMENT_BYTES, syncMode: 'pool' });
+    const hasLog = log.recovered().length > 0;
+    const identity =
+      found ?? (await FileDiskIdentity.create(SIMULATED_DATA_DIRECTORY, hasLog, fileSystem));
+    group.sabotage?.spoil?.(log);
+    const trustsNames = group.sabotage?.trustsNames === true;
+    const { life } = host;
+    const watch = new MembershipTracker(name, PARTITION, identity, group.changing);
+    if (!trustsNames) {
+      const peers = watch.peersOr(group.members);
+      const hello = (): JoinHandshake => watch.hello(peers, hasLog || this.running !== null);
+      if (host.life === life) this.greeting = hello;
+      await watch.join(hello(), clock, async (peer) => {
+        const answer = await group.ask(name, peer);
+        return host.life === life ? answer : null;
+      });
+    } else await watch.joinByName();
+    const snapshots = openSnapshotStore({
+      directory: SIMULATED_DATA_DIRECTORY,
+      fileSystem: mounted,
+    });
+    const { isMember, names: members } = watch;
+    const membership = trustsNames ? {} : { disk: identity.own, isMember };
+    const transport = createSimulatedTransport(group.hub, host, membership);
+    let machine: KvStateMachine | null = null;
+    const node = createRaftNode({
+      self: name,
+      log,
+      snapshots,
+      transport,
+      stateMachine: () => (machine = this.newMachine(life)),
+      replayer: new SimulatedReplayer(host, log, snapshots),
+      onReplayed: (_partition, fault) => this.count(fault === null ? 'replays' : 'lostReplays'),
+      clock,
+      random: seededRandom(this.random.below(1 << 30)),
+      turns: { next: (callback) => void host.later(0, callback) },
+      onFatal: (fault) => this.onFatal(life, fault),
+      onPartitionStopped: (_partition, fault) => this.onStopped(life, fault),
+      limits: group.limits,
+      members,
+    });
+    await node.start();
+    const isNewcomer = watch.isNewcomer && group.sabotage?.newcomersVote !== true;
+    await node.openPartition(PARTITION, group.bootstrap, isNewcomer);
+    watch.follow(node, clock, () => {
+      if (host.life === life) this.keepOut();
+    });
+    injectPlantedBug(group.sabotage, internalPartition(node, PARTITION).replica);
+    return { node, log, transport, machine: () => machine, isMember: () => watch.isMemberNow };
+  }
+
+  /** Creates a state machine that reports to the oracle only while this process is alive. */
+  private newMachine(life: number): KvStateMachine {
+    const { host, name } = this;
+    const { oracle, sabotage } = this.group;
+    return new KvStateMachine(
+      {
+        applied: (entry, effect, digest) => {
+          if (host.life === life) oracle.onApply(name, entry, effect, digest);
+        },
+        restored: (index, digest) => {
+          if (host.life === life) oracle.onRestore(name, index, digest);
+        },
+      },
+      sabotage?.machine ?? NO_STATE_MACHINE_BUGS,
+    );
+  }
+
+  private partition(): PartitionStatus | null {
+    const status = this.running?.node.status(PARTITION) ?? null;
+    const dead = status?.state === 'stopped' || status?.state === 'corrupt';
+    return dead ? null : status;
+  }
+
+  private leave(): void {
+    this.host.kill();
+    const { running } = this;
+    this.running = null;
+    this.greeting = null;
+    void running?.transport.close();
+    void running?.node.stop();
+  }
+
+  private onFatal(life: number, fault: Error): void {
+    if (this.host.life !== life) return;
+    this.lastTrouble = String(fault);
+    this.die('fatal');
+  }
+
+  private onBootFailed(fault: unknown): void {
+    this.lastTrouble = String(fault);
+    if (fault instanceof NotAdmitted) this.keepOut();
+    else this.die('failedBoots');
+  }
+
+  /**
+   * Stops a node that is not admitted to the cluster. If the run has an operator, the node restarts
+   * and asks again.
+   */
+  private keepOut(): void {
+    this.count('keptOut');
+    this.leave();
+    if (this.group.changing === null) return;
+    this.disk.crash();
+    this.startAfter(150);
+  }
+
+  private onStopped(life: number, fault: Error): void {
+    if (this.host.life !== life) return;
+    const { world } = this.host;
+    world.fail(
+      fault instanceof Violation ? fault : new Violation(`${this.name}: ${fault.message}`),
+    );
+  }
+
+  private count(kind: string): void {
+    this.counts[kind] = (this.counts[kind] ?? 0) + 1;
+  }
+}

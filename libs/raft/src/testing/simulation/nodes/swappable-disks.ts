@@ -1,0 +1,123 @@
+import type { Clock, NodeName, Random } from '@metad/foundation';
+import { LOG_MARK_OFFSETS, u48At } from '../../../codec/index.js';
+import type { NodeLog } from '../../../storage/log-port.js';
+import { FileDiskIdentity } from '../../../storage/disk/file-identity.js';
+import { PeerDurabilityMarkStore } from '../../../storage/wal/peer-durability-mark-store.js';
+import { SimulatedDisk } from '../../simulated-disk.js';
+
+export const SIMULATED_DATA_DIRECTORY = '/data';
+
+/**
+ * The disks of one simulated machine: the mounted disk, and removed, replaced or copied ones. Disks
+ * may be swapped or copied only while the machine is off.
+ */
+export class SwappableDisks {
+  mounted: SimulatedDisk;
+  /** The node's own disk, while another disk is temporarily mounted instead. */
+  private removed: SimulatedDisk | null = null;
+  /** The disk that the node used before its last permanent disk replacement. */
+  private former: SimulatedDisk | null = null;
+  /** An earlier copy of the disk, with the log's first durability mark after the copy was taken. */
+  private copy: { readonly disk: SimulatedDisk; since: Uint8Array | null } | null = null;
+  /** The last durability mark of the disk that was rolled back to the copy. */
+  private lost: Uint8Array | null = null;
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly random: Random,
+  ) {
+    this.mounted = this.newDisk();
+  }
+
+  private newDisk(): SimulatedDisk {
+    return new SimulatedDisk({ clock: this.clock, seed: this.random.below(1 << 30) });
+  }
+
+  /**
+   * Temporarily mounts an empty disk instead of the node's own, if that disk has joined a cluster.
+   */
+  remove(): void {
+    if (this.removed !== null || !hasJoinedCluster(this.mounted)) return;
+    this.removed = this.mounted;
+    this.mounted = this.newDisk();
+    this.copy = null;
+  }
+
+  get isRemoved(): boolean {
+    return this.removed !== null;
+  }
+
+  /** Mounts the node's own disk again after a temporary swap. */
+  giveBack(): void {
+    this.mounted = this.removed ?? this.mounted;
+    this.removed = null;
+  }
+
+  /** Permanently replaces the node's disk with an empty one. */
+  replace(): void {
+    const own = this.removed ?? this.mounted;
+    // Do not keep a disk that never joined, because it would correctly be accepted as the new disk.
+    if (hasJoinedCluster(own)) this.former = own;
+    this.mounted = this.newDisk();
+    this.removed = null;
+    this.copy = null;
+    this.lost = null;
+  }
+
+  /** True if an old, replaced disk is available to be mounted by mistake. */
+  get hasFormer(): boolean {
+    return this.former !== null && this.removed === null;
+  }
+
+  /** Mounts the old, replaced disk, as an operator might by mistake. */
+  mistake(): void {
+    this.removed = this.mounted;
+    this.mounted = this.former ?? this.mounted;
+    this.copy = null;
+  }
+
+  /** Copies the mounted disk, so that it can be rolled back later. */
+  takeCopy(): void {
+    this.copy = { disk: this.mounted.clone(this.random.below(1 << 30)), since: null };
+  }
+
+  /** Called when the node opens its log. Records the first durability mark after a disk copy. */
+  opened(log: NodeLog): void {
+    if (this.copy !== null) this.copy.since ??= log.mark();
+  }
+
+  /**
+   * Rolls the disk back to its copy and returns true, provided that all `others` have stored a
+   * durability mark issued after the copy was taken. Without such a mark a peer cannot detect the
+   * rollback.
+   */
+  putBack(name: NodeName, log: NodeLog, others: readonly SwappableDisks[]): boolean {
+    const { copy } = this;
+    const since = copy?.since ?? null;
+    if (copy === null || since === null) return false;
+    if (!others.every((other) => other.hasSeen(name, since))) return false;
+    this.lost = log.mark();
+    this.mounted = copy.disk;
+    this.copy = null;
+    return true;
+  }
+
+  /** Returns true if the disk was rolled back and the log has not yet handled the loss. */
+  isUnaware(log: NodeLog): boolean {
+    if (this.lost !== null && !log.hasLost(this.lost)) this.lost = null;
+    return this.lost !== null;
+  }
+
+  private hasSeen(name: NodeName, since: Uint8Array): boolean {
+    const kept = new PeerDurabilityMarkStore(
+      this.mounted.synced(),
+      SIMULATED_DATA_DIRECTORY,
+    ).marks.get(name);
+    return kept !== undefined && batchOf(kept) >= batchOf(since);
+  }
+}
+
+const hasJoinedCluster = (disk: SimulatedDisk): boolean =>
+  Boolean(FileDiskIdentity.read(SIMULATED_DATA_DIRECTORY, disk.synced())?.members);
+
+const batchOf = (mark: Uint8Array): number => u48At(mark, LOG_MARK_OFFSETS.batch);

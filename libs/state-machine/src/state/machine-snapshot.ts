@@ -1,0 +1,248 @@
+import { invariant, type LogIndex, type Term } from '@metad/foundation';
+import { hashContent } from '@metad/eventsourcing';
+import type { KindsState } from '@metad/kinds/rules';
+import type { SnapshotMeta, StateSnapshot } from '@metad/raft';
+import { assertLevelSupported, type FeatureLevels } from '../feature-level.js';
+import type { LogClock } from '../log-clock.js';
+import type { MachineSettings } from '../machine-settings.js';
+import { applyKindsChange, type MachineState } from './machine-state.js';
+import { DEDUPLICATION_ROW_BYTES, type RejectionReason } from '../deduplication/command-rows.js';
+import type { EvictedCommandIdsSnapshot } from '../deduplication/evicted-command-ids.js';
+import { SnapshotReader } from './snapshot-reader.js';
+import {
+  BLOCK_HEADER_BYTES,
+  readRecordBlock,
+  readBlockHeader,
+  type RecordSnapshot,
+} from '../records/record-snapshot.js';
+import type { LeaseSchedule } from '../records/lease-schedule.js';
+import type { KindAndNamespace } from '../records/record-names.js';
+import type { DeduplicationSnapshot } from '../deduplication/deduplication-table.js';
+
+/**
+ * Snapshot format of a user partition: JSON lines mixed with binary data, sent in chunks of about
+ * 256 KiB that may end in the middle of a line.
+ *
+ *     header  one JSON line
+ *     N       record count and numbered kind and namespace pairs, followed by blocks of records
+ *     C       per deduplication queue: command count, followed by 68-byte rows, oldest first
+ *     O       per full outcome of that queue: estimated size and JSON, oldest first
+ *     E       footer
+ *
+ * The snapshot and the digest use the format of the partition's feature level, so two releases
+ * produce the same output for the same state.
+ *
+ * The captured data is never overwritten, so the snapshot stays consistent while later entries are
+ * applied. The footer repeats the counts and the digest, which a restore verifies.
+ */
+const ROWS_PER_CHUNK = 4_096;
+
+interface Header {
+  readonly level: number;
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly version: number;
+  readonly clock: Pick<LogClock, 'time' | 'age' | 'term' | 'monotonic'>;
+  /** The time at which all leases were last restored to their full TTL. */
+  readonly granted: LeaseSchedule['granted'];
+  readonly forgotten: EvictedCommandIdsSnapshot;
+  readonly settings: MachineSettings;
+  readonly kinds: KindsState;
+}
+
+interface Footer {
+  readonly records: number;
+  readonly commands: number;
+  readonly digest: string;
+}
+
+const headerOf = ({ records, remembered, clock, kinds, ...state }: MachineState): Header => ({
+  clock: { ...clock },
+  ...state,
+  kinds: { generation: kinds.generation, applied: kinds.applied },
+  granted: records.leases.granted,
+  forgotten: remembered.forgotten.image(),
+});
+
+/** Returns the digest of all replicated state except the contents of stored command outcomes. */
+export function stateDigest(state: MachineState): string {
+  const { records, remembered } = state;
+  const digest = records.digest();
+  const { kinds, ...header } = headerOf(state);
+  const { generation } = kinds;
+  digest.add(hashContent({ header, generation, commands: remembered.size }));
+  return digest.toString();
+}
+
+export function captureState(state: MachineState): StateSnapshot {
+  const { records, remembered } = state;
+  const held: CapturedState = {
+    header: headerOf(state),
+    records: records.image(),
+    remembered: remembered.image(),
+    digest: records.digest().toString(),
+  };
+  let isReleased = false;
+  return {
+    index: state.index,
+    // A record or a full outcome is about as large as a log entry, and a row a quarter of that.
+    entriesWorth: held.remembered.reduce(
+      (sum, { count, full }) => sum + full + (count >> 2),
+      held.records.count,
+    ),
+    chunks: () => {
+      invariant(!isReleased, 'a snapshot must not be read after it is released');
+      return chunksOf(held);
+    },
+    release: () => {
+      if (isReleased) return;
+      isReleased = true;
+      held.records.release();
+      for (const queue of held.remembered) queue.release();
+    },
+  };
+}
+
+interface CapturedState {
+  readonly header: Header;
+  readonly records: RecordSnapshot;
+  readonly remembered: DeduplicationSnapshot;
+  readonly digest: string;
+}
+
+async function* chunksOf({
+  header,
+  records,
+  remembered,
+  digest,
+}: CapturedState): AsyncGenerator<Uint8Array> {
+  const names: NamesLine = { count: records.count, names: records.names };
+  yield Buffer.from(`${JSON.stringify(header)}\nN${JSON.stringify(names)}\n`);
+  yield* records.blocks();
+  let commands = 0;
+  for (const [account, queue] of remembered.entries()) {
+    const { count, full, reasons } = queue;
+    if (account > 0 && count === 0) continue;
+    const line: CommandsLine = { count, full, reasons, ...(account > 0 && { account }) };
+    yield Buffer.from(`C${JSON.stringify(line)}\n`);
+    yield* queue.rows();
+    yield* queue.outcomes();
+    commands += count;
+  }
+  const footer: Footer = { records: records.count, commands, digest };
+  yield Buffer.from(`E${JSON.stringify(footer)}\n`);
+}
+
+interface NamesLine {
+  readonly count: number;
+  /** Kind and namespace pairs by number. Null for a number that no record uses. */
+  readonly names: readonly (KindAndNamespace | null)[];
+}
+
+interface CommandsLine {
+  readonly count: number;
+  /** Number of newest commands whose full outcome is kept. */
+  readonly full: number;
+  readonly reasons: readonly RejectionReason[];
+  /** Number of the deduplication queue. Absent for queue 0, which is always written. */
+  readonly account?: number;
+}
+
+/**
+ * Restores a snapshot into an empty state. Throws if the snapshot is damaged, incomplete or from a
+ * newer release.
+ */
+export async function restoreState(
+  state: MachineState,
+  meta: SnapshotMeta,
+  chunks: AsyncIterable<Uint8Array>,
+  levels: FeatureLevels,
+): Promise<void> {
+  const reader = new SnapshotReader(chunks);
+  const header = JSON.parse(await reader.line()) as Header;
+  assertLevelSupported(header.level, levels);
+  readHeader(state, header);
+  const footer = await readLines(state, reader);
+  invariant(await reader.isAtEnd(), 'a snapshot must have no data after its footer');
+  invariant(
+    footer.records === state.records.size,
+    'a snapshot must have as many records as its footer states',
+  );
+  invariant(
+    footer.commands === state.remembered.size,
+    'a snapshot must have as many commands as its footer states',
+  );
+  invariant(
+    footer.digest === state.records.digest().toString(),
+    'the records of a snapshot must match the digest in its footer',
+  );
+  invariant(
+    state.index === meta.index,
+    'snapshot data must have the log index given in its metadata',
+  );
+  state.term = meta.term;
+}
+
+function readHeader(state: MachineState, header: Header): void {
+  state.index = header.index;
+  state.term = header.term;
+  state.level = header.level;
+  state.version = header.version;
+  state.settings = header.settings;
+  const { generation, applied } = header.kinds;
+  applyKindsChange(state, JSON.stringify({ generation, changed: applied, removed: [] }));
+  Object.assign(state.clock, header.clock);
+  state.remembered.forgotten.restore(header.forgotten);
+  state.records.leases.grantAll(header.granted);
+}
+
+async function readLines(state: MachineState, reader: SnapshotReader): Promise<Footer> {
+  await readBlocks(state, reader, contentOf<NamesLine>('N', await reader.line()));
+  let line = await reader.line();
+  while (line.startsWith('C')) {
+    await readCommands(state, reader, contentOf<CommandsLine>('C', line));
+    line = await reader.line();
+  }
+  return contentOf<Footer>('E', line);
+}
+
+async function readCommands(
+  { remembered }: MachineState,
+  reader: SnapshotReader,
+  { count, full, reasons, account = 0 }: CommandsLine,
+): Promise<void> {
+  const queue = remembered.queueOf(account);
+  queue.restoreReasons(reasons);
+  for (let from = 0; from < count; from += ROWS_PER_CHUNK) {
+    const run = Math.min(ROWS_PER_CHUNK, count - from);
+    queue.restoreRows(await reader.bytes(run * DEDUPLICATION_ROW_BYTES));
+  }
+  const outcomes: string[] = [];
+  while (outcomes.length < full) outcomes.push(await reader.line());
+  queue.restoreOutcomes(outcomes);
+}
+
+async function readBlocks(
+  { records }: MachineState,
+  reader: SnapshotReader,
+  { count, names }: NamesLine,
+): Promise<void> {
+  while (records.size < count) {
+    const head = readBlockHeader(await reader.bytes(BLOCK_HEADER_BYTES));
+    const block = await reader.bytes(head.bytes);
+    const before = records.size;
+    for (const record of readRecordBlock(block, names)) records.replace(null, record);
+    invariant(
+      records.size === before + head.count,
+      'a snapshot block must have as many records as its header states',
+    );
+    invariant(head.count > 0, 'a snapshot block must not be empty');
+  }
+  invariant(records.size === count, 'a snapshot must have as many records as its header states');
+}
+
+/** Parses the JSON of a snapshot line after checking the letter that tags the line. */
+function contentOf<Content>(letter: string, line: string): Content {
+  invariant(line.startsWith(letter), 'the sections of a snapshot must be in the expected order');
+  return JSON.parse(line.slice(1)) as Content;
+}

@@ -1,0 +1,81 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { NatsRequester, readReply } from '@metad/client';
+import {
+  RESERVED_PREFIX_MESSAGE,
+  invalidField,
+  hasReservedIdentityPrefix,
+  MetadError,
+  requireValidName,
+  type Subjects,
+} from '@metad/contract';
+import { NODE_NAME, SUBJECTS } from '../common/tokens.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
+import type { IncomingRequest } from '../transport/incoming-request.js';
+import { AdminRouter, type AdminCaller } from './admin-router.js';
+
+const timeoutMs = 30_000;
+/** The node name in an admin request that means any node. */
+const ANY = '_any';
+/** The header in which a caller states its name for the audit log. The name is not verified. */
+const ACTOR_HEADER = 'Metad-Actor';
+
+/**
+ * Receives admin requests. It runs those addressed to this node, and forwards HTTP requests for
+ * another node over NATS.
+ */
+@Injectable()
+export class AdminRequestHandler {
+  constructor(
+    private readonly router: AdminRouter,
+    private readonly requester: NatsRequester,
+    @Inject(SUBJECTS) private readonly subjects: Subjects,
+    @Inject(NODE_NAME) private readonly node: string,
+    @Inject(KindsRefresher) private readonly kinds: Pick<KindsRefresher, 'withRefresh'>,
+  ) {}
+
+  async execute(request: IncomingRequest, via: AdminCaller['via'] = request.via): Promise<unknown> {
+    const [node = '', noun = '', verb = ''] = request.names;
+    const { value, body } = request.read();
+    const actor = request.header(ACTOR_HEADER) || null;
+    if (actor !== null && hasReservedIdentityPrefix(actor))
+      throw invalidField(ACTOR_HEADER, RESERVED_PREFIX_MESSAGE);
+    const caller = { via, actor, provedBy: request.provedBy };
+    if (node !== ANY && node !== this.node) return this.forward(node, noun, verb, body, caller);
+    return this.kinds.withRefresh(() => this.router.execute(noun, verb, value, caller));
+  }
+
+  /**
+   * Forwards an admin request to another node. Changes are audited on this node, because the other
+   * one does not know the caller.
+   */
+  private async forward(
+    node: string,
+    noun: string,
+    verb: string,
+    body: Uint8Array,
+    caller: AdminCaller,
+  ): Promise<unknown> {
+    for (const [field, name] of Object.entries({ node, noun, verb })) requireValidName(field, name);
+    const reply = await this.ask(node, this.subjects.admin(node, noun, verb), body);
+    const isRejection = reply instanceof MetadError;
+    if (!this.router.onlyReads(noun, verb)) {
+      const outcome = isRejection ? reply.code : 'done';
+      this.router.report({ ...caller, noun, verb, body: { node }, outcome });
+    }
+    if (isRejection) throw reply;
+    return reply;
+  }
+
+  /**
+   * Sends a request to a node. Throws NOT_FOUND if no node of that name is connected, and
+   * OUTCOME_UNKNOWN on timeout.
+   */
+  private async ask(node: string, subject: string, body: Uint8Array) {
+    const outcome = await this.requester.request(subject, body, timeoutMs);
+    if (outcome.kind === 'reply') return readReply(outcome.message.data);
+    if (outcome.kind === 'timeout') {
+      throw new MetadError('OUTCOME_UNKNOWN', `node ${node} did not answer in time`, { node });
+    }
+    throw new MetadError('NOT_FOUND', `no node named ${node} is reachable`, { node });
+  }
+}

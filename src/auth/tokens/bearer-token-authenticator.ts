@@ -1,0 +1,37 @@
+import type { OpenIdProvider } from '../oidc/open-id-provider.js';
+import { verifyIdToken } from '../oidc/verify-id-token.js';
+import type { TokenStore } from './token-store.js';
+import type { AccessRight } from './tokens-file.js';
+
+/** The authenticated sender of a bearer token: a named API token or a signed-in user. */
+export interface TokenHolder {
+  readonly kind: 'token' | 'person';
+  readonly name: string;
+  /** Returns the current rights, which are empty once the token has expired or been revoked. */
+  readonly rights: () => readonly AccessRight[];
+}
+
+const signed = /^ey[\w-]+\.[\w-]+\.[\w-]*$/;
+
+/** Authenticates bearer tokens, against the tokens file or as OpenID ID tokens. */
+export class BearerTokenAuthenticator {
+  constructor(
+    private readonly book: TokenStore,
+    private readonly provider: OpenIdProvider | null,
+    private readonly now: () => number,
+  ) {}
+
+  /** Returns the holder of a token. The reason for a rejection must be logged, never sent. */
+  async find(given: string): Promise<TokenHolder> {
+    const { book, provider, now } = this;
+    const entry = book.find(given);
+    if (entry !== null) {
+      const rights = () => [book.find(given)].filter((found) => found !== null);
+      return { kind: 'token', name: entry.name, rights };
+    }
+    if (provider === null || !signed.test(given)) throw new Error('no entry matches');
+    const { name, groups, expiresAt } = await verifyIdToken(given, provider, now());
+    const rights = () => (now() < expiresAt ? book.rightsOf(groups) : []);
+    return { kind: 'person', name, rights };
+  }
+}

@@ -1,0 +1,24 @@
+import { describe, expect, it } from '@jest/globals';
+import { LifecycleHooks } from './lifecycle-hooks.js';
+
+const stop = async () => undefined;
+
+describe('LifecycleHooks', () => {
+  it('lists the hooks in start order, whatever the order in which they were added', () => {
+    const stages = new LifecycleHooks();
+    for (const name of ['http', 'watch', 'projection', 'events', 'memory', 'audit'] as const) {
+      stages.add({ name, stop });
+    }
+    const names = stages.all.map(({ name }) => name);
+    expect(names).toEqual(['events', 'audit', 'watch', 'memory', 'projection', 'http']);
+  });
+
+  it('omits a hook that was not added, and rejects one that is added twice', () => {
+    const stages = new LifecycleHooks();
+    stages.add({ name: 'watch', stop });
+    expect(() => stages.add({ name: 'watch', stop })).toThrow(
+      'a lifecycle hook is added only once',
+    );
+    expect(stages.all).toEqual([{ name: 'watch', stop }]);
+  });
+});

@@ -1,0 +1,28 @@
+import { pollFileForChanges } from '../config/poll-file.js';
+import { environmentSchema, type Configuration } from '../config/configuration.js';
+import type { Logger } from './logger.js';
+import { readSecret } from '../config/secrets.js';
+
+/**
+ * Reloads the node secrets whenever their file changes. An invalid file is logged and ignored.
+ * Returns a function that stops watching.
+ */
+export function watchNodeSecretFile(
+  { nodeSecretFile: file }: Configuration,
+  logger: Logger,
+  take: (secrets: readonly string[]) => void,
+): () => void {
+  if (file === null) return () => undefined;
+  return pollFileForChanges(file, () => {
+    try {
+      const secrets = environmentSchema.shape.METAD_NODE_SECRET.parse(readSecret(file)) ?? [];
+      take(secrets);
+      logger.info({ file, count: secrets.length }, 'reloaded the node secrets');
+    } catch (error) {
+      logger.error(
+        { file, reason: (error as Error).message },
+        'failed to reload the node secrets; the previous ones are still in use',
+      );
+    }
+  });
+}

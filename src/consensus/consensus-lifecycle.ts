@@ -1,0 +1,197 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
+import { delay, type Clock, type PartitionId } from '@metad/foundation';
+import { memberDisks, bootstrapReplicas } from '@metad/state-machine';
+import { joinCluster, type InitialClusterConfig, type ConfState } from '@metad/raft';
+import type { Configuration } from '../config/configuration.js';
+import type { Logger } from '../common/logger.js';
+import { CLOCK, CONFIGURATION, LOGGER } from '../common/tokens.js';
+import { ClusterBootstrapper } from './membership/cluster-bootstrapper.js';
+import { ClockSkewMonitor } from './comparison/clock-skew-monitor.js';
+import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detector.js';
+import { Consensus } from './consensus.js';
+import { KindChangeCoordinator } from './kinds/kind-changes.js';
+import { LeaseExpiry } from './log/lease-expiry.js';
+import { OpenedRaft } from './opened-raft.js';
+import { PartitionDirectory } from './partition-directory.js';
+import { PartitionStateMachines } from './partition-machines.js';
+import { SYSTEM_PARTITION } from './system-partition.js';
+import { Membership } from './membership/membership.js';
+import { FeatureLevelRaiser } from './membership/feature-level-raiser.js';
+import { PeerHandshake } from './membership/peer-handshake.js';
+import { RulesAgreement } from './membership/rules-agreement.js';
+
+const pollMs = 50;
+const catchUpTimeoutMs = 1_000;
+/**
+ * Maximum number of partitions that catch up concurrently at startup. Thousands at once would only
+ * delay each other.
+ */
+const catchUpsMax = 64;
+
+/**
+ * Starts and stops consensus on this node: joins the cluster, opens a replica of every partition
+ * that partition 0 lists, and runs the background tasks.
+ */
+@Injectable()
+export class ConsensusLifecycle {
+  private opening: Promise<void> = Promise.resolve();
+  private isStopped = false;
+
+  constructor(
+    @Inject(CONFIGURATION) private readonly configuration: Configuration,
+    private readonly raft: OpenedRaft,
+    private readonly consensus: Consensus,
+    private readonly directory: PartitionDirectory,
+    private readonly machines: PartitionStateMachines,
+    private readonly handshake: PeerHandshake,
+    private readonly bootstrapper: ClusterBootstrapper,
+    private readonly rules: RulesAgreement,
+    private readonly leases: LeaseExpiry,
+    private readonly levels: FeatureLevelRaiser,
+    private readonly changes: KindChangeCoordinator,
+    private readonly members: Membership,
+    private readonly clocks: ClockSkewMonitor,
+    private readonly states: ReplicaDivergenceDetector,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
+  ) {}
+
+  onServing(listener: (partition: PartitionId, serving: boolean) => void): void {
+    this.raft.node.onLeaderChange(({ partition, serving }) => {
+      if (partition !== SYSTEM_PARTITION) listener(partition, serving);
+    });
+  }
+
+  async start(): Promise<void> {
+    const { raft, directory, bootstrapper, leases, clocks, states, changes, rules } = this;
+    const { members, levels, handshake } = this;
+    raft.node.onLeaderChange(({ partition, term, leader, serving }) =>
+      this.logger.debug({ partition, term, leader, serving }, 'leadership changed'),
+    );
+    const { members: list, began } = await joinCluster({
+      hello: handshake.hello(),
+      identity: raft.disk,
+      ask: (peer) => handshake.greet(peer),
+      clock: this.clock,
+      onWaiting: (reason) => this.logger.warn({ reason }, 'waiting to join the cluster'),
+    });
+    this.machines.recordMembers(list);
+    await raft.node.start();
+    directory.onChange(({ incarnation, former = [], forgotten = {}, ...state }) => {
+      const asOf = this.machines.system.appliedIndex();
+      const list = { disks: memberDisks(state), asOf, incarnation, former };
+      this.opening = this.opening.then(async () => {
+        await raft.disk.remember(list, Object.values(forgotten));
+        await this.openPartitions();
+      });
+    });
+    await this.open(SYSTEM_PARTITION, began ?? list);
+    // Store the member list only now: a new node that restarts before it has a log must repeat the
+    // join handshake.
+    if (raft.disk.members === null) await raft.disk.remember(list);
+    bootstrapper.rounds.start(0);
+    rules.start(() => {
+      this.opening = this.opening.then(() => this.openPartitions());
+    });
+    leases.rounds.start();
+    if (this.configuration.levelRaise === 'auto') levels.rounds.start();
+    changes.rounds.start();
+    members.rounds.start();
+    clocks.start();
+    states.start();
+  }
+
+  /**
+   * Resolves when the partition map is known and every replica on this node is open, has a leader
+   * and has applied all previously acknowledged entries. A rolling restart waits for this.
+   * Otherwise, stopping the next node would stall commands until this one has caught up.
+   */
+  async untilServing(): Promise<void> {
+    const { directory, raft } = this;
+    while (!this.isStopped) {
+      await this.opening;
+      if (directory.known) {
+        const partitions = directory.map().partitions();
+        if (partitions.every((partition) => raft.node.leaderOf(partition) !== null)) {
+          // Include partition 0, because a kind may have been declared while this node was down.
+          const waiting = [SYSTEM_PARTITION, ...partitions].values();
+          const catchUp = async (): Promise<void> => {
+            for (const partition of waiting) await this.caughtUp(partition);
+          };
+          await Promise.all(Array.from({ length: catchUpsMax }, catchUp));
+          return;
+        }
+      }
+      await delay(this.clock, pollMs);
+    }
+  }
+
+  /**
+   * Waits until the replica has caught up. Does not wait for a corrupt or stopped replica, which
+   * the readiness check reports instead.
+   */
+  private async caughtUp(partition: PartitionId): Promise<void> {
+    const { raft, consensus } = this;
+    while (!this.isStopped) {
+      const state = raft.node.status(partition)?.state;
+      if (state === undefined || state === 'corrupt' || state === 'stopped') return;
+      try {
+        await consensus.linearize(partition, catchUpTimeoutMs);
+        return;
+      } catch (error) {
+        if (!(error instanceof MetadError)) throw error;
+        await delay(this.clock, pollMs);
+      }
+    }
+  }
+
+  /** Transfers all leaderships that other nodes can take. `undrain` lets this node lead again. */
+  drain(timeoutMs: number): Promise<void> {
+    return this.raft.node.drain(timeoutMs);
+  }
+
+  undrain(): void {
+    this.raft.node.undrain();
+  }
+
+  /** Returns the number of partitions that this node leads. */
+  leads(): number {
+    return this.raft.node.stats().leaders;
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    const { bootstrapper, leases, clocks, states, changes, rules, members, levels, raft } = this;
+    const rounds = [bootstrapper, leases, changes, rules, members, levels].map(
+      (part) => part.rounds,
+    );
+    const working = [...rounds, clocks, states];
+    for (const part of working) void part.stop();
+    await raft.close();
+  }
+
+  private async openPartitions(): Promise<void> {
+    const { directory, rules } = this;
+    if (!rules.mayDecide) return;
+    const { began } = directory.cluster();
+    for (const partition of directory.map().partitions()) {
+      if (!this.isStopped) await this.open(partition, began);
+    }
+  }
+
+  /**
+   * Opens the replica of a partition. If this node's disk was not part of the cluster at bootstrap,
+   * the replica must catch up before it votes.
+   */
+  private open(partition: PartitionId, began: Pick<InitialClusterConfig, 'disks'>): Promise<void> {
+    const { node, disk } = this.raft;
+    const conf: ConfState = {
+      ...bootstrapReplicas(began, partition),
+      votersOutgoing: [],
+      learnersNext: [],
+      autoLeave: false,
+    };
+    return node.openPartition(partition, conf, began.disks[node.self] !== disk.own);
+  }
+}

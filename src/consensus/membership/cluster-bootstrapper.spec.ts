@@ -1,0 +1,80 @@
+import { describe, expect, it } from '@jest/globals';
+import type { Configuration } from '../../config/configuration.js';
+import type { Logger } from '../../common/logger.js';
+import type { SystemCommand } from '@metad/state-machine';
+import type { Consensus } from '../consensus.js';
+import type { PartitionStateMachines } from '../partition-machines.js';
+import { ClusterBootstrapper } from './cluster-bootstrapper.js';
+import type { DiskIdentity } from '@metad/raft';
+
+/**
+ * Creates a node that may lead partition 0. `isBorn` is true once partition 0 has been initialized.
+ */
+function newBirth(isLeader: boolean) {
+  const proposed: SystemCommand[] = [];
+  const waiting = new Set<() => void>();
+  const state = { isBorn: false };
+  const consensus = {
+    serves: () => isLeader,
+    proposeSystem: async (_stamp: unknown, command: SystemCommand) => {
+      proposed.push(command);
+      throw new Error('no quorum');
+    },
+  };
+  const clock = {
+    now: () => 1_000,
+    monotonic: () => 1_000,
+    after: (_ms: number, callback: () => void) => {
+      waiting.add(callback);
+      return () => waiting.delete(callback);
+    },
+  };
+  const birth = new ClusterBootstrapper(
+    { cluster: 'metad', partitions: 8 } as Configuration,
+    consensus as unknown as Consensus,
+    {
+      program: { fingerprint: { pool: 'rules 1' } },
+      system: { state: () => (state.isBorn ? {} : null) },
+    } as unknown as PartitionStateMachines,
+    { disk: { members: { disks: { n1: 'a', n2: 'b' } } } as unknown as DiskIdentity },
+    clock,
+    { debug: () => undefined, info: () => undefined } as unknown as Logger,
+  );
+  /** Runs the next round to completion. Returns false if no round was scheduled. */
+  const round = async (): Promise<boolean> => {
+    const [next] = waiting;
+    if (next === undefined) return false;
+    waiting.delete(next);
+    next();
+    await new Promise((resolve) => setImmediate(resolve));
+    return true;
+  };
+  return { birth, proposed, state, round };
+}
+
+describe('the bootstrap of a cluster', () => {
+  it('is proposed by the leader of partition 0 until the partition is initialized', async () => {
+    const { birth, proposed, state, round } = newBirth(true);
+    birth.rounds.start(0);
+    expect([await round(), await round()]).toEqual([true, true]);
+    const began = { disks: { n1: 'a', n2: 'b' }, partitions: 8 };
+    const rules = { pool: 'rules 1' };
+    const command = expect.objectContaining({
+      type: 'InitCluster',
+      clusterId: 'metad',
+      began,
+      rules,
+    });
+    expect(proposed).toEqual([command, command]);
+    state.isBorn = true;
+    expect([await round(), await round()]).toEqual([true, false]);
+    expect(proposed).toHaveLength(2);
+  });
+
+  it('is not proposed by a follower', async () => {
+    const { birth, proposed, round } = newBirth(false);
+    birth.rounds.start(0);
+    expect([await round(), await round()]).toEqual([true, true]);
+    expect(proposed).toEqual([]);
+  });
+});

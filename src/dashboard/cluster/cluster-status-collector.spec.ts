@@ -1,0 +1,102 @@
+import { describe, expect, it } from '@jest/globals';
+import { MetadError } from '@metad/contract';
+import { nodeName } from '@metad/foundation';
+import { sampleCommand, sampleReport } from '../testing/sample-report.js';
+import type { NodeReport } from '../node/node-report.js';
+import type { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
+import type { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { ClusterStatusCollector } from './cluster-status-collector.js';
+import { snapshotDelta, serializeSnapshotParts } from './snapshot-delta.js';
+
+function watched(answers: Record<string, () => NodeReport | Promise<NodeReport>>) {
+  let now = 1_000;
+  const own = () =>
+    sampleReport('n1', { facts: { ...sampleReport('n1').facts, applied: now * 3 } });
+  const ask = async (node: string) => (answers[node] as () => Promise<NodeReport>)();
+  const watch = new ClusterStatusCollector(
+    { node: nodeName('n1'), cluster: 'c', members: [nodeName('n2'), nodeName('n1')] },
+    { report: own },
+    { ask: ask as PeerAdminClient['ask'] },
+    { system: { state: () => null } } as unknown as PartitionStateMachines,
+    { joiningNodes: () => [] },
+    { now: () => now, monotonic: () => now, after: () => () => undefined },
+  );
+  return { watch, pass: (ms: number) => (now += ms) };
+}
+
+const absent = () => {
+  throw new MetadError('NO_LEADER', 'nobody', { nobody: true });
+};
+const silent = () => {
+  throw new MetadError('NO_LEADER', 'no answer', { nobody: false });
+};
+
+describe('the cluster as one node sees it', () => {
+  it('tracks how long a node has been down', async () => {
+    let answer: () => NodeReport = () => sampleReport('n2');
+    const { watch, pass } = watched({ n2: () => answer() });
+    await watch.look();
+    pass(1_000);
+    answer = absent;
+    await watch.look();
+    pass(1_000);
+    const { nodes } = await watch.look();
+    expect(nodes.map(({ node, state, since }) => [node, state, since])).toEqual([
+      ['n1', 'up', 1_000],
+      ['n2', 'absent', 2_000],
+    ]);
+  });
+
+  it('distinguishes a node that times out or sends an invalid report from an absent one', async () => {
+    const { watch } = watched({ n2: silent });
+    expect((await watch.look()).nodes[1]?.state).toBe('silent');
+    const nonsense = watched({ n2: () => Promise.reject(new SyntaxError('not JSON')) });
+    expect((await nonsense.watch.look()).nodes[1]?.state).toBe('silent');
+  });
+
+  it('measures rates between two polls', async () => {
+    const { watch, pass } = watched({ n2: absent });
+    expect((await watch.look()).nodes[0]?.appliedRate).toBeNull();
+    pass(1_000);
+    expect((await watch.look()).nodes[0]?.appliedRate).toBe(3_000);
+  });
+
+  it('lists a command once, with the error message of the node that rejected it', async () => {
+    const refused = { outcome: 'refused', code: 'VERSION_CONFLICT' } as const;
+    const told = [sampleCommand('1/7', { ...refused, message: 'it is 8' }), sampleCommand('1/6')];
+    const { watch } = watched({ n2: () => sampleReport('n2', { commands: told }) });
+    const { commands } = await watch.look();
+    expect(commands.map(({ key, message }) => [key, message])).toEqual([
+      ['1/7', 'it is 8'],
+      ['1/6', null],
+    ]);
+  });
+});
+
+describe('a delta', () => {
+  it('omits unchanged data, and includes an error message that arrives later', async () => {
+    const { watch } = watched({ n2: absent });
+    const snapshot = await watch.look();
+    const view = (partition: number, commit: number) => ({
+      partition,
+      commit,
+      leader: 'n1',
+      term: 1,
+      voters: [],
+      learners: [],
+      replicas: [],
+      problems: [],
+    });
+    const first = [sampleCommand('1/1', { outcome: 'refused', code: 'X' }), sampleCommand('1/2')];
+    const before = { ...snapshot, partitions: [view(1, 5), view(2, 5)], commands: first };
+    const second = [
+      sampleCommand('1/1', { outcome: 'refused', code: 'X', message: 'why' }),
+      first[1]!,
+    ];
+    const now = { ...snapshot, partitions: [view(1, 6)], commands: second };
+    const delta = snapshotDelta(now, serializeSnapshotParts(now), serializeSnapshotParts(before));
+    expect(delta.partitions.map(({ partition }) => partition)).toEqual([1]);
+    expect(delta.removedPartitions).toEqual([2]);
+    expect(delta.commands.map(({ key }) => key)).toEqual(['1/1']);
+  });
+});

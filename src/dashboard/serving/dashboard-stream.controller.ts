@@ -1,0 +1,115 @@
+import { Controller, Get, Inject, Res, type OnModuleDestroy } from '@nestjs/common';
+import type { Response } from 'express';
+import { MetadError } from '@metad/contract';
+import { delay, type Clock } from '@metad/foundation';
+import { asMetadError } from '../../transport/incoming-request.js';
+import type { Logger } from '../../common/logger.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { sendJsonError } from '../../http/http-answer.js';
+import { ClusterStatusCollector } from '../cluster/cluster-status-collector.js';
+import {
+  snapshotDelta,
+  serializeSnapshotParts,
+  type SentSnapshotState,
+} from '../cluster/snapshot-delta.js';
+import type { ClusterSnapshot } from '../cluster/snapshot.js';
+
+/** Maximum number of open dashboards per node, to limit their load. More get OVERLOADED. */
+export const viewersMax = 32;
+const intervalMs = 1_000;
+const closing = 'event: closing\ndata: {}\n\n';
+
+const NOTHING: SentSnapshotState = new Map();
+
+/**
+ * Streams the cluster state to all open dashboards as server-sent events: one `snapshot`, then
+ * `delta`s. The cluster is polled once per second for all viewers together, and not at all without
+ * viewers. Each viewer gets the changes since its own last event, so a slow reader misses only
+ * intermediate states. The route is under `admin` because it shows records of every namespace.
+ */
+@Controller('api/v1/admin/dashboard')
+export class DashboardStreamController implements OnModuleDestroy {
+  private readonly viewers = new Map<Response, SentSnapshotState>();
+  private last: { readonly snapshot: ClusterSnapshot; readonly told: SentSnapshotState } | null =
+    null;
+  private looking = false;
+  private closed = false;
+
+  constructor(
+    @Inject(ClusterStatusCollector)
+    private readonly watch: Pick<ClusterStatusCollector, 'look' | 'forget'>,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
+  ) {}
+
+  @Get('stream')
+  stream(@Res() response: Response): void {
+    try {
+      this.add(response);
+    } catch (error) {
+      sendJsonError(response, asMetadError(error));
+    }
+  }
+
+  /**
+   * Starts streaming to a new viewer. Throws OVERLOADED if the node is stopping or at its limit.
+   */
+  add(response: Response): void {
+    if (this.closed || this.viewers.size >= viewersMax) {
+      const message = this.closed
+        ? 'this node is stopping'
+        : `${viewersMax} dashboards are already open on this node; use another node`;
+      throw new MetadError('OVERLOADED', message, { retryAfterMs: 5_000 });
+    }
+    this.viewers.set(response, NOTHING);
+    response.on('close', () => this.viewers.delete(response));
+    response.status(200);
+    response.setHeader('Content-Type', 'text/event-stream; charset=utf-8');
+    response.setHeader('X-Accel-Buffering', 'no');
+    response.flushHeaders();
+    this.sendUpdates([response]);
+    if (!this.looking) void this.look();
+  }
+
+  /** Ends all streams before the HTTP server starts waiting for its connections to close. */
+  onModuleDestroy(): void {
+    this.closed = true;
+    for (const response of this.viewers.keys()) response.end(closing);
+    this.viewers.clear();
+  }
+
+  private async look(): Promise<void> {
+    this.looking = true;
+    while (this.viewers.size > 0) {
+      const startedAt = this.clock.monotonic();
+      try {
+        const snapshot = await this.watch.look();
+        this.last = { snapshot, told: serializeSnapshotParts(snapshot) };
+        this.sendUpdates(this.viewers.keys());
+      } catch (error) {
+        this.logger.warn({ err: error }, 'failed to collect the cluster status for the dashboard');
+      }
+      const left = Math.max(50, intervalMs - (this.clock.monotonic() - startedAt));
+      await delay(this.clock, left);
+    }
+    this.looking = false;
+    this.last = null;
+    this.watch.forget();
+  }
+
+  private sendUpdates(responses: Iterable<Response>): void {
+    if (this.last === null) return;
+    const { snapshot, told } = this.last;
+    /** Caches the serialized delta, because most viewers have the same previous state. */
+    const texts = new Map<SentSnapshotState, string>();
+    for (const response of responses) {
+      if (response.writableNeedDrain) continue;
+      const before = this.viewers.get(response) ?? NOTHING;
+      const event = before === NOTHING ? 'snapshot' : 'delta';
+      const data = texts.get(before) ?? JSON.stringify(snapshotDelta(snapshot, told, before));
+      texts.set(before, data);
+      response.write(`event: ${event}\ndata: ${data}\n\n`);
+      this.viewers.set(response, told);
+    }
+  }
+}

@@ -1,0 +1,219 @@
+import type { TLSSocket } from 'node:tls';
+import { MetadError, formatIdentity } from '@metad/contract';
+import { FailedAttemptCounter } from '../../limits/failed-attempts.js';
+import {
+  BearerTokenAuthenticator,
+  type TokenHolder,
+} from '../../auth/tokens/bearer-token-authenticator.js';
+import type { OpenIdProvider } from '../../auth/oidc/open-id-provider.js';
+import type { AccessRight } from '../../auth/tokens/tokens-file.js';
+import type { TokenStore } from '../../auth/tokens/token-store.js';
+import type { NextFunction, Request, Response } from 'express';
+import { sendJsonError } from '../http-answer.js';
+import { setSecurityHeaders } from '../security-headers.js';
+import { callerName, rememberCaller } from './caller.js';
+import {
+  requiredPermissionOf,
+  hasPermission,
+  summarizePermissions,
+  type RequiredPermission,
+  type IsReadOnlyOperation,
+} from './route-access.js';
+import { checkSameOrigin, checkHostHeader } from './same-origin.js';
+
+export interface AccessDenial {
+  /** The name of the token, user or certificate, or null if the caller was not identified. */
+  readonly name: string | null;
+  readonly address: string;
+  readonly method: string;
+  readonly path: string;
+  readonly code: string;
+  readonly reason: string;
+}
+
+export interface HttpAuthenticatorOptions {
+  /**
+   * The valid tokens. If null, anyone who can connect has full access, which suits a loopback
+   * address or required client certificates.
+   */
+  readonly tokens: TokenStore | null;
+  /** The OpenID provider that authenticates users. The tokens file gives their groups' rights. */
+  readonly provider?: OpenIdProvider | null;
+  /** Additional allowed `Host` names if the port is bound to loopback. Null disables the check. */
+  readonly loopbackNames: readonly string[] | null;
+  readonly isTls: boolean;
+  readonly onlyReads: IsReadOnlyOperation;
+  readonly onRefused: (refused: AccessDenial) => void;
+  readonly now?: () => number;
+}
+
+/** The access granted to a request, kept while its response is open so that it can be rechecked. */
+interface GrantedAccess {
+  readonly request: Request;
+  readonly holder: TokenHolder;
+  readonly need: RequiredPermission;
+}
+
+const bearer = /^Bearer +([\x21-\x7e]+) *$/i;
+const pathCharsMax = 200;
+const notKnown = 'the token is not known, or has expired';
+
+/**
+ * The first middleware for every HTTP request. It sets security headers, checks the request's host
+ * and origin, authenticates the caller and checks the caller's rights.
+ *
+ * Invariants:
+ * - Access is denied by default: a route that is not known to be harmless needs the operator role.
+ * - An open stream is closed within a second after its token loses the required rights.
+ */
+export class HttpAuthenticator {
+  private readonly attempts: FailedAttemptCounter;
+  private readonly reports: FailedAttemptCounter;
+  private readonly holders: BearerTokenAuthenticator | null;
+  /** Number of rejected requests by error code since the node started. */
+  readonly refused = new Map<string, number>();
+  /** Open responses. They are tracked because a stream can outlive its token. */
+  private readonly allowed = new Map<Response, GrantedAccess>();
+
+  constructor(private readonly options: HttpAuthenticatorOptions) {
+    const { tokens, provider = null, now = Date.now } = options;
+    this.holders = tokens && new BearerTokenAuthenticator(tokens, provider, now);
+    this.attempts = new FailedAttemptCounter(now);
+    this.reports = new FailedAttemptCounter(now);
+  }
+
+  readonly handle = async (
+    request: Request,
+    response: Response,
+    next: NextFunction,
+  ): Promise<void> => {
+    setSecurityHeaders(response, this.options.isTls);
+    let allowance: GrantedAccess | null;
+    try {
+      this.mustBeAddressedHere(request);
+      allowance = await this.mustBeAllowed(request);
+    } catch (error) {
+      if (!(error instanceof MetadError)) throw error;
+      this.refuse(request, response, error);
+      return;
+    }
+    if (response.destroyed) return; // The client disconnected while its token was being verified.
+    if (allowance !== null) {
+      this.allowed.set(response, allowance);
+      response.once('close', () => this.allowed.delete(response));
+    }
+    next();
+  };
+
+  /** Closes streams whose token has expired, been revoked or lost rights. Runs every second. */
+  review(): void {
+    for (const [response, { request, holder, need }] of this.allowed) {
+      // Only streams are closed. An ordinary request may finish.
+      if (!response.headersSent) continue;
+      if (hasPermission(holder.rights(), need)) continue;
+      this.allowed.delete(response);
+      const name = callerName(request);
+      this.report(
+        request,
+        name,
+        'UNAUTHENTICATED',
+        'the token of this stream has expired or lost its rights',
+      );
+      response.destroy();
+    }
+  }
+
+  private mustBeAddressedHere(request: Request): void {
+    const { loopbackNames } = this.options;
+    const fault =
+      (loopbackNames === null ? null : checkHostHeader(request.headers, loopbackNames)) ??
+      checkSameOrigin(request.method, request.headers);
+    if (fault === null) return;
+    this.report(request, null, 'FORBIDDEN', fault);
+    throw new MetadError('FORBIDDEN', `this request is refused: ${fault}`);
+  }
+
+  /** Throws unless the request is authorized. Returns null if no revocable token was involved. */
+  private async mustBeAllowed(request: Request): Promise<GrantedAccess | null> {
+    const { holders } = this;
+    if (holders === null) {
+      rememberCaller(request, certificateName(request));
+      return null;
+    }
+    const need = requiredPermissionOf(request.method, request.path, this.options.onlyReads);
+    const [, given] = bearer.exec(request.headers.authorization ?? '') ?? [];
+    if (given === undefined) {
+      if (need.kind === 'nothing') return null;
+      throw this.authenticationError(request, 'a token is needed: Authorization: Bearer …');
+    }
+    const holder = await holders.find(given).catch((error: Error) => {
+      throw this.authenticationError(request, notKnown, `${notKnown}: ${error.message}`);
+    });
+    const { kind, name } = holder;
+    const rights = holder.rights();
+    rememberCaller(request, formatIdentity(kind, name), summarizePermissions(rights));
+    if (hasPermission(rights, need)) return { request, holder, need };
+    const reason = `${describeRoles(rights)} may not ${describeNeed(need)}`;
+    this.report(request, formatIdentity(kind, name), 'FORBIDDEN', reason);
+    throw new MetadError('FORBIDDEN', reason, { [kind]: name });
+  }
+
+  /**
+   * Records a failed authentication and returns its error. `reason` is sent; `why` is only logged.
+   */
+  private authenticationError(request: Request, reason: string, why = reason): MetadError {
+    const retryAfterMs = this.attempts.fail(request.socket.remoteAddress ?? '');
+    if (retryAfterMs !== null) {
+      this.count('RATE_LIMITED');
+      return new MetadError('RATE_LIMITED', 'too many failed authentication attempts', {
+        retryAfterMs,
+      });
+    }
+    this.report(request, certificateName(request), 'UNAUTHENTICATED', why);
+    return new MetadError('UNAUTHENTICATED', reason);
+  }
+
+  private report(request: Request, name: string | null, code: string, reason: string): void {
+    const { method, path } = request;
+    const address = request.socket.remoteAddress ?? '';
+    this.count(code);
+    if (this.reports.fail(`${code} ${address}`) !== null) return;
+    const shortened = path.slice(0, pathCharsMax);
+    this.options.onRefused({ name, address, method, path: shortened, code, reason });
+  }
+
+  private count(code: string): void {
+    this.refused.set(code, (this.refused.get(code) ?? 0) + 1);
+  }
+
+  private refuse(request: Request, response: Response, error: MetadError): void {
+    if (error.code === 'UNAUTHENTICATED') response.setHeader('WWW-Authenticate', 'Bearer');
+    const { retryAfterMs } = error.details as { retryAfterMs?: number };
+    if (retryAfterMs !== undefined) {
+      response.setHeader('Retry-After', String(Math.ceil(retryAfterMs / 1_000)));
+    }
+    // The request body has not been read, so the connection cannot be reused.
+    const { 'content-length': length, 'transfer-encoding': coding } = request.headers;
+    if (coding !== undefined || Number(length ?? 0) > 0) response.setHeader('Connection', 'close');
+    sendJsonError(response, error);
+  }
+}
+
+/** Returns the client certificate's name, or null if the certificate was not verified by the CA. */
+function certificateName({ socket }: Request): string | null {
+  if (!('getPeerCertificate' in socket) || !(socket as TLSSocket).authorized) return null;
+  const { subject } = (socket as TLSSocket).getPeerCertificate();
+  const name = subject?.CN;
+  return name === undefined ? null : formatIdentity('certificate', String(name));
+}
+
+function describeRoles(rights: readonly AccessRight[]): string {
+  const roles = new Set(rights.map(({ role }) => `a ${role}`));
+  return roles.size === 0 ? 'a user who is in no configured group' : [...roles].join(' and ');
+}
+
+function describeNeed(need: RequiredPermission): string {
+  if (need.kind === 'operate') return 'administer';
+  if (need.kind !== 'read' && need.kind !== 'write') return 'do this';
+  return `${need.kind} ${need.namespace === null ? 'all namespaces' : `in ${need.namespace}`}`;
+}

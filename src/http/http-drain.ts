@@ -1,0 +1,116 @@
+import type { Server } from 'node:http';
+import { MetadError } from '@metad/contract';
+import type { DroppedConnectionCounter } from './open-connections.js';
+import type { NextFunction, Request, Response } from 'express';
+import { waitAtMost } from '../common/wait-at-most.js';
+import { sendJsonError } from './http-answer.js';
+
+/** Time allowed at shutdown for the last responses to reach their clients, in milliseconds. */
+const flushMsMax = 300;
+/** A client that does not read its response is disconnected after one to two of these intervals. */
+const unreadMsMax = 30_000;
+
+/**
+ * Drains HTTP connections at shutdown, so that clients with open connections or streams cannot
+ * delay it, and a failed node serves no more requests. Also disconnects clients that do not read
+ * their responses.
+ */
+export class HttpDrain {
+  private readonly open = new Set<Response>();
+  /** Responses that were already waiting for the client to read them at the last `review`. */
+  private unread = new Set<Response>();
+  private readonly reviewing: NodeJS.Timeout;
+  private isLeaving = false;
+  private isShut = false;
+  private onAnswered: () => void = () => undefined;
+
+  constructor(
+    private readonly server: Server,
+    private readonly cutOffs: DroppedConnectionCounter,
+    reviewMs = unreadMsMax,
+  ) {
+    this.reviewing = setInterval(() => this.review(), reviewMs).unref();
+  }
+
+  /** Middleware that tracks open responses. It must run before all other request handlers. */
+  readonly handle = (_request: Request, response: Response, next: NextFunction): void => {
+    if (this.isLeaving) response.setHeader('Connection', 'close');
+    if (this.isShut) {
+      const message = 'this node has stopped; send the request to another node';
+      sendJsonError(response, new MetadError('NO_LEADER', message, { retryAfterMs: 0 }));
+      return;
+    }
+    this.open.add(response);
+    response.once('close', () => {
+      this.open.delete(response);
+      this.unread.delete(response);
+      if (!this.isLeaving) return;
+      this.server.closeIdleConnections();
+      this.onAnswered();
+    });
+    next();
+  };
+
+  /**
+   * Stops accepting connections, and closes the existing ones after their pending responses.
+   * Resolves when those responses are sent, or after `timeoutMs`. Streams stay open until their own
+   * lifecycle hooks end them.
+   */
+  async drain(timeoutMs: number): Promise<void> {
+    this.refuseConnections();
+    const answered = new Promise<void>((resolve) => {
+      this.onAnswered = () => {
+        if (!this.isAwaited()) resolve();
+      };
+      this.onAnswered();
+    });
+    await waitAtMost(timeoutMs, answered);
+  }
+
+  /** Rejects all further requests, effective immediately. */
+  rejectRequests(): void {
+    this.isShut = true;
+    this.refuseConnections();
+  }
+
+  /** Closes all connections, after a short wait for the last responses to be delivered. */
+  async end(): Promise<void> {
+    this.rejectRequests();
+    const ended = new Promise<void>((resolve) => {
+      this.onAnswered = () => {
+        if (this.open.size === 0) resolve();
+      };
+      this.onAnswered();
+    });
+    await waitAtMost(flushMsMax, ended);
+    this.server.closeAllConnections();
+    clearInterval(this.reviewing);
+  }
+
+  private review(): void {
+    for (const response of this.unread) {
+      this.cutOffs.add('unread', response.req.socket.remoteAddress);
+      response.destroy();
+    }
+    const waiting = [...this.open].filter((each) => each.writableEnded || each.writableNeedDrain);
+    this.unread = new Set(waiting);
+    for (const response of waiting) response.once('drain', () => this.unread.delete(response));
+  }
+
+  private refuseConnections(): void {
+    if (this.isLeaving) return;
+    this.isLeaving = true;
+    for (const response of this.open) {
+      if (!response.headersSent) response.setHeader('Connection', 'close');
+    }
+    this.server.close();
+  }
+
+  /** Returns true if any response other than an event stream is still open. */
+  private isAwaited(): boolean {
+    return [...this.open].some((response) => !isStream(response));
+  }
+}
+
+const isStream = (response: Response): boolean =>
+  String(response.getHeader('Content-Type') ?? '').startsWith('text/event-stream');

@@ -1,0 +1,67 @@
+import { Inject, Injectable } from '@nestjs/common';
+import type { NamespaceQuota } from '@metad/state-machine';
+import type { Clock } from '@metad/foundation';
+import { CLOCK } from '../common/tokens.js';
+import { RateLimiter } from './rate-limiter.js';
+import { ConcurrencyLimiter } from './concurrency-limiter.js';
+import type { MetricDefinitions } from '../telemetry/metrics.js';
+
+/** Looks up the quota that currently applies to a namespace. */
+interface QuotaSource {
+  of(namespace: string): NamespaceQuota;
+}
+
+/** Injection token for the `QuotaSource`. */
+export const QUOTA_SOURCE = Symbol('QuotaSource');
+
+/**
+ * Creates this node's per-namespace concurrency limiters and rate limiters from the quotas, and
+ * reports their metrics.
+ */
+@Injectable()
+export class NamespaceLimiters {
+  private readonly opened: ConcurrencyLimiter[] = [];
+
+  constructor(
+    @Inject(QUOTA_SOURCE) private readonly quotas: QuotaSource,
+    @Inject(CLOCK) private readonly clock: Clock,
+  ) {}
+
+  /**
+   * Creates a concurrency limiter. The quota field `quota` limits each namespace, and `max` limits
+   * all of them together.
+   */
+  open(name: string, quota: keyof NamespaceQuota, max: number): ConcurrencyLimiter {
+    const limiter = new ConcurrencyLimiter({ name, quota, of: this.limit(quota), max }, this.clock);
+    this.opened.push(limiter);
+    return limiter;
+  }
+
+  /**
+   * Creates a rate limiter. The quota field `quota` gives the operations per second that a
+   * namespace may start.
+   */
+  createRateLimiter(name: string, quota: keyof NamespaceQuota): RateLimiter {
+    return new RateLimiter({ name, quota, of: this.limit(quota) }, this.clock);
+  }
+
+  private limit(quota: keyof NamespaceQuota): (namespace: string) => number {
+    return (namespace) => this.quotas.of(namespace)[quota];
+  }
+
+  get metrics(): MetricDefinitions {
+    const rows =
+      (read: (limiter: ConcurrencyLimiter) => Iterable<readonly [string, number]>) => () =>
+        this.opened.flatMap((one) => Array.from(read(one), (row) => [one.name, ...row] as const));
+    return {
+      'metad_namespace_in_use{share,namespace}': [
+        'Concurrency slots in use on this node, for the 50 busiest namespaces; the rest count as `_other`.',
+        rows((limiter) => limiter.inUse()),
+      ],
+      'metad_namespace_refused_total{share,namespace}': [
+        'Requests rejected by a concurrency limit, for the first 50 namespaces; the rest count as `_other`.',
+        rows((limiter) => limiter.refused()),
+      ],
+    };
+  }
+}

@@ -1,0 +1,100 @@
+import {
+  topNamespaceUsage,
+  sumNamespaceUsage,
+  newestBackupTime,
+  type NamespaceRecordUsage,
+} from '@metad/state-machine';
+import type { ClockSkewMonitor } from '../consensus/comparison/clock-skew-monitor.js';
+import type { ReplicaDivergenceDetector } from '../consensus/comparison/replica-divergence-detector.js';
+import type { LeaseExpiry } from '../consensus/log/lease-expiry.js';
+import type { PartitionStateMachines } from '../consensus/partition-machines.js';
+import type { ProjectionStatus } from '../projection/projection-status.js';
+import type { MetricDefinitions } from '../telemetry/metrics.js';
+
+/**
+ * Returns the metrics for the contents of the state machines, replica divergence, backups and clock
+ * skew.
+ */
+export function stateMachineMetrics(
+  machines: PartitionStateMachines,
+  states: Pick<ReplicaDivergenceDetector, 'undecided'>,
+  clocks: Pick<ClockSkewMonitor, 'offsetMs'>,
+  leases: Pick<LeaseExpiry, 'expired'>,
+): MetricDefinitions {
+  const users = () => machines.partitions().map((id) => machines.user(id));
+  const sum = (of: (machine: ReturnType<PartitionStateMachines['user']>) => number) => () =>
+    users().reduce((total, machine) => total + of(machine), 0);
+  const byNamespace = (of: keyof NamespaceRecordUsage) => () =>
+    topNamespaceUsage(sumNamespaceUsage(users().map(({ records }) => records))).map(
+      (use) => [use.namespace, use[of]] as const,
+    );
+  return {
+    metad_records: ['Records of all kinds held by this node.', sum(({ records }) => records.size)],
+    'metad_namespace_records{namespace}': [
+      'Records on this node, for the 50 namespaces that use most memory; the rest count as `_other`.',
+      byNamespace('records'),
+    ],
+    'metad_namespace_record_bytes{namespace}': [
+      'Memory used by the records of a namespace, excluding shared data.',
+      byNamespace('bytes'),
+    ],
+    metad_leases: [
+      'Records on this node that have a time to live, including expired ones not yet removed.',
+      sum(({ records }) => records.leases.size),
+    ],
+    metad_state_differs: [
+      "Replicas on this node that stopped because their state differs from the majority's.",
+      () => [machines.system, ...users()].filter(({ differs }) => differs).length,
+    ],
+    metad_state_undecided: [
+      'Partitions led by this node whose replicas differ and have no majority state.',
+      () => states.undecided.size,
+    ],
+    metad_backup_age_seconds: [
+      'Time since the newest backup; +Inf without one, NaN below feature level 2.',
+      () => backupAgeMs(machines) / 1_000,
+    ],
+    metad_clock_offset_seconds: [
+      "Offset of this node's clock from the cluster median; positive if ahead, 0 if unknown.",
+      () => (clocks.offsetMs ?? 0) / 1_000,
+    ],
+    metad_lease_expiries_total: [
+      'Lease expiries that this node proposed and that were committed.',
+      () => leases.expired,
+    ],
+  };
+}
+
+function backupAgeMs({ system }: PartitionStateMachines): number {
+  const until = newestBackupTime(system.state());
+  if (until === null) return Number.NaN;
+  return until === 0 ? Infinity : Math.max(0, Date.now() - until);
+}
+
+/** Returns the metrics for the lag, version and state of this node's projections. */
+export function projectionMetrics(list: () => readonly ProjectionStatus[]): MetricDefinitions {
+  const of = (value: (status: ProjectionStatus) => number) => () =>
+    list().map((status) => [status.name, value(status)] as const);
+  return {
+    'metad_projection_lag_entries{projection}': [
+      'Log entries applied on this node that the projection has not yet written to its tables.',
+      of((status) => status.lagEntries),
+    ],
+    'metad_projection_lag_seconds{projection}': [
+      'How long the tables have been behind the state of this node.',
+      of((status) => status.lagMs / 1_000),
+    ],
+    'metad_projection_version{projection}': [
+      "Version of the projection's tables that is in use.",
+      of((status) => status.version),
+    ],
+    'metad_projection_heartbeat_age_seconds{projection}': [
+      "Time since the last heartbeat of the projection's processor.",
+      of((status) => status.heartbeatAgeMs / 1_000),
+    ],
+    'metad_projection_state{projection,state}': [
+      '1 for the state that a projection is in.',
+      () => list().map(({ name, state }) => [name, state, 1] as const),
+    ],
+  };
+}

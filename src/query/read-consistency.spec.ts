@@ -1,0 +1,98 @@
+import { describe, expect, it } from '@jest/globals';
+import type { MetadError } from '@metad/contract';
+import type { ValidatedQueryRequest } from '@metad/contract/requests';
+import { logIndex, partitionId, type Clock } from '@metad/foundation';
+import type { Consensus } from '../consensus/consensus.js';
+import type { PartitionDirectory } from '../consensus/partition-directory.js';
+import { ReadConsistency } from './read-consistency.js';
+import { LocalReadBarrier } from './local/node-barrier.js';
+import type { ReadModel } from './query-ports.js';
+
+const one = partitionId(1);
+
+/**
+ * Creates a node whose leader replies in 0.4 ms or never, and whose tables hold some of its ten
+ * entries.
+ */
+function freshness(given: { leader?: boolean; absorbed?: number; behindMs?: number } = {}) {
+  const { leader = true, absorbed = 10, behindMs = 0 } = given;
+  let now = 1_000;
+  const consensus = {
+    linearize: async () => {
+      now += 0.4;
+      if (!leader) throw new Error('no leader');
+    },
+    node: { appliedIndex: () => logIndex(10), status: () => null },
+  };
+  const directory = {
+    map: () => ({ partitions: () => [one] }),
+    cluster: () => ({ incarnation: 'abc' }),
+  };
+  const barrier = new LocalReadBarrier(
+    consensus as unknown as Consensus,
+    directory as unknown as PartitionDirectory,
+    { monotonic: () => now } as Clock,
+  );
+  const fresh = new ReadConsistency(barrier, 100);
+  const model = { lagMs: () => behindMs } as Partial<ReadModel> as ReadModel;
+  return {
+    fresh,
+    /** Reads as a table query does: the checkpoint that comes with the rows decides the result. */
+    read: async (request: ValidatedQueryRequest): Promise<void> => {
+      const demand = await fresh.tables(model, 'tenant', request, [one]);
+      fresh.checkResult(model, demand, new Map([[one, logIndex(absorbed)]]));
+    },
+    pass: (ms: number) => void (now += ms),
+  };
+}
+
+const within = (maxLagMs: number) =>
+  ({ consistency: 'bounded', maxLagMs }) as ValidatedQueryRequest;
+const messageOf = (asked: Promise<void>) =>
+  asked.then(
+    () => 'answered',
+    (error: MetadError) => `${error.code}: ${error.message}`,
+  );
+
+describe('a bounded query that allows no lag', () => {
+  it('is answered once the leader has confirmed the state of this node', async () => {
+    const { fresh, read } = freshness();
+    expect(await messageOf(fresh.memory(one, within(0)))).toBe('answered');
+    expect(await messageOf(read(within(0)))).toBe('answered');
+  });
+
+  it('asks the leader again for every query', async () => {
+    const { fresh, pass } = freshness();
+    for (let asked = 0; asked < 3; asked += 1) {
+      expect(await messageOf(fresh.memory(one, within(0)))).toBe('answered');
+      pass(50);
+    }
+  });
+
+  it.each([
+    ['tables lack an entry', { absorbed: 9, behindMs: 0.3 }, 'this node may be 1 ms behind'],
+    ['tables have just lost touch', { absorbed: 9, behindMs: 0 }, 'this node may be 1 ms behind'],
+    ['no leader answers', { leader: false }, 'this node may be cut off from a leader'],
+  ])('is rejected with a consistent message if %s', async (_why, given, words) => {
+    const { read } = freshness(given);
+    expect(await messageOf(read(within(0)))).toBe(
+      `POSITION_NOT_REACHED: ${words}, which exceeds maxLagMs (0)`,
+    );
+  });
+});
+
+describe('a bounded query', () => {
+  it('reuses a confirmation that is younger than its bound', async () => {
+    const { fresh, read, pass } = freshness();
+    await fresh.memory(one, within(0));
+    pass(40);
+    expect(await messageOf(fresh.memory(one, within(50)))).toBe('answered');
+    expect(await messageOf(read(within(50)))).toBe('answered');
+  });
+
+  it('includes the lag of the tables behind the node', async () => {
+    const { read } = freshness({ absorbed: 9, behindMs: 70 });
+    expect(await messageOf(read(within(100)))).toBe('answered');
+    expect(await messageOf(read(within(50)))).toContain('70 ms behind');
+  });
+});

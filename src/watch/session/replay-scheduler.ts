@@ -1,0 +1,71 @@
+import type { ConcurrencyLimiter } from '../../limits/concurrency-limiter.js';
+import type { Watcher } from './watcher.js';
+
+/** A watcher that accepts no messages for this long loses its replay slot if others are waiting. */
+const idleMsMax = 3_000;
+
+interface Waiting {
+  resume: () => void;
+  withdraw: () => void;
+}
+
+/**
+ * Decides which watchers may replay the log. Only a few hold a slot at a time; the others wait in
+ * order of arrival, with namespaces taking turns. A watcher keeps its slot for the whole replay,
+ * even if its window is briefly full. With more slots than cached replays, the watchers would keep
+ * evicting and restarting each other's replays.
+ */
+export class ReplayScheduler {
+  /** The watchers that hold a replay slot, each with the time of its last progress. */
+  private readonly holders = new Map<Watcher, number>();
+  private readonly waiting = new Map<Watcher, Waiting>();
+
+  /** Creates the replay scheduler. `now` returns monotonic milliseconds. */
+  constructor(
+    private readonly now: () => number,
+    private readonly replays: ConcurrencyLimiter,
+  ) {}
+
+  has(watcher: Watcher): boolean {
+    return this.holders.has(watcher);
+  }
+
+  /** Queues a watcher for a replay slot, or records its progress if it already holds one. */
+  ask(watcher: Watcher): void {
+    if (this.holders.has(watcher)) this.holders.set(watcher, this.now());
+    if (this.holders.has(watcher) || this.waiting.has(watcher)) return;
+    const waiting: Waiting = { resume: () => undefined, withdraw: () => undefined };
+    this.waiting.set(watcher, waiting);
+    waiting.withdraw = this.replays.ask(watcher.namespace, () => {
+      this.waiting.delete(watcher);
+      this.holders.set(watcher, this.now());
+      waiting.resume();
+    });
+  }
+
+  /** Resolves when a queued watcher has received its replay slot or has ended. */
+  until(watcher: Watcher): Promise<void> {
+    const waiting = this.waiting.get(watcher);
+    if (waiting === undefined) return Promise.resolve();
+    return new Promise((resolve) => (waiting.resume = resolve));
+  }
+
+  leave(watcher: Watcher): void {
+    if (this.holders.delete(watcher)) this.replays.release(watcher.namespace);
+    this.waiting.get(watcher)?.withdraw();
+    this.waiting.delete(watcher);
+  }
+
+  /** Removes ended watchers from the queue and frees idle slots. Call it about once per second. */
+  sweep(): void {
+    for (const [watcher, { resume }] of this.waiting) {
+      if (!watcher.ended) continue;
+      this.leave(watcher);
+      resume();
+    }
+    for (const [watcher, wentOnAt] of this.holders) {
+      if (watcher.hasRoom || this.now() - wentOnAt < idleMsMax) continue;
+      if (this.replays.isWanted(watcher.namespace)) this.leave(watcher);
+    }
+  }
+}
