@@ -22,7 +22,10 @@ const DROPPED: Readonly<Record<DropReason, { code: MetadError['code']; message: 
     code: 'NO_LEADER',
     message: 'leadership of this partition is being transferred; retry',
   },
-  stopping: { code: 'NOT_LEADER', message: 'this node is stopping; ask another' },
+  stopping: {
+    code: 'NOT_LEADER',
+    message: 'this node is stopping; send the request to another node',
+  },
   overloaded: {
     code: 'OVERLOADED',
     message:

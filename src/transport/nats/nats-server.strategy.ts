@@ -146,7 +146,7 @@ export class NatsServerStrategy extends HandlerRegistry {
    * Stops serving immediately. Messages that are still on their way are rejected with NO_LEADER,
    * which tells the sender that the request had no effect and can go to another node.
    */
-  shut(): void {
+  rejectRequests(): void {
     this.isShut = true;
     for (const subject of [...this.subscriptions.keys()]) void this.unsubscribe(subject);
   }
@@ -159,7 +159,10 @@ export class NatsServerStrategy extends HandlerRegistry {
     if (!this.isAnswerable(endpoint, message)) {
       this.unanswerable += 1;
     } else if (this.isShut) {
-      const stopped = new MetadError('NO_LEADER', 'this node has stopped; ask another');
+      const stopped = new MetadError(
+        'NO_LEADER',
+        'this node has stopped; send the request to another node',
+      );
       createSingleRequest(endpoint, message).reject(stopped);
     } else if (endpoint.takesLists && startsWithJsonArray(message.data)) {
       handleRequestList(endpoint, message);

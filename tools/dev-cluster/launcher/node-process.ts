@@ -21,10 +21,12 @@ export interface NodeExit {
 }
 
 /**
- * V8 flags for node processes. Most objects live for one consensus round trip, so with a 16 MiB
- * semi-space they are dead by the next scavenge. The old generation may grow to twice its live size
- * before a full collection; by default, V8 would collect after 10 MiB, every few seconds. The same
- * flags appear in the Dockerfile, the systemd unit and the first line of `bin/metad.mjs`.
+ * V8 flags for a node. Most objects of a command live for one consensus round trip, so a semi-space
+ * of up to 16 MiB lets them die young; a much smaller one costs 30 to 50% more CPU time. By default
+ * V8 runs a full collection after about 10 MiB of growth, which is every few seconds under load and
+ * delays commands and watches. These flags start the old generation at 64 MiB and let it grow to
+ * twice its live size. A larger heap costs about 100 MB more per node for at most 10% more
+ * throughput. The Dockerfile and the first line of `bin/metad.mjs` repeat the flags.
  */
 export const NODE_FLAGS = [
   '--enable-source-maps',

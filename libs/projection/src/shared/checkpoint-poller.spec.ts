@@ -13,7 +13,10 @@ let fails: boolean;
 
 beforeEach(() => {
   [clock, awaited, looks, told, fails] = [new ManualClock(), [], 0, [], false];
-  const hints = { tell: (hint: TableHint) => void told.push(hint), hear: () => () => undefined };
+  const hints = {
+    publish: (hint: TableHint) => void told.push(hint),
+    subscribe: () => () => undefined,
+  };
   followed = new CheckpointPoller({
     clock,
     hints,
