@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { workMax } from '@metad/state-machine';
+import { DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import { AppliedKinds, KINDS } from '@metad/kinds/rules';
 import { catalogOf } from '@metad/kinds/queries';
 import { code, table } from './markdown.js';
@@ -18,7 +18,7 @@ interface Shape {
 const shapeOf = (schema: z.ZodType): Shape =>
   z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any', reused: 'inline' }) as Shape;
 
-/** A shape in one line: `tenantId` `ttlMs?` `shards: [{shardId, start}]`. */
+/** Formats the fields of a schema on one line: `tenantId` `ttlMs?` `shards: [{shardId, start}]`. */
 function fieldsOf(shape: Shape): string {
   const choices = shape.anyOf ?? shape.oneOf;
   if (choices) return choices.map(fieldsOf).join(' or ');
@@ -27,7 +27,7 @@ function fieldsOf(shape: Shape): string {
     .map(([name, field]) => {
       const mark = required.includes(name) ? '' : '?';
       const inner = innerOf(field);
-      return code(`${name}${mark}${inner === 'text' ? '' : `: ${inner}`}`);
+      return code(`${name}${mark}${inner === 'string' ? '' : `: ${inner}`}`);
     })
     .join(' ');
 }
@@ -44,7 +44,46 @@ function innerOf(shape: Shape): string {
     );
     return `{${names.join(', ')}}`;
   }
-  return shape.type === 'string' ? 'text' : (shape.type ?? 'any');
+  return shape.type ?? 'any';
+}
+
+type EventEffect = KindDeclaration['events'][string];
+
+/** The meaning and the data of a declared event, by its effect on the record. */
+const EFFECTS: Readonly<Record<Exclude<EventEffect, 'rule'>, readonly [string, string]>> = {
+  put: ['The record was created or changed.', 'all data of the record'],
+  delete: ['The record was removed.', 'the key'],
+  expire: ["The record's time to live ended.", 'the key'],
+  claim: ['The record got an owner.', 'the key, `owner` `ttlMs?`'],
+  renew: ['The owner changed the time to live of its claim.', 'the key, `owner` `ttlMs?`'],
+  transfer: ['The ownership passed to another owner.', 'the key, `from` `to` `ttlMs?`'],
+  release: ['The owner gave the record up.', 'the key, `owner`'],
+  lapse: ["The owner's lease ended.", 'the key, `owner`'],
+};
+
+/** The same for the events whose effect is written in code. */
+const CODED_EVENTS: Readonly<Record<string, readonly [string, string]>> = {
+  ShardMapCreated: ['The map was created.', '`map` `keyspace` `shards`'],
+  ShardSplit: [
+    'A new shard took over the keys from `at` on.',
+    '`map` `shardId` `at` `newShardId` `node` `replicas`',
+  ],
+  ShardsMerged: ['A shard took over all keys of its neighbour.', '`map` `into` `from`'],
+  ShardMoved: [
+    'The shard has another node or other replicas.',
+    '`map` `shardId` `node` `replicas`',
+  ],
+  ShardMapDropped: ['The map was removed.', '`map`'],
+  RoutePut: ['The route was added or replaced.', '`table` `routeId` `match` `targets` `priority`'],
+  RouteRemoved: ['The route was removed; the table goes with its last route.', '`table` `routeId`'],
+};
+
+function eventRows({ kind, events }: KindDeclaration): string[][] {
+  return Object.entries(events).map(([name, effect]) => {
+    const cells = effect === 'rule' ? CODED_EVENTS[name] : EFFECTS[effect];
+    if (cells === undefined) throw new Error(`the event ${name} has no description`);
+    return [code(name), kind, ...cells];
+  });
 }
 
 export function commandsPage(): string {
@@ -58,39 +97,47 @@ export function commandsPage(): string {
     const params = catalog.find(name)?.params;
     return [code(name), params ? fieldsOf(shapeOf(params)) || '–' : '–'];
   });
-  return `# Commands and queries
+  return `# Commands, events and queries
 
-What is in \`data\` of a command and \`params\` of a query. A field with \`?\` may be left out;
-a type stands behind a colon where it is no text. Where null may be said, what is left out stays as
-it is, and null removes it. The full schemas, with every limit, are at \`/openapi.json\` of a node.
+This page lists the commands, events and queries of the built-in kinds. The
+[protocol](protocol.md) describes the envelopes around them. A field marked \`?\` is optional, and a
+field without a type is a string. The full schemas, including those of custom kinds, are at
+\`/openapi.json\` on every node.
 
 ## Commands
 
-Sent to \`metad.v1.cmd.<namespace>.<Command>\` or \`POST /api/v1/commands/<namespace>/<Command>\`.
+Send a command to \`metad.v1.cmd.<namespace>.<Command>\` or
+\`POST /api/v1/commands/<namespace>/<Command>\`. If a field accepts null, omitting it keeps its value
+and null removes it.
 
-${table(['command', 'kind', 'data'], commands)}
+${table(['Command', 'Kind', 'Data'], commands)}
 
-\`Batch\` takes \`{"commands": [{"command", "data", "expect"?}, …]}\`: at most 128 of the above,
-of one partition, all or none. The records that it touches may have ${workMax / 1024} KiB in all,
-counted for each step; steps that state the same record count less, and become one change.
+\`Batch\` takes \`{"commands": [{"command", "data", "expect"?}, …]}\` and applies all of the commands
+or none. They must belong to one partition and stay within the [limits](../limits.md#requests).
+
+## Events
+
+${table(['Event', 'Kind', 'Meaning', 'Data'], DECLARATIONS.flatMap(eventRows))}
+
+A renewal that keeps its time to live produces no event. The reply to \`RenewInstances\` lists
+\`InstancesRenewed\` with \`service\`, the number \`renewed\` and the ids that are \`unknown\`; watches
+do not receive it.
 
 ## Queries
 
-Sent to \`metad.v1.query.<namespace>.<Query>\` or \`POST /api/v1/queries/<namespace>/<Query>\`.
+Send a query to \`metad.v1.query.<namespace>.<Query>\` or \`POST /api/v1/queries/<namespace>/<Query>\`.
 
-${table(['query', 'params'], queries)}
+${table(['Query', 'Params'], queries)}
 
-\`Browse\` shows the records of a kind to those who know no name, and \`Facets\` the ten most
-frequent values of each field among them, with their counts; the row without a field counts all.
-\`id\` is what ids begin with: \`acme/db-\`. \`where\` has the parameters of the kind's own list.
-\`order\` is a field with an index of its own, with a minus before it for the other way round;
-records that lack it are left out. At most 250,000 records are counted; \`orMore\` says when there
-are others.
+\`Browse\` lists the records of any kind. \`id\` is a prefix of the id, such as \`acme/db-\`, and \`where\`
+takes the parameters of the kind's own list query. \`order\` names a field that has its own index,
+with a leading minus for descending order; records without that field are omitted.
 
-\`key\` of \`GetCommandOutcome\` says where the command's record lies:
-\`tenants/<tenantId>/resources\` for a tenant and its resources,
-\`services/<namespace>/<service>\`, \`shard-maps/<namespace>/<map>\`,
-\`routing-tables/<namespace>/<table>\`. For a kind of your own it is
-\`kinds/<kind>/<namespace>/<fields of together>\`, or the key of its parent.
+\`Facets\` returns the most frequent values of each field among the same records, with their counts.
+The row without a field holds the total. \`orMore\` is set if the query stopped counting at its
+[limit](../limits.md#queries-and-watches).
+
+\`key\` of \`GetCommandOutcome\` is the [partition key](protocol.md#partition-of-a-record) of the
+command's record.
 `;
 }

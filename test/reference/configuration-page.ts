@@ -5,192 +5,187 @@ import { table } from './markdown.js';
 
 const INTRODUCTION = `# Configuration
 
-Every setting is an environment variable of \`metad serve\`, or a flag of the same name in
-kebab case with or without \`metad-\` in front (\`--http-port 0\`, \`--nats-url nats://…\`),
-or an entry of the file that \`METAD_CONFIG_FILE\` names (a mapping of variables, in YAML or
-JSON). Flags win over the environment, the environment wins over the file. \`metad config print\`
-shows what a node would run with, where each value is from, and every fault. A node that is
-configured wrongly names every fault at once, a misspelt \`METAD_…\` variable among them, and
-exits with code 1. An empty variable is one that is not set. A \`METAD_…\` variable that resembles
-no setting has no effect, and is warned of.
+A node (\`metad serve\`) reads each setting from these sources; the first one that has it wins:
 
-This page is made from the schema: \`npm run docs\`.
+1. A flag: the variable's name in kebab case, with or without \`metad-\`, such as \`--http-port 0\` or
+   \`--nats-url nats://…\`.
+2. An environment variable. An empty variable counts as unset.
+3. The YAML or JSON file that \`METAD_CONFIG_FILE\` names, which maps variables to values.
+
+\`metad config print\` shows the effective settings, their sources and any errors. A node with an
+invalid configuration reports all errors at once and exits with code 1. A \`METAD_…\` variable that
+resembles the name of a setting is an error; any other unknown one causes a warning.
+
+\`npm run docs\` generates this page from the schema.
 `;
 
 interface Setting {
-  /** What it means, with its unit and bounds; a sentence fragment of markdown. */
+  /** Description of the setting in Markdown, with its unit and bounds. */
   readonly meaning: string;
-  /** What takes its place when it is not given, where the schema has no default. */
+  /** Description of the default, if the schema has none. */
   readonly otherwise?: string;
 }
 
-/** Every variable, in the order of the schema: a variable without a row does not compile. */
+/** Every variable, in the order of the schema. A variable without a row does not compile. */
 const SETTINGS: Readonly<Record<Exclude<Variable, SecretFile>, Setting>> = {
-  METAD_CLUSTER: { meaning: "the cluster's name; nodes of another cluster are refused by name" },
-  METAD_NODE: { meaning: "this node's name: 1 to 64 of `A-Z a-z 0-9 _ -`, unique in the cluster" },
+  METAD_CLUSTER: {
+    meaning: 'Name of the cluster. Nodes reject messages from a cluster with another name.',
+  },
+  METAD_NODE: {
+    meaning: 'Name of this node, unique in the cluster: 1 to 64 characters of `A-Z a-z 0-9 _ -`.',
+  },
   METAD_MEMBERS: {
     meaning:
-      'initial members, `n1,n2,n3`: the same on every node, also on those that are added later; ' +
-      'read until the node takes part, afterwards partition 0 rules',
+      'Initial members, such as `n1,n2,n3`. Use the same value on every node, including nodes added later. Once a node has joined, it takes the members from partition 0.',
     otherwise: 'this node alone',
   },
   METAD_ZONE: {
     meaning:
-      'what fails together with this node, such as a rack or a data centre: the voters of a ' +
-      'partition are spread over the zones',
+      'Failure zone of this node, such as a rack or a data centre. The voters of a partition are spread over the zones.',
   },
   METAD_DATA_DIR: {
-    meaning: 'log, snapshots, archive; locked against a second process',
+    meaning:
+      'Directory of the log, the snapshots and the archive. The node locks it against other processes.',
     otherwise: '`./data/<node>`',
   },
-  METAD_PARTITIONS: { meaning: 'user partitions at bootstrap, 1 to 4,096' },
+  METAD_PARTITIONS: { meaning: 'Number of user partitions of a new cluster, 1 to 4,096.' },
   NATS_URL: {
-    meaning: 'the broker; several URLs with commas, `tls://…` where it must be encrypted',
+    meaning: 'URL of the broker, or several separated by commas. `tls://…` requires encryption.',
   },
-  NATS_CREDS: { meaning: 'path of a credentials file; read again at every reconnection' },
-  NATS_NKEY: { meaning: 'path of an NKey seed file; read again at every reconnection' },
-  NATS_TLS_CA: { meaning: "path of the authority that signed the broker's certificate" },
-  NATS_TLS_CERT: { meaning: "path of this node's certificate for the broker; with its key" },
-  NATS_TLS_KEY: { meaning: 'path of the key of `NATS_TLS_CERT`' },
+  NATS_CREDS: { meaning: 'Path of a credentials file, read again at every reconnection.' },
+  NATS_NKEY: { meaning: 'Path of an NKey seed file, read again at every reconnection.' },
+  NATS_TLS_CA: { meaning: "Path of the CA certificate that signed the broker's certificate." },
+  NATS_TLS_CERT: {
+    meaning: "Path of this node's client certificate for the broker. Requires `NATS_TLS_KEY`.",
+  },
+  NATS_TLS_KEY: { meaning: 'Path of the private key of `NATS_TLS_CERT`.' },
   DATABASE_URL: {
-    meaning: '`postgres://…`; empty: no SQL projections, look-ups by key still work',
+    meaning:
+      'PostgreSQL URL, `postgres://…`. Without it the node has no SQL projections and serves no lists; lookups by key still work.',
   },
   DATABASE_SCHEMA: {
-    meaning: "the tables' schema: a plain lower-case identifier",
-    otherwise: '`metad`; `metad_<node>` where each node has its own tables',
+    meaning: 'Schema of the tables, a plain lower-case identifier.',
+    otherwise: '`metad`, or `metad_<node>` with `METAD_TABLES=own`',
   },
   METAD_TABLES: {
     meaning:
-      'where `DATABASE_SCHEMA` is not set: `shared`: one schema for the cluster, whose rows are ' +
-      'written once; `own`: one for each node, for nodes with a database each',
+      'Chooses the default of `DATABASE_SCHEMA`. `shared`: the nodes write one schema together. `own`: each node has its own schema, for nodes with separate databases.',
   },
   METAD_HTTP_HOST: {
     meaning:
-      'where HTTP listens; elsewhere than on the loopback only with a tokens file or client ' +
-      'certificates',
+      'Address on which HTTP listens. An address other than the loopback requires a tokens file or client certificates.',
   },
-  METAD_HTTP_PORT: { meaning: '0 picks a port and logs it' },
+  METAD_HTTP_PORT: { meaning: 'HTTP port. With 0 the node picks a free port and logs it.' },
   METAD_PROBE_PORT: {
     meaning:
-      '`/livez`, `/readyz`, `/startupz` and `/metrics` also here, where clients cannot take all ' +
-      'connections; 0 picks a port and logs it',
-    otherwise: '`METAD_HTTP_PORT` + 1,000; 0 where that is 0 or the sum above 65,535',
+      'Second port for `/livez`, `/readyz`, `/startupz` and `/metrics`, whose connections API clients cannot exhaust. With 0 the node picks a free port and logs it.',
+    otherwise: '`METAD_HTTP_PORT` + 1,000; 0 if that port is 0 or the sum exceeds 65,535',
   },
   METAD_HTTP_CONNECTIONS_MAX: {
     meaning:
-      'open connections of HTTP; one address gets a quarter of them: raise it where a proxy ' +
-      'stands in front',
+      'Maximum number of open HTTP connections. One address may use 25% of them, so raise it behind a proxy.',
   },
   METAD_HTTP_HOSTS: {
     meaning:
-      'further names that a request may be addressed to while HTTP listens on the loopback, for ' +
-      'a reverse proxy; with commas',
+      'Additional `Host` names that the node accepts while it listens on the loopback, separated by commas. Use it behind a reverse proxy.',
   },
   METAD_HTTP_TOKENS_FILE: {
     meaning:
-      'path of the tokens file (docs/guides/secure.md); read again on `SIGHUP` and when it changes',
+      'Path of the tokens file, read again on `SIGHUP` and when it changes. See [Security](../operations/security.md).',
   },
-  METAD_HTTP_TLS_CERT: { meaning: 'path of the certificate for HTTPS; read again on `SIGHUP`' },
-  METAD_HTTP_TLS_KEY: { meaning: 'path of its key' },
-  METAD_HTTP_TLS_CA: { meaning: 'path of an authority: clients must show a certificate of it' },
+  METAD_HTTP_TLS_CERT: { meaning: 'Path of the HTTPS certificate, read again on `SIGHUP`.' },
+  METAD_HTTP_TLS_KEY: { meaning: 'Path of the private key of `METAD_HTTP_TLS_CERT`.' },
+  METAD_HTTP_TLS_CA: {
+    meaning: 'Path of a CA certificate. Clients must present a certificate signed by it.',
+  },
   METAD_OIDC_ISSUER: {
     meaning:
-      'the OpenID provider that people sign in with, as its tokens name it; needs the tokens ' +
-      'file, whose `groups` say who may do what',
+      'Issuer URL of the OpenID provider, as it appears in ID tokens. Requires the tokens file, whose `groups` assign the roles.',
   },
-  METAD_OIDC_CLIENT_ID: { meaning: 'what this cluster is to the provider: the audience of tokens' },
-  METAD_OIDC_GROUPS_CLAIM: { meaning: 'where a token names the groups of its owner' },
-  METAD_SUBJECT_PREFIX: { meaning: '1 to 4 subject tokens' },
+  METAD_OIDC_CLIENT_ID: {
+    meaning: 'Client id of this cluster at the provider, which is the audience of ID tokens.',
+  },
+  METAD_OIDC_GROUPS_CLAIM: { meaning: "Claim of the ID token that lists the user's groups." },
+  METAD_SUBJECT_PREFIX: { meaning: 'Prefix of all NATS subjects, 1 to 4 tokens.' },
   METAD_INBOX_PREFIX: {
     meaning:
-      '`_INBOX.{namespace}`: a namespace is answered there alone (docs/guides/secure.md); else ' +
-      '1 to 4 subject tokens below which clients may be answered besides `_INBOX…`',
+      'With `_INBOX.{namespace}`, the node replies to a request only below the prefix of its namespace. Any other value is a prefix of 1 to 4 tokens that is accepted in addition to `_INBOX…`. See [Security](../operations/security.md).',
   },
   METAD_NODE_SECRET: {
     meaning:
-      'HMAC of node-to-node frames; warned of when missing or shorter than 16 characters; ' +
-      'two with a comma while rotating, the first seals',
+      'HMAC key for messages between nodes. The node warns if it is missing or shorter than 16 characters. During a rotation, give two keys separated by a comma; the first one signs.',
   },
-  METAD_HEARTBEAT_MS: { meaning: 'how often a leader is heard, 10 to 60,000' },
+  METAD_HEARTBEAT_MS: { meaning: "Interval between a leader's heartbeats, 10 to 60,000 ms." },
   METAD_ELECTION_MS: {
-    meaning: 'silence after which an election begins; three heartbeats at least',
+    meaning:
+      'Time without a message from the leader after which an election starts. Must be at least three heartbeats.',
   },
   METAD_SNAPSHOT_ENTRIES: {
     meaning:
-      'applied entries before a partition writes its next snapshot; it waits longer while its ' +
-      'log is smaller than the last one',
+      'Minimum number of applied entries between two snapshots of a partition. The partition waits longer while its log is smaller than its last snapshot.',
   },
   METAD_REPLAY_ENTRIES: {
     meaning:
-      'entries behind all snapshots from which on a second thread applies half of them when the ' +
-      'node starts; 0: never',
+      'If a starting node has at least this many entries to replay, a second thread replays half of them. 0 disables the second thread.',
   },
   METAD_ARCHIVE: {
     meaning:
-      'what happens to entries that leave the log: `keep`, `off`, or a duration such as `30d`',
+      'How long entries are archived after they leave the log: `keep`, `off`, or a duration such as `30d`.',
   },
   METAD_EVENT_FEED: {
     meaning:
-      '`off`: no plain events are published on `evt.>`, which makes commands cheaper. Watches ' +
-      'and tables do not need them. The same on all nodes',
+      '`off` stops publishing events on `evt.>`, which makes commands cheaper. Watches and tables do not need the feed. Use the same value on all nodes.',
   },
   METAD_LEADERS: {
     meaning:
-      '`together`: one node leads all partitions for as long as it has time, which costs the ' +
-      'cluster less; `apart`: always spread over the nodes, also where only one says so',
+      '`together`: one node leads all partitions until it is busy, which takes less CPU time. `apart`: leaderships are always spread, even if only one node has this value.',
   },
   METAD_LEVEL: {
     meaning:
-      'who raises the feature level after an upgrade (docs/guides/upgrade.md): `manual`: ' +
-      '`metactl cluster level --raise`; `auto`: the cluster itself, when all members have known ' +
-      'the new one for a day. The same on all nodes',
+      'How the [feature level](../operations/members-and-upgrades.md) is raised. `manual`: by `metactl cluster level --raise`. `auto`: by the cluster, once all members have supported the new level for a day and a backup from the last 24 hours exists. Use the same value on all nodes.',
   },
   METAD_TRACING: {
-    meaning: '`on` (to `http://127.0.0.1:4318` without an endpoint) or `off`',
+    meaning: '`on` or `off`. Without an endpoint, traces go to `http://127.0.0.1:4318`.',
   },
   METAD_TRACE_RATIO: {
     meaning:
-      "part of the commands that are traced, 0 to 1; a caller's `traceparent` decides for itself",
+      "Fraction of commands that are traced, 0 to 1. The sampling flag of a caller's `traceparent` takes precedence.",
   },
   OTEL_EXPORTER_OTLP_ENDPOINT: {
-    meaning: 'where traces go, `http://collector:4318`; naming it switches tracing on',
+    meaning: 'Endpoint for traces, such as `http://collector:4318`. Setting it turns tracing on.',
   },
   METAD_LOG_LEVEL: {
     meaning:
-      '`trace`, `debug`, `info`, `warn`, `error`, `fatal`, `silent`; the line `ready` is written ' +
-      'at each of them; JSON lines on standard output, lines for ' +
-      'people where that is a terminal; `metactl node log-level` changes it while the node runs',
+      '`trace`, `debug`, `info`, `warn`, `error`, `fatal` or `silent`. The `ready` line is logged at every level. The log goes to standard output, as JSON lines or, on a terminal, as plain text. `metactl node log-level` changes the level at run time.',
   },
   METAD_AUDIT_MAX: {
     meaning:
-      'rows of the audit table for each of administrative acts, refused commands and refused ' +
-      'access; the oldest go first',
+      'Rows that the audit table keeps for each category: administrative operations, rejected commands and denied access. The oldest rows are deleted first.',
   },
   METAD_AUDIT_FEED: {
     meaning:
-      '`on`: each row of the audit is also published as it is stored, on ' +
-      '`<METAD_SUBJECT_PREFIX>.audit.<node>.<kind>` (docs/guides/secure.md)',
+      '`on` also publishes each audit row on `<METAD_SUBJECT_PREFIX>.audit.<node>.<kind>`. See [Security](../operations/security.md).',
   },
   METAD_MEMORY_MAX: {
     meaning:
-      'memory that the process may use, such as `2GiB`, from `320MiB` on: when a fifth of it is ' +
-      'left, or 128 MiB, no record may grow. The same on all nodes',
-    otherwise: "the container's limit, else the machine's memory",
+      'Memory that the process may use, such as `2GiB`; at least `320MiB`. When only 20% or 128 MiB is left, no record may grow. Use the same value on all nodes.',
+    otherwise: "the container's limit, or else the machine's memory",
   },
   METAD_REQUEST_BYTES_MAX: {
     meaning:
-      'bytes of a request, 1,024 to 1,000,000 (the broker takes 1 MiB); a larger one is ' +
-      '`TOO_LARGE`',
+      'Maximum size of a request, 1,024 to 1,000,000 bytes. A larger request gets `TOO_LARGE`.',
   },
   METAD_PARTITION_IN_FLIGHT_MAX: {
-    meaning: 'commands in flight in one partition that this node leads; the next is `OVERLOADED`',
+    meaning:
+      'Maximum number of commands in flight in one partition that this node leads. Further commands get `OVERLOADED`.',
   },
   METAD_NODE_IN_FLIGHT_MAX: {
-    meaning: 'commands in flight in all partitions that this node leads; likewise',
+    meaning:
+      'Maximum number of commands in flight in all partitions that this node leads. Further commands get `OVERLOADED`.',
   },
 };
 
-/** docs/reference/configuration.md. */
+/** Returns the text of docs/reference/configuration.md. */
 export function configurationPage(): string {
   const rows = (Object.keys(SETTINGS) as (keyof typeof SETTINGS)[]).map((variable) => {
     const { meaning, otherwise } = SETTINGS[variable];
@@ -201,13 +196,9 @@ export function configurationPage(): string {
   const files = SECRET_FILES.map((file) => {
     const again =
       file === 'METAD_NODE_SECRET_FILE'
-        ? 'read again when it changes'
-        : 'who the node is there is read again for every connection';
-    return [
-      `\`${file}\``,
-      '–',
-      `path of a file with \`${secretIn(file)}\`, in its place; ${again}`,
-    ];
+        ? 'The file is read again when it changes.'
+        : 'The credentials are read again for every connection.';
+    return [`\`${file}\``, '–', `Path of a file that holds \`${secretIn(file)}\`. ${again}`];
   });
-  return `${INTRODUCTION}\n${table(['variable', 'default', 'meaning'], [...rows, ...files])}\n`;
+  return `${INTRODUCTION}\n${table(['Variable', 'Default', 'Meaning'], [...rows, ...files])}\n`;
 }

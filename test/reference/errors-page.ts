@@ -1,36 +1,45 @@
 import { ERROR_CODES, type ErrorCode } from '@metad/contract';
 import { code, table } from './markdown.js';
 
-/** What each says, and what its `details` hold. A new code does not compile without its row. */
+/** The meaning and the `details` of each error. A new code does not compile without a row. */
 const MEANINGS: Readonly<Record<ErrorCode, string>> = {
-  INVALID_ARGUMENT: "`faults`: a field's path and the reason, for each",
-  UNAUTHENTICATED: 'who asks is not known',
-  FORBIDDEN: 'who asks may not',
-  NOT_FOUND: 'no such record, job, partition',
-  UNKNOWN_COMMAND: '`nearest`: the known name that resembles it, where there is one',
-  UNKNOWN_QUERY: '`nearest`: the known name that resembles it, where there is one',
-  UNKNOWN_KIND: '`nearest`: the known name that resembles it, where there is one',
-  VERSION_CONFLICT: '`version` and `record` as they are now',
-  PRECONDITION_FAILED: 'the fields that differ, and the record',
-  ALREADY_OWNED: 'the owner, and the record',
-  COMMAND_ID_REUSED: 'the same `commandId` came with other content',
-  CROSS_PARTITION: '`keys`: where each command of the batch lies',
-  POSITION_COMPACTED: '`available`: the first position that can be read',
+  INVALID_ARGUMENT:
+    'The request is malformed. `faults` lists the path of each invalid field and the reason.',
+  UNAUTHENTICATED: 'The request has no valid credentials.',
+  FORBIDDEN: 'The caller lacks the permission.',
+  NOT_FOUND: 'The record, job, partition or node does not exist.',
+  UNKNOWN_COMMAND: 'No command has this name. `nearest` suggests a similar one, if there is any.',
+  UNKNOWN_QUERY: 'No query has this name. `nearest` suggests a similar one, if there is any.',
+  UNKNOWN_KIND: 'No kind has this name. `nearest` suggests a similar one, if there is any.',
+  VERSION_CONFLICT:
+    '`expect.version` does not match. `version` and `record` give the current state.',
+  PRECONDITION_FAILED:
+    'Another condition of `expect` does not hold. The details name it and include the record.',
+  ALREADY_OWNED: 'Someone else owns the record. The details give the owner and the record.',
+  COMMAND_ID_REUSED: 'The `commandId` was already used for a different command.',
+  CROSS_PARTITION:
+    'The commands of a batch belong to different partitions. `keys` lists their partition keys.',
+  POSITION_COMPACTED:
+    'The events after this position are no longer stored. `available` is the first readable position.',
   INCARNATION_CHANGED:
-    'the position is of another history; `available`: where the present one begins; go on from it',
-  TOO_LARGE: '`limit` and `max`',
-  RULE_VIOLATED: '`rule`: its stable id',
-  POSITION_NOT_REACHED: 'how far this node is; `retryAfterMs`',
-  RATE_LIMITED: '`retryAfterMs`',
-  QUOTA_EXCEEDED: '`limit`, `max`, `retryAfterMs`',
-  NO_LEADER: '`partition`, `retryAfterMs`; `searchedMs`: how long the node looked for a leader',
-  NOT_LEADER: "only on a leader's own subject; `leader`: whom to ask",
-  PARTITION_MOVED: 'the map has changed: refresh it',
-  OVERLOADED: 'too much in flight; nothing was kept; `retryAfterMs`',
-  RESTORING: 'the tables cannot be read now',
-  STORAGE_FULL: 'only removals are admitted',
-  OUTCOME_UNKNOWN: 'it may have taken effect: repeat with the same `commandId`',
-  DEADLINE_EXCEEDED: "the command's deadline had passed when it was applied",
+    'The position belongs to another incarnation of the cluster. `available` is the start of the current one.',
+  TOO_LARGE: 'A size or count exceeds a limit. `limit` names it and `max` is its value.',
+  RULE_VIOLATED: 'The command breaks a rule. `rule` is the stable id of that rule.',
+  POSITION_NOT_REACHED:
+    'The node is too far behind for the requested consistency. Retry after `retryAfterMs`.',
+  RATE_LIMITED: 'The caller exceeded a rate limit. Retry after `retryAfterMs`.',
+  QUOTA_EXCEEDED:
+    'The namespace or partition is full. `limit` names the quota and `max` is its value.',
+  NO_LEADER:
+    '`partition` has no reachable leader. `searchedMs` is how long the node looked for one. Retry after `retryAfterMs`.',
+  NOT_LEADER:
+    'The node does not lead the partition; `leader` names the one that does. Only leader subjects return this error.',
+  PARTITION_MOVED: 'The key belongs to another partition. Refresh the partition map.',
+  OVERLOADED: 'Too many requests are in progress. Retry after `retryAfterMs`.',
+  RESTORING: 'The SQL tables cannot be read at the moment, or the node has no database.',
+  STORAGE_FULL: "The node's disk or memory is nearly full. Removals are still accepted.",
+  OUTCOME_UNKNOWN: 'The command may have taken effect. Retry it with the same `commandId`.',
+  DEADLINE_EXCEEDED: "The command's deadline passed before it was applied.",
 };
 
 export function errorsPage(): string {
@@ -42,15 +51,16 @@ export function errorsPage(): string {
   ]);
   return `# Errors
 
-The body of every error, over NATS and HTTP alike, beside the headers \`Nats-Service-Error\` and
-\`Nats-Service-Error-Code\`:
+Every error has the same body over NATS and HTTP. \`status\` is also the HTTP status. A NATS reply also
+has the headers \`Nats-Service-Error\` and \`Nats-Service-Error-Code\`.
 
     { "error": { "code": "VERSION_CONFLICT", "status": 409, "message": "…",
                  "definite": true, "retryable": false, "details": { … } } }
 
-\`definite: true\` means that the command surely did not take effect. Only \`OUTCOME_UNKNOWN\`
-is not definite: repeat the command with the same \`commandId\`, and the first outcome comes back.
+\`definite: true\` means that the request did not take effect. Only \`OUTCOME_UNKNOWN\` is not definite:
+retry the command with the same \`commandId\` to learn its outcome. \`retryable: true\` means that the
+same request may succeed later. [Limits](../limits.md) lists the error of each limit.
 
-${table(['status', 'code', 'retry', 'what it says, and what `details` hold'], rows)}
+${table(['Status', 'Code', 'Retry', 'Meaning and `details`'], rows)}
 `;
 }

@@ -16,12 +16,12 @@ export interface ExportedMetric {
   readonly labels: readonly string[];
 }
 
-/** Only asked for what it is called: a description has no numbers. */
+/** Stands in for a dependency. Only the descriptions of metrics are read, never their values. */
 const unread = (): never => {
   throw new Error('a description of metrics reads none of them');
 };
 
-/** What a node exports of its own, in the order of its parts, without running one. */
+/** Returns the metrics that metad defines, in the order of its modules, without starting a node. */
 export function exportedMetrics(): ExportedMetric[] {
   const metrics = new Metrics({ node: '', cluster: '' });
   const node = {
@@ -51,7 +51,7 @@ export function exportedMetrics(): ExportedMetric[] {
     });
 }
 
-/** What the registry keeps; a histogram of our own says its type only when it is read. */
+/** A metric in the registry. metad's own histograms report their type only when they are read. */
 interface RegisteredMetric {
   readonly name: string;
   readonly help: string;

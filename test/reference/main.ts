@@ -1,10 +1,11 @@
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { loadHasher } from '@metad/contract';
 import { referencePages } from './pages.js';
 
-// `npm run docs [-- <folder>]`: writes what the test beside it compares.
-const folder = process.argv[2] ?? 'docs/reference';
+// `npm run docs [-- <folder>]`: writes the generated pages of the manual.
+const folder = process.argv[2] ?? 'docs';
+mkdirSync(join(folder, 'reference'), { recursive: true });
 await loadHasher();
 for (const [name, text] of await referencePages()) {
   const path = join(folder, name);

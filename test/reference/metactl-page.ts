@@ -4,48 +4,42 @@ import { equipAll, program } from '../../src/cli/metactl/program.js';
 import { code, table } from './markdown.js';
 
 const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
-  done: 'done',
-  usage: 'the command line cannot be meant; the message says what to write instead',
-  cannotConnect: 'no broker, or no node behind it',
-  notAllowed: 'the broker or the service refuses this user',
-  rejected: 'refused: a rule, a conflict, a deadline; definite',
-  serverFault: 'the service could not do it now',
-  outcomeUnknown: 'the command may have taken effect: repeat it with the same `--command-id`',
-  degraded: 'a check found something wrong',
+  done: 'The command succeeded.',
+  usage: 'The command line is invalid; the message says how to correct it.',
+  cannotConnect: 'The broker is unreachable, or no node answers.',
+  notAllowed: 'The broker or the service denied access.',
+  rejected:
+    'The request was rejected because of a rule, a conflict or a deadline, and had no effect.',
+  serverFault: 'The service cannot handle the request at the moment.',
+  outcomeUnknown: 'The command may have taken effect. Retry it with the same `--command-id`.',
+  degraded: 'A check found a problem.',
 };
 
-/** What metactl reads of its environment; a context of the nats command line has the same. */
+/** The environment variables that metactl reads. */
 const ENVIRONMENT = [
-  [code('NATS_URL'), 'the broker; several URLs with commas. Without it the context in use counts'],
-  [code('NATS_URL_FILE'), 'path of a file with that, in its place'],
-  [code('NATS_CREDS') + ' · ' + code('NATS_NKEY'), 'path of a credentials or an NKey seed file'],
   [
-    ['NATS_TLS_CA', 'NATS_TLS_CERT', 'NATS_TLS_KEY'].map(code).join(' · '),
-    'paths of the authority, and of a certificate with its key',
+    '`NATS_URL`',
+    'URL of the broker, or several separated by commas. Without it, the current NATS context is used.',
+  ],
+  ['`NATS_URL_FILE`', 'Path of a file that holds `NATS_URL`.'],
+  ['`NATS_CREDS`, `NATS_NKEY`', 'Path of a credentials file or of an NKey seed file.'],
+  [
+    '`NATS_TLS_CA`, `NATS_TLS_CERT`, `NATS_TLS_KEY`',
+    'Paths of the CA certificate, the client certificate and its private key.',
   ],
   [
-    code('NATS_INBOX_PREFIX'),
-    'where answers go; by default `_INBOX.{namespace}`, which is `_INBOX._all` for ' +
-      'administration (docs/guides/secure.md); it begins with `_INBOX`, or is the ' +
-      "nodes' `METAD_INBOX_PREFIX`",
+    '`NATS_INBOX_PREFIX`',
+    "Prefix of reply inboxes. The default is `_INBOX.{namespace}`, which is `_INBOX._all` for administration. It must begin with `_INBOX` or equal the nodes' `METAD_INBOX_PREFIX`.",
   ],
   [
-    code('METAD_NAMESPACE'),
-    'the namespace where `-n` does not say; a field `namespace` of a context does the same',
+    '`METAD_NAMESPACE`',
+    'Namespace to use without `-n`. The field `namespace` of a context has the same effect.',
   ],
-  [
-    code('METAD_USER'),
-    "this user's name where the broker proves it: commands then carry it (docs/guides/secure.md)",
-  ],
-  [
-    code('METAD_BACKUP'),
-    'where backups are, if nothing else is said: a path, or `s3://bucket/prefix`',
-  ],
-  [
-    code('METAD_BACKUP_SECRET') + ' · ' + code('METAD_BACKUP_STAGING'),
-    'what seals them; where those for S3 are put together (docs/guides/backup.md)',
-  ],
-  [code('METAD_SUBJECT_PREFIX'), 'as the nodes have it, `metad.v1` by default'],
+  ['`METAD_USER`', 'User name that the broker verifies; commands are recorded under it.'],
+  ['`METAD_BACKUP`', 'Default location of backups: a path or `s3://bucket/prefix`.'],
+  ['`METAD_BACKUP_SECRET`', 'Secret that authenticates backups.'],
+  ['`METAD_BACKUP_STAGING`', 'Local directory in which backups for S3 are assembled.'],
+  ['`METAD_SUBJECT_PREFIX`', 'Subject prefix of the nodes, `metad.v1` by default.'],
 ];
 
 function leaves(command: Command, path: string): [path: string, command: Command][] {
@@ -66,7 +60,7 @@ const argumentsOf = (command: Command): string =>
 type CommanderOption = Command['options'][number];
 const identityOf = ({ flags, description }: CommanderOption): string => `${flags} ${description}`;
 
-/** Flags, with their meaning, of three verbs in four. */
+/** Returns the flags that more than 75% of the commands have, with the same description. */
 function sharedBy(commands: readonly Command[]): CommanderOption[] {
   const options = new Map<string, CommanderOption[]>();
   for (const option of commands.flatMap((command) => command.options)) {
@@ -78,7 +72,7 @@ function sharedBy(commands: readonly Command[]): CommanderOption[] {
     .flatMap((same) => same.slice(0, 1));
 }
 
-/** What stands in angle brackets would be taken for HTML. */
+/** Formats placeholders in angle brackets as code, so that Markdown does not read them as HTML. */
 const describe = (command: Command): string =>
   command.description().replace(/<[\w-]+>(?:\/<[\w-]+>)*/g, (name) => code(name));
 
@@ -92,7 +86,7 @@ export async function metactlPage(): Promise<string> {
     options.map(({ flags, description }) => [code(flags), description]);
   const verbs = all.map(([path, command]) => {
     const own = command.options.filter((option) => !everywhere.includes(identityOf(option)));
-    const flags = own.length === 0 ? '' : `\n\n${table(['flag', 'meaning'], flagRows(own))}`;
+    const flags = own.length === 0 ? '' : `\n\n${table(['Flag', 'Meaning'], flagRows(own))}`;
     return `### ${code(`${path}${argumentsOf(command)}`)}\n\n${describe(command)}${flags}`;
   });
   const exits = Object.entries(EXIT).map(([name, value]) => [
@@ -101,22 +95,22 @@ export async function metactlPage(): Promise<string> {
   ]);
   return `# metactl
 
-\`npx metactl <noun> <verb>\`, on the broker of \`--context\`, \`NATS_URL\`
-or the NATS context in use.
+Run \`metactl <noun> <verb>\`. It connects to the broker given by \`--context\`, \`NATS_URL\` or the
+current NATS context.
 
-## The broker
+## Environment
 
-${table(['variable', 'meaning'], ENVIRONMENT)}
+${table(['Variable', 'Meaning'], ENVIRONMENT)}
 
 ## Exit codes
 
-${table(['code', 'meaning'], exits)}
+${table(['Code', 'Meaning'], exits)}
 
-## Flags of nearly every verb
+## Flags of most commands
 
-${table(['flag', 'meaning'], flagRows(shared))}
+${table(['Flag', 'Meaning'], flagRows(shared))}
 
-## Verbs
+## Commands
 
 ${verbs.join('\n\n')}
 `;

@@ -22,15 +22,16 @@ export function metricsPage(): string {
       labels.map(code).join(' ') || '–',
       help,
     ]);
-    return `## ${title}\n\n${table(['metric', 'kind', 'labels', 'meaning'], rows)}`;
+    return `## ${title}\n\n${table(['Metric', 'Type', 'Labels', 'Meaning'], rows)}`;
   });
   return `# Metrics
 
-\`GET /metrics\` of every node, in the text format of Prometheus, with a token of any role
-where HTTP has tokens. Every metric also has the labels
-\`node\` and \`cluster\`. Beside these, \`process_*\` and \`nodejs_*\` are what Node.js exports
-everywhere. Alerts are in \`deploy/prometheus/alerts.yml\`, what to do about each in
-[the runbook](../runbook.md), a dashboard in \`deploy/grafana\`.
+Every node serves its metrics at \`GET /metrics\` in the Prometheus text format. If the node uses
+tokens, a token of any role is enough. Every metric also has the labels \`node\` and \`cluster\`. The
+node also exports the standard \`process_*\` and \`nodejs_*\` metrics.
+
+\`deploy/prometheus/alerts.yml\` defines alerts, [the runbook](../operations/runbook.md) says how to
+respond to each, and \`deploy/grafana\` has a dashboard.
 
 ${sections.join('\n\n')}
 `;

@@ -2,20 +2,22 @@ import { format, resolveConfig } from 'prettier';
 import { commandsPage } from './commands-page.js';
 import { configurationPage } from './configuration-page.js';
 import { errorsPage } from './errors-page.js';
+import { limitsPage } from './limits-page.js';
 import { metactlPage } from './metactl-page.js';
 import { metricsPage } from './metrics-page.js';
 
-/** The pages of `docs/reference` that are made from the code, by file name, as they should be. */
+/** Returns the generated pages of the manual, keyed by their path below `docs`. */
 export async function referencePages(): Promise<ReadonlyMap<string, string>> {
-  const made: readonly [string, string][] = [
-    ['commands.md', commandsPage()],
-    ['configuration.md', configurationPage()],
-    ['errors.md', errorsPage()],
-    ['metactl.md', await metactlPage()],
-    ['metrics.md', metricsPage()],
+  const pages: readonly [string, string][] = [
+    ['limits.md', limitsPage()],
+    ['reference/commands-and-events.md', commandsPage()],
+    ['reference/configuration.md', configurationPage()],
+    ['reference/errors.md', errorsPage()],
+    ['reference/metactl.md', await metactlPage()],
+    ['reference/metrics.md', metricsPage()],
   ];
   const style = (await resolveConfig(`${process.cwd()}/docs/reference/x.md`)) ?? {};
-  const formatted = made.map(
+  const formatted = pages.map(
     async ([name, text]) => [name, await format(text, { ...style, parser: 'markdown' })] as const,
   );
   return new Map(await Promise.all(formatted));

@@ -1,0 +1,422 @@
+import { LIMITS, type ErrorCode } from '@metad/contract';
+import { DEFAULT_QUOTA, workMax } from '@metad/state-machine';
+import { HTTP_LIMITS } from '../../src/http/http-server.js';
+import { code, table } from './markdown.js';
+import { sourceConstant } from './source-constant.js';
+
+type Row = readonly [limit: string, value: string, whenExceeded: string];
+
+const count = (value: number): string => value.toLocaleString('en-US');
+const seconds = (ms: number): string => `${count(ms / 1_000)} s`;
+const hours = (ms: number): string => `${count(ms / 3_600_000)} hours`;
+
+function bytes(value: number): string {
+  if (value % 1_024 ** 2 === 0) return `${count(value / 1_024 ** 2)} MiB`;
+  return value % 1_024 === 0 ? `${count(value / 1_024)} KiB` : `${count(value)} bytes`;
+}
+
+/** Formats an error code, followed by the error's `details.limit` if it has one. */
+const error = (name: ErrorCode, limit?: string): string =>
+  limit === undefined ? code(name) : `${code(name)} (${code(limit)})`;
+
+const INVALID = error('INVALID_ARGUMENT');
+const limitTable = (rows: readonly Row[]): string =>
+  table(['Limit', 'Value', 'When exceeded'], rows);
+
+function requestRows(): Row[] {
+  const depth = sourceConstant('libs/contract/src/requests/request-body.ts', 'depthMax');
+  const renewed = sourceConstant('libs/kinds/src/rules/instance.ts', 'renewedMax');
+  return [
+    [
+      'Request body (`METAD_REQUEST_BYTES_MAX`)',
+      bytes(LIMITS.requestBytesMax),
+      error('TOO_LARGE', 'requestBytesMax'),
+    ],
+    ['Log entry', "the broker's `max_payload`, less framing", error('TOO_LARGE')],
+    ['Nesting of a request body', `${depth} levels`, INVALID],
+    ['Integer', 'must survive conversion to a double; send 64-bit values as strings', INVALID],
+    ['Namespace, node name or `watchId`', '64 characters of `A-Z a-z 0-9 _ -`', INVALID],
+    ['`meta.actor`', '256 characters', INVALID],
+    ['`meta.reason`', '1,024 characters', INVALID],
+    ['`meta.correlationId`, `meta.causationId`', '128 characters', INVALID],
+    ['`deadline`', `${hours(LIMITS.deduplicationWindowMs)} ahead`, INVALID],
+    [
+      'Commands in a `Batch`',
+      count(LIMITS.batchCommandsMax),
+      error('TOO_LARGE', 'batchCommandsMax'),
+    ],
+    ['Partitions in a `Batch`', '1', error('CROSS_PARTITION')],
+    ['Work of a `Batch` or `RenewInstances`', bytes(workMax), error('TOO_LARGE', 'work')],
+    ['Ids in `RenewInstances`', count(renewed), INVALID],
+    [
+      'Requests in one NATS message',
+      count(LIMITS.listRequestsMax),
+      error('TOO_LARGE', 'listRequestsMax'),
+    ],
+    [
+      'Replies in one NATS message',
+      bytes(LIMITS.listReplyBytesMax),
+      `Later commands get brief replies; later lookups get ${error('TOO_LARGE')}`,
+    ],
+  ];
+}
+
+function recordRows(): Row[] {
+  const fields = 'libs/kinds/src/rules/fields.ts';
+  const shards = 'libs/kinds/src/rules/shard-map/shard-map.commands.ts';
+  const routes = 'libs/kinds/src/rules/routing-table/routing-table.commands.ts';
+  const ttlMs = sourceConstant(fields, 'ttlMsMin');
+  const ttlDays = sourceConstant(fields, 'ttlMsMax') / (24 * 3_600_000);
+  return [
+    ['Data of a record', bytes(LIMITS.recordBytesMax), error('TOO_LARGE', 'recordBytesMax')],
+    ['Id, including the slashes between its parts', bytes(LIMITS.keyBytesMax), INVALID],
+    ['`text` field', bytes(sourceConstant(fields, 'textBytesMax')), INVALID],
+    [
+      'Entries of a `labels` field',
+      count(LIMITS.labelsMax),
+      `${INVALID} in one command; ${error('TOO_LARGE', 'labelsMax')} after a merge`,
+    ],
+    ['Name or value of a label', bytes(LIMITS.labelBytesMax), INVALID],
+    ['`ttlMs`', `${ttlMs} ms to ${ttlDays} days`, INVALID],
+    ['Shards in `CreateShardMap`', count(sourceConstant(shards, 'shardsMax')), INVALID],
+    ['Replicas of a shard', count(sourceConstant(shards, 'replicasMax')), INVALID],
+    ['Targets of a route', count(sourceConstant(routes, 'targetsMax')), INVALID],
+    ['Weight of a target', `0 to ${count(sourceConstant(routes, 'weightMax'))}`, INVALID],
+    ['Priority of a route', `±${count(sourceConstant(routes, 'priorityMax'))}`, INVALID],
+    ['Host of a route', `${sourceConstant(routes, 'hostCharsMax')} characters`, INVALID],
+  ];
+}
+
+function kindRows(): Row[] {
+  const form = (name: string): string =>
+    count(sourceConstant('libs/kinds/src/rules/dynamic/written-form.ts', name));
+  const kinds = sourceConstant('libs/state-machine/src/system/kind-rules.ts', 'kindsMax');
+  const rows = sourceConstant('libs/kinds/src/custom/projection-of-rows.ts', 'rowsMax');
+  const handlerMs = sourceConstant('src/events/application-handlers.ts', 'handlerMsMax');
+  return [
+    ['Kinds applied at run time', count(kinds), error('TOO_LARGE', 'kindsMax')],
+    ['Name of a kind', '40 characters', INVALID],
+    ['Name of a field', '30 characters', INVALID],
+    ['Fields of a kind', form('fieldsMax'), INVALID],
+    ['Fields in a key, index or unique constraint', '8', INVALID],
+    ['Indexes of a kind; unique constraints of a kind', `${form('indexesMax')} each`, INVALID],
+    ['Values of an enum', form('valuesMax'), INVALID],
+    ['`max` of a list field', `${form('listMax')}; ${form('valuesMax')} by default`, INVALID],
+    ['`about`', `${form('aboutCharsMax')} characters`, INVALID],
+    [
+      'Rows per record in a custom projection',
+      count(rows),
+      'The projection halts with `ROWS_TOO_MANY`',
+    ],
+    [
+      "Time of an application's event handler",
+      `${seconds(handlerMs)} per event`,
+      'Delivery continues with the next event',
+    ],
+  ];
+}
+
+function readRows(): Row[] {
+  const counts = 'libs/kinds/src/queries/search/counts.ts';
+  const window = 'src/watch/session/watch-window.ts';
+  const unanswered = count(sourceConstant(window, 'messagesMax'));
+  const silenceMs = sourceConstant('src/watch/session/watch-sessions.ts', 'silenceMs');
+  const nextPage = 'The page ends with a `cursor`';
+  return [
+    ['`limit` of a query', count(LIMITS.pageItemsMax), INVALID],
+    ['Size of a page', bytes(LIMITS.pageBytesMax), nextPage],
+    [
+      'Log entries that one `Catchup` scans',
+      count(sourceConstant('src/watch/read-events.handler.ts', 'scannedMax')),
+      nextPage,
+    ],
+    [
+      'Records that `Facets` counts',
+      count(sourceConstant(counts, 'rowsMax')),
+      'The reply has `orMore`',
+    ],
+    [
+      'Fields in `Facets`; values per field',
+      `${sourceConstant(counts, 'facetsMax')}; ${sourceConstant(counts, 'valuesMax')}`,
+      'The rest is omitted',
+    ],
+    ['`maxLagMs`', '1 hour', INVALID],
+    [
+      'Partitions in a position',
+      count(sourceConstant('libs/contract/src/position.ts', 'partitionsMax')),
+      INVALID,
+    ],
+    [
+      'Wait for the requested consistency',
+      seconds(sourceConstant('src/query/query-service.ts', 'waitMs')),
+      `${error('POSITION_NOT_REACHED')} or ${error('NO_LEADER')}`,
+    ],
+    [
+      'Unacknowledged messages of a watch',
+      `${unanswered}, or ${bytes(sourceConstant(window, 'bytesMax'))}`,
+      `Delivery pauses; after ${seconds(silenceMs)} the watch is reset with \`SLOW_CONSUMER\``,
+    ],
+  ];
+}
+
+function quotaRows(): Row[] {
+  const slot = sourceConstant('src/command/submit-command.handler.ts', 'bytesPerSlot');
+  const paceMs = sourceConstant('src/limits/pace.ts', 'waitMsMax');
+  const waitMs = sourceConstant('src/limits/shares.ts', 'waitMsMax');
+  const waiting = sourceConstant('src/limits/shares.ts', 'waitingMax');
+  return [
+    ['Records per partition', count(DEFAULT_QUOTA.records), error('QUOTA_EXCEEDED', 'records')],
+    [
+      'Memory of records per partition',
+      bytes(DEFAULT_QUOTA.recordBytes),
+      error('QUOTA_EXCEEDED', 'recordBytes'),
+    ],
+    [
+      "Share of a node's memory, if the namespace is not alone and has no quota of its own",
+      'no more than it leaves free',
+      error('QUOTA_EXCEEDED', 'room'),
+    ],
+    [
+      `Commands in flight per node; a command counts once per ${bytes(slot)}`,
+      count(DEFAULT_QUOTA.commands),
+      error('OVERLOADED', 'commands'),
+    ],
+    [
+      'Commands per second per node',
+      count(DEFAULT_QUOTA.commandsPerSecond),
+      `Waits up to ${seconds(paceMs)}, then ${error('RATE_LIMITED', 'commandsPerSecond')}`,
+    ],
+    ['Open watches per node', count(DEFAULT_QUOTA.watches), error('OVERLOADED', 'watches')],
+    [
+      'Concurrent lists per node',
+      count(DEFAULT_QUOTA.lists),
+      `Waits up to ${seconds(waitMs)}, then ${error('OVERLOADED', 'lists')}`,
+    ],
+    ['Concurrent watch snapshots per node', count(DEFAULT_QUOTA.lists), 'The watch waits'],
+    [
+      'Concurrent replays of old events per node',
+      count(DEFAULT_QUOTA.replays),
+      `A watch waits; \`Catchup\` waits up to ${seconds(waitMs)}, then ${error('OVERLOADED', 'replays')}`,
+    ],
+    ['Waiting lists, or waiting `Catchup` queries, per node', count(waiting), error('OVERLOADED')],
+  ];
+}
+
+function nodeRows(): Row[] {
+  const search = 'src/command/leader-search.ts';
+  const renewals = 'src/command/renewal-batcher.ts';
+  const watches = 'src/watch/session/watch-shares.ts';
+  const renewalBytes = bytes(sourceConstant(renewals, 'waitingBytesMax'));
+  const freeBytes = sourceConstant('libs/raft/src/storage/wal/open-node-log.ts', 'FREE_BYTES_MIN');
+  return [
+    [
+      'Commands in flight per partition (`METAD_PARTITION_IN_FLIGHT_MAX`)',
+      count(LIMITS.inFlightPerPartitionMax),
+      error('OVERLOADED'),
+    ],
+    [
+      'Commands in flight (`METAD_NODE_IN_FLIGHT_MAX`)',
+      count(LIMITS.inFlightPerNodeMax),
+      error('OVERLOADED'),
+    ],
+    [
+      'Waiting renewals per partition',
+      `${count(sourceConstant(renewals, 'waitingMax'))}, or ${renewalBytes}`,
+      error('OVERLOADED'),
+    ],
+    ['Search for a leader', seconds(sourceConstant(search, 'searchMsMax')), error('NO_LEADER')],
+    [
+      'Requests that wait for a leader',
+      count(sourceConstant(search, 'waitingMax')),
+      error('NO_LEADER'),
+    ],
+    [
+      'Wait for the reply to a forwarded command',
+      seconds(sourceConstant('src/command/command-forwarder.ts', 'forwardTimeoutMs')),
+      error('OUTCOME_UNKNOWN'),
+    ],
+    [
+      'Open watches',
+      count(sourceConstant(watches, 'watchesMax')),
+      error('OVERLOADED', 'watchesMax'),
+    ],
+    [
+      'Concurrent watch snapshots',
+      count(sourceConstant(watches, 'snapshotsMax')),
+      'The watch waits',
+    ],
+    [
+      'Concurrent replays for watches and `Catchup`',
+      count(sourceConstant('src/events/event-source.ts', 'replaysKeptMax') - 1),
+      `Waits as above, then ${error('OVERLOADED', 'replaysMax')}`,
+    ],
+    [
+      'Concurrent lists',
+      count(sourceConstant('src/projection/projection-ports.ts', 'queryConnectionsMax')),
+      `Waits as above, then ${error('OVERLOADED', 'listsMax')}`,
+    ],
+    [
+      'Free memory (`METAD_MEMORY_MAX`)',
+      '20%, and at least 128 MiB',
+      `${error('STORAGE_FULL', 'memory')} if a record would grow`,
+    ],
+    [
+      'Free disk space',
+      `at least ${bytes(freeBytes)}`,
+      `${error('STORAGE_FULL')} for commands that can add data`,
+    ],
+  ];
+}
+
+function clusterRows(): Row[] {
+  const machine = (path: string, name: string): string =>
+    count(sourceConstant(`libs/state-machine/src/${path}`, name));
+  const offsetMs = sourceConstant('src/consensus/comparison/clock-watch.ts', 'clockOffsetMsMax');
+  return [
+    [
+      'Members',
+      machine('system/member-rules.ts', 'membersMax'),
+      `${error('RULE_VIOLATED')}, rule \`members-max\``,
+    ],
+    ['Partitions (`METAD_PARTITIONS`)', '4,096', 'The node does not start'],
+    [
+      'Records per partition, in all namespaces',
+      machine('checks/quota.ts', 'recordsPerPartitionMax'),
+      error('QUOTA_EXCEEDED', 'recordsPerPartitionMax'),
+    ],
+    [
+      'Namespaces with a quota of their own',
+      machine('system/quota-rules.ts', 'namespacesMax'),
+      `${error('RULE_VIOLATED')}, rule \`few-quotas\``,
+    ],
+    [
+      "Offset of a node's clock from the median",
+      seconds(offsetMs),
+      'The node gives up its leaderships and is not ready',
+    ],
+  ];
+}
+
+function deduplicationRows(): Row[] {
+  const setting = (name: string): number =>
+    sourceConstant('libs/state-machine/src/machine-settings.ts', name);
+  const fullBytes = `${bytes(setting('OUTCOME_BYTES_MAX'))} (${bytes(setting('outcomeBytesMax'))} at feature level 1)`;
+  return [
+    [
+      'Remembered commands per partition',
+      `${count(setting('commandsRememberedMax'))}, for up to ${hours(LIMITS.deduplicationWindowMs)}`,
+      `A retry with a UUIDv7 gets ${error('OUTCOME_UNKNOWN')}, rule \`command-id-forgotten\`; a retry with another UUID runs again`,
+    ],
+    [
+      'Outcomes kept with events and record, per partition',
+      `${count(setting('outcomesInFullMax'))}, or ${fullBytes}`,
+      'A retry gets a reply with `brief: true`',
+    ],
+  ];
+}
+
+function httpRows(): Row[] {
+  const closed = 'The connection is closed';
+  const failures = sourceConstant('src/limits/failed-attempts.ts', 'failuresMax');
+  return [
+    [
+      'Connections (`METAD_HTTP_CONNECTIONS_MAX`)',
+      `${count(HTTP_LIMITS.connectionsMax)}; 25% of them per address`,
+      closed,
+    ],
+    ['Connections to the probe port', count(HTTP_LIMITS.probeConnectionsMax), closed],
+    ['Size of the headers', bytes(HTTP_LIMITS.headerBytesMax), closed],
+    ['Number of headers', count(HTTP_LIMITS.headersMax), 'Further headers are ignored'],
+    ['Time to send the headers', seconds(HTTP_LIMITS.headersTimeoutMs), closed],
+    ['Time to send the request', seconds(HTTP_LIMITS.requestTimeoutMs), closed],
+    ['Idle time of a connection', seconds(HTTP_LIMITS.keepAliveMs), closed],
+    [
+      'Rejected tokens per address',
+      `${failures} per minute`,
+      `${error('RATE_LIMITED')}; valid tokens still work`,
+    ],
+  ];
+}
+
+/** Returns the text of docs/limits.md. */
+export function limitsPage(): string {
+  return `# Limits
+
+This page lists each limit and what happens when it is exceeded. A name in parentheses after an
+[error code](reference/errors.md) is the error's \`details.limit\`. A limit that names a variable
+can be [configured](reference/configuration.md), and an operator can change the namespace quotas.
+The other limits are fixed. \`npm run docs\` generates this page from the constants in the code.
+
+## Requests
+
+${limitTable(requestRows())}
+
+The work of a batch is the size of the record that each step touches, summed over the steps. From
+feature level 2 on, a further put or merge of the same record counts 25%. A renewal counts 12.5% of
+each record that it renews.
+
+## Records
+
+${limitTable(recordRows())}
+
+A shard map and a routing table are one record each, so the record size also limits their shards
+and routes.
+
+## Custom kinds
+
+${limitTable(kindRows())}
+
+## Queries and watches
+
+${limitTable(readRows())}
+
+## Namespace quotas
+
+These are the defaults; \`metactl quota set\` changes them. The record quotas never reject a command
+that does not add or enlarge a record. They do not count commands in flight, so a namespace can
+exceed them by that much.
+
+${limitTable(quotaRows())}
+
+## Node
+
+${limitTable(nodeRows())}
+
+## Cluster
+
+${limitTable(clusterRows())}
+
+## Deduplication
+
+${limitTable(deduplicationRows())}
+
+## HTTP
+
+${limitTable(httpRows())}
+
+## Capacity
+
+- Every node keeps all records in memory and applies every command. More nodes add fault tolerance
+  and read capacity, but not storage or write throughput.
+- The number of partitions is fixed when the cluster is created. Partitions do not split or merge.
+- Give all nodes the same amount of memory. A leader checks only its own memory, so it can accept
+  more data than a smaller follower can hold.
+- A restart replays the log entries after the last snapshots, and its duration grows with their
+  number. [Benchmarks](benchmarks.md) has the time per million entries.
+- An indexed label that changes often is the most expensive write in PostgreSQL, because each change
+  updates every index of the row.
+- \`CountBy\` reads one index entry for every record that it counts.
+
+## What metad does not detect
+
+- A data directory that was replaced by an older copy goes unnoticed if no running node has heard
+  from that node since the copy was made.
+- If a disk damages a log batch within 100 ms of its acknowledgement and the machine crashes at the
+  same time, the batch looks like a torn write and is dropped. The entries are lost only if the other
+  replicas that hold them are lost too.
+- Replicas compare the state of user partitions, but not of partition 0. The comparison covers the
+  number of remembered outcomes, not their content. If no majority agrees, no replica stops.
+- [TypeScript rules](guides/typescript-rules.md) must decide old log entries as they did originally.
+  Only the comparison of replicas reveals a rule that breaks this requirement.
+`;
+}
