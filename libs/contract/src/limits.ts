@@ -1,4 +1,4 @@
-/** The default limits. Each can be configured, and the error for an exceeded limit names it. */
+/** The default size and count limits. The error for an exceeded limit names the limit. */
 export const LIMITS = {
   requestBytesMax: 256 * 1024,
   recordBytesMax: 64 * 1024,

@@ -6,7 +6,8 @@ import { CliError, EXIT_CODES, type ExitCode } from '../../errors.js';
 
 /** Suggested next step for each error code. */
 const HINTS: Partial<Record<ErrorCode, string>> = {
-  UNKNOWN_COMMAND: 'commands are listed in docs/reference/commands.md and on each node at /docs',
+  UNKNOWN_COMMAND:
+    'commands are listed in docs/reference/commands-and-events.md and on each node at /docs',
   VERSION_CONFLICT: 'read the record again and retry if the change still applies',
   NO_LEADER: 'metactl cluster status shows which nodes are up',
   QUOTA_EXCEEDED: 'metactl quota list shows the quotas, and metactl quota set changes them',

@@ -93,7 +93,7 @@ export class MemoryQueryHandler {
         throw error;
       }
     }
-    const message = `command ${commandId} is not remembered under this key`;
+    const message = `the outcome of command ${commandId} is not stored under this key; it may have expired`;
     throw new MetadError('NOT_FOUND', message, { commandId, key });
   }
 
