@@ -228,7 +228,11 @@ function nodeRows(): Row[] {
       `${count(sourceConstant(renewals, 'waitingMax'))}, or ${renewalBytes}`,
       error('OVERLOADED'),
     ],
-    ['Search for a leader', seconds(sourceConstant(search, 'searchMsMax')), error('NO_LEADER')],
+    [
+      'Search for a leader',
+      seconds(sourceConstant(search, 'leaderSearchMsMax')),
+      error('NO_LEADER'),
+    ],
     [
       'Requests that wait for a leader',
       count(sourceConstant(search, 'waitingMax')),
