@@ -9,6 +9,7 @@ const smoothing = 0.3;
 export class JobRun {
   private lastDone = -1;
   private lastAt: number;
+  private isComplete = false;
 
   constructor(
     readonly job: Job,
@@ -23,7 +24,7 @@ export class JobRun {
   /** Updates the job's progress, rate and remaining time. Called every second and on request. */
   measure(): void {
     const progress = this.run?.progress();
-    if (!progress) return;
+    if (!progress || this.isComplete) return;
     const { job } = this;
     const now = this.clock.monotonic();
     const elapsed = (now - this.lastAt) / 1_000;
@@ -39,5 +40,17 @@ export class JobRun {
     this.lastAt = now;
     const left = job.total - job.done;
     job.remainingMs = job.rate > 0.01 ? (left / job.rate) * 1_000 : left === 0 ? 0 : null;
+  }
+
+  /**
+   * Records the final progress of a job that has succeeded. Log entries that arrive after a rebuild
+   * has activated its tables are no longer part of its work, so they must not add to the total.
+   */
+  complete(): void {
+    if (this.run === null) return;
+    this.measure();
+    this.isComplete = true;
+    this.job.total = this.job.done;
+    this.job.remainingMs = 0;
   }
 }

@@ -338,7 +338,8 @@ export class ProjectionJobs {
     const { job } = run;
     const ended = await this.perform(run);
     if (ended === null) return;
-    run.measure();
+    if (ended.state === 'done') run.complete();
+    else run.measure();
     await saveJobOutcome(this.ports, { ...job, ...ended }, () => this.stopped);
     Object.assign(job, ended);
   }
