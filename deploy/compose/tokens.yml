@@ -1,5 +1,5 @@
 # Tokens of docker-compose.yml, for development: their texts are public. Make your own with
-# `metad token create`; see docs/guides/secure.md.
+# `metad token create`; see docs/operations/security.md.
 tokens:
   # The text is in prometheus-token beside this file. May read /metrics and nothing else.
   - {

@@ -1,4 +1,4 @@
-# A backup each night, on a volume of its own (docs/guides/backup.md). The
+# A backup each night, on a volume of its own (docs/operations/backup-and-recovery.md). The
 # credentials of an operator are in a Secret, to be made first (README.md here).
 #     kubectl apply -n metad -f backup.yaml
 # Made of the chart in deploy/helm/metad by tools/packages/manifests.mjs: make changes there.

@@ -1,4 +1,4 @@
-# What wakes somebody, and what can wait. Each alert has a section in docs/runbook.md.
+# What wakes somebody, and what can wait. Each alert has a section in docs/operations/runbook.md.
 groups:
   - name: metad
     rules:
@@ -8,60 +8,60 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.instance }} does not answer'
-          runbook: docs/runbook.md#metadnodedown
+          runbook: docs/operations/runbook.md#metadnodedown
       - alert: MetadNodeWaits
         expr: metad_node_state{state="starting"} == 1
         for: 10m
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.node }} runs, and has not come to take part for 10 minutes'
-          runbook: docs/runbook.md#metadnodewaits
+          runbook: docs/operations/runbook.md#metadnodewaits
       - alert: MetadNoLeader
         expr: metad_raft_leaderless_partitions > 0
         for: 30s
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.node }} knows no leader of {{ $value }} partitions'
-          runbook: docs/runbook.md#metadnoleader
+          runbook: docs/operations/runbook.md#metadnoleader
       - alert: MetadReplicaStopped
         expr: sum by (node, state) (metad_raft_replicas{state=~"stopped|corrupt"}) > 0
         for: 1m
         labels: { severity: page }
         annotations:
           summary: '{{ $value }} replicas on {{ $labels.node }} are {{ $labels.state }}'
-          runbook: docs/runbook.md#metadreplicastopped
+          runbook: docs/operations/runbook.md#metadreplicastopped
       - alert: MetadStateDiffers
         expr: metad_state_differs > 0 or metad_state_undecided > 0
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.node }}: replicas of {{ $value }} partitions differ in their state'
-          runbook: docs/runbook.md#metadstatediffers
+          runbook: docs/operations/runbook.md#metadstatediffers
       - alert: MetadClockOff
         expr: abs(metad_clock_offset_seconds) > 5
         for: 30s
         labels: { severity: ticket }
         annotations:
           summary: 'the clock of {{ $labels.node }} is off by {{ $value | humanizeDuration }}'
-          runbook: docs/runbook.md#metadclockoff
+          runbook: docs/operations/runbook.md#metadclockoff
       - alert: MetadNoRecentBackup
         expr: min by (cluster) (metad_backup_age_seconds) > 93600
         for: 10m
         labels: { severity: ticket }
         annotations:
           summary: 'the newest backup of {{ $labels.cluster }} is {{ $value | humanizeDuration }} old'
-          runbook: docs/runbook.md#metadnorecentbackup
+          runbook: docs/operations/runbook.md#metadnorecentbackup
       - alert: MetadStorageFull
         expr: metad_log_storage_full == 1
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.node }} admits only removals: its disk is full'
-          runbook: docs/runbook.md#metadstoragefull
+          runbook: docs/operations/runbook.md#metadstoragefull
       - alert: MetadMemoryFull
         expr: metad_memory_full == 1
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.node }} lets no record grow: its memory is nearly full'
-          runbook: docs/runbook.md#metadmemoryfull
+          runbook: docs/operations/runbook.md#metadmemoryfull
       - alert: MetadCommandsFailing
         expr: >-
           sum by (cluster) (rate(metad_commands_total{outcome=~"NO_LEADER|NOT_LEADER|OVERLOADED|OUTCOME_UNKNOWN|STORAGE_FULL"}[5m]))
@@ -70,7 +70,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $value | humanizePercentage }} of the commands of {{ $labels.cluster }} fail'
-          runbook: docs/runbook.md#metadcommandsfailing
+          runbook: docs/operations/runbook.md#metadcommandsfailing
       - alert: MetadCommandsSlow
         expr: >-
           histogram_quantile(0.99, sum by (cluster, le)
@@ -79,28 +79,28 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'one command in a hundred takes longer than {{ $value | humanizeDuration }}'
-          runbook: docs/runbook.md#metadcommandsslow
+          runbook: docs/operations/runbook.md#metadcommandsslow
       - alert: MetadDiskNearlyFull
         expr: metad_disk_available_bytes / metad_disk_size_bytes < 0.15
         for: 5m
         labels: { severity: ticket }
         annotations:
           summary: '{{ $value | humanizePercentage }} of the disk of {{ $labels.node }} is left'
-          runbook: docs/runbook.md#metaddisknearlyfull
+          runbook: docs/operations/runbook.md#metaddisknearlyfull
       - alert: MetadDiskSlow
         expr: metad_raft_write_max_seconds > 0.5
         for: 5m
         labels: { severity: ticket }
         annotations:
           summary: 'durable writes of {{ $labels.node }} take {{ $value | humanizeDuration }}'
-          runbook: docs/runbook.md#metaddiskslow
+          runbook: docs/operations/runbook.md#metaddiskslow
       - alert: MetadEventLoopBlocked
         expr: metad_event_loop_delay_max_seconds > 1
         for: 2m
         labels: { severity: ticket }
         annotations:
           summary: 'the loop of {{ $labels.node }} is late by {{ $value | humanizeDuration }}'
-          runbook: docs/runbook.md#metadeventloopblocked
+          runbook: docs/operations/runbook.md#metadeventloopblocked
       - alert: MetadLeadersUnsettled
         expr: >-
           sum by (cluster) (increase(metad_raft_leader_changes_total[10m]))
@@ -109,35 +109,35 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'leadership in {{ $labels.cluster }} does not settle'
-          runbook: docs/runbook.md#metadleadersunsettled
+          runbook: docs/operations/runbook.md#metadleadersunsettled
       - alert: MetadReplicaBehind
         expr: metad_raft_follower_lag_entries > 10000 or metad_raft_apply_lag_entries > 10000
         for: 5m
         labels: { severity: ticket }
         annotations:
           summary: 'a replica is {{ $value }} entries behind, as seen by {{ $labels.node }}'
-          runbook: docs/runbook.md#metadreplicabehind
+          runbook: docs/operations/runbook.md#metadreplicabehind
       - alert: MetadProjectionBehind
         expr: metad_projection_lag_seconds > 30
         for: 5m
         labels: { severity: ticket }
         annotations:
           summary: 'tables of {{ $labels.projection }} on {{ $labels.node }} are behind'
-          runbook: docs/runbook.md#metadprojectionbehind
+          runbook: docs/operations/runbook.md#metadprojectionbehind
       - alert: MetadProjectionNotLive
         expr: metad_projection_state{state!="live"} == 1
         for: 5m
         labels: { severity: ticket }
         annotations:
           summary: '{{ $labels.projection }} on {{ $labels.node }} is {{ $labels.state }}'
-          runbook: docs/runbook.md#metadprojectionnotlive
+          runbook: docs/operations/runbook.md#metadprojectionnotlive
       - alert: MetadBrokerDisconnected
         expr: metad_broker_connected == 0
         for: 30s
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.node }} has lost its broker'
-          runbook: docs/runbook.md#metadbrokerdisconnected
+          runbook: docs/operations/runbook.md#metadbrokerdisconnected
       - alert: MetadFramesRefused
         expr: >-
           increase(metad_transport_refused_frames_total[5m]) > 0
@@ -145,31 +145,31 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ $labels.node }} refuses frames: {{ $labels.reason }}'
-          runbook: docs/runbook.md#metadframesrefused
+          runbook: docs/operations/runbook.md#metadframesrefused
       - alert: MetadSnapshotsFailing
         expr: increase(metad_snapshot_failures_total[15m]) > 0
         labels: { severity: ticket }
         annotations:
           summary: '{{ $labels.node }} cannot write snapshots: its log grows'
-          runbook: docs/runbook.md#metadsnapshotsfailing
+          runbook: docs/operations/runbook.md#metadsnapshotsfailing
       - alert: MetadLogNotCleaned
         expr: metad_log_cleaning_failed == 1
         for: 10m
         labels: { severity: ticket }
         annotations:
           summary: '{{ $labels.node }} cannot archive or remove old entries'
-          runbook: docs/runbook.md#metadlognotcleaned
+          runbook: docs/operations/runbook.md#metadlognotcleaned
       - alert: MetadNodeLeftDrained
         expr: metad_node_state{state="drained"} == 1
         for: 1h
         labels: { severity: ticket }
         annotations:
           summary: '{{ $labels.node }} has been drained for an hour'
-          runbook: docs/runbook.md#metadnodeleftdrained
+          runbook: docs/operations/runbook.md#metadnodeleftdrained
       - alert: MetadVersionsDiffer
         expr: count by (cluster) (count by (cluster, version) (metad_build_info)) > 1
         for: 1h
         labels: { severity: ticket }
         annotations:
           summary: 'nodes of {{ $labels.cluster }} run different versions'
-          runbook: docs/runbook.md#metadversionsdiffer
+          runbook: docs/operations/runbook.md#metadversionsdiffer

@@ -57,11 +57,11 @@ async function send(command: string, data: object): Promise<Reply> {
 /** What a node wrote to its log. */
 const logOf = (node: string): string => readFileSync(join(folder, 'data', `${node}.log`), 'utf8');
 
-describe('docs/guides/rules-in-typescript.md', () => {
+describe('docs/guides/typescript-rules.md', () => {
   it.each(['pool.ts', 'pool.test.ts', 'regions.ts', 'main.ts'])(
     'shows src/%s word for word',
     (file) => {
-      const guide = readFileSync(join(repository, 'docs/guides/rules-in-typescript.md'), 'utf8');
+      const guide = readFileSync(join(repository, 'docs/guides/typescript-rules.md'), 'utf8');
       const code = readFileSync(join(repository, 'examples/own-kinds/src', file), 'utf8');
       expect(guide).toContain(`\`\`\`ts\n// src/${file}\n${code}\`\`\``);
     },

@@ -6,6 +6,7 @@ import { typescriptOf } from '../../src/cli/metactl/kinds/typescript.js';
 import { patienceMs } from '../fixtures/eventually.js';
 import { PackedClient, repository, run } from './client-package/packed-client.js';
 import { RunningCluster } from '../fixtures/running-cluster.js';
+import { guideSnippetsChapter } from './client-package/guide-snippets.js';
 import { nestProjectsChapter } from './client-package/nest-projects.js';
 
 let packed: PackedClient;
@@ -168,6 +169,7 @@ describe('the package @metad/client', () => {
 });
 
 nestProjectsChapter(() => packed);
+guideSnippetsChapter(() => packed, () => cluster.nats);
 
 /** What the compiler says of a strict program. */
 function compile(file: string): string {

@@ -8,7 +8,7 @@ import { expectTyped } from '../fixtures/cli/typed-guide.js';
 /** In this order: versions count on from one to the next. */
 const GUIDES = [
   'README.md',
-  ...['place-tenants', 'own-and-lock', 'discover-services', 'route-and-shard', 'your-own-kind'].map(
+  ...['placement', 'locks-and-elections', 'discovery', 'shards-and-routes', 'custom-kinds', 'import-and-export'].map(
     (name) => `docs/guides/${name}.md`,
   ),
 ];

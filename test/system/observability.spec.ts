@@ -185,12 +185,12 @@ describe('deploy/prometheus and deploy/grafana', () => {
   });
 
   it('have a section of the runbook for every alert, and no other', () => {
-    const sections = [...read('docs/runbook.md').matchAll(/^## (Metad\w+)$/gm)].map(
+    const sections = [...read('docs/operations/runbook.md').matchAll(/^## (Metad\w+)$/gm)].map(
       ([, name]) => name,
     );
     expect(sections.sort()).toEqual(alerts.map(({ alert }) => alert).sort());
     for (const { alert, annotations, labels } of alerts) {
-      expect(annotations.runbook).toBe(`docs/runbook.md#${alert.toLowerCase()}`);
+      expect(annotations.runbook).toBe(`docs/operations/runbook.md#${alert.toLowerCase()}`);
       expect(['page', 'ticket']).toContain(labels.severity);
     }
   });

@@ -14,7 +14,7 @@ import { OneNode } from '../fixtures/secured/one-node.js';
 
 // Clients for two languages are generated from what a node says of itself, as the guide shows it.
 
-const GUIDE = 'docs/guides/openapi.md';
+const GUIDE = 'docs/guides/other-languages.md';
 const run = promisify(execFile);
 
 let folder: string;

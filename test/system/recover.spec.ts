@@ -8,7 +8,7 @@ import { ProcessUnderTest } from '../fixtures/process-under-test.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 
 // Two of three nodes are lost for good. The third is brought back to service by the commands of
-// docs/guides/recover.md; then the two return, first with their old disks, then with empty ones.
+// docs/operations/backup-and-recovery.md; then the two return, first with their old disks, then with empty ones.
 
 const members = ['n1', 'n2', 'n3'];
 const count = 60;

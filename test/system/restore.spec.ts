@@ -170,7 +170,7 @@ async function restoreTo(disks: string, moment: number): Promise<void> {
   expect([await restoring.exited(), restoring.text]).toEqual([0, expect.stringContaining(at)]);
 }
 
-/** As `docs/guides/restore.md` has it. */
+/** As `docs/operations/backup-and-recovery.md` has it. */
 async function restoreAndStart(disks: string, moment: number): Promise<void> {
   await restoreTo(disks, moment);
   launch('n1', disks);

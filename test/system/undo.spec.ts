@@ -15,7 +15,7 @@ afterAll(() => operator.stop());
 
 type Data = Readonly<Record<string, unknown>>;
 
-const GUIDE = readFileSync(join(import.meta.dirname, '../../docs/guides/undo.md'), 'utf8');
+const GUIDE = readFileSync(join(import.meta.dirname, '../../docs/operations/backup-and-recovery.md'), 'utf8');
 
 const send = (actor: string, namespace: string, command: string, data: Data) =>
   operator.cluster.client.in(namespace).command(command, data, { meta: { actor } });
@@ -139,11 +139,11 @@ describe('metactl undo', () => {
   });
 });
 
-describe('docs/guides/undo.md', () => {
+describe('docs/operations/backup-and-recovery.md', () => {
   it('shows commands that work as they are written', async () => {
     await send('ann', 'prod', 'PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
     await assign('ann', 'prod', 'db-1', 'n1');
-    const lines = [...GUIDE.matchAll(/^ {4}npx metactl (.*)$/gm)].map(([, line = '']) => line);
+    const lines = [...GUIDE.matchAll(/^ {4}metactl (undo .*)$/gm)].map(([, line = '']) => line);
     expect(lines).toHaveLength(5);
     for (const line of lines) {
       const run = await operator.metactl(...line.split(' '));

@@ -15,7 +15,7 @@ const MANIFESTS = {
     flags: [],
   },
   'backup.yaml': {
-    about: `# A backup each night, on a volume of its own (docs/guides/backup.md). The
+    about: `# A backup each night, on a volume of its own (docs/operations/backup-and-recovery.md). The
 # credentials of an operator are in a Secret, to be made first (README.md here).`,
     flags: ['--set', 'backup.enabled=true', '--show-only', 'templates/backup.yaml'],
   },

@@ -39,7 +39,7 @@ export function serverPackage(target) {
     exports: libraryExports,
     dependencies: Object.fromEntries(dependencies),
     texts: {
-      'README.md': readFileSync(join(repository, 'docs/guides/rules-in-typescript.md'), 'utf8'),
+      'README.md': readFileSync(join(repository, 'docs/guides/typescript-rules.md'), 'utf8'),
     },
   });
 }

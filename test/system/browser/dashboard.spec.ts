@@ -100,12 +100,7 @@ inBrowser('the page', () => {
       await page.locator(drawn).first().waitFor();
       expect([view, ...(await accessibilityFaults(page))]).toEqual([view]);
     }
-    if (scheme === 'dark') {
-      await desk.show('overview');
-      await page.locator('.map').waitFor();
-      await picture(page, 'overview-dark');
-      await page.emulateMedia({ colorScheme: 'light' });
-    }
+    await page.emulateMedia({ colorScheme: 'light' });
   });
 
   it('fits a phone in every view, in both directions of its text', async () => {
@@ -116,7 +111,6 @@ inBrowser('the page', () => {
       await page.locator(drawn).first().waitFor({ state: 'attached' });
       const width = await page.evaluate(() => document.documentElement.scrollWidth);
       expect([view, width]).toEqual([view, phone.width]);
-      await picture(page, `phone-${view.split('/').slice(0, 2).join('-')}`);
     }
     await page.setViewportSize({ width: 1360, height: 900 });
   });
@@ -141,7 +135,6 @@ inBrowser('commands', () => {
     const row = page.locator('tbody tr', { hasText: 'VERSION_CONFLICT' }).first();
     expect(await row.innerText()).toContain('AssignResource');
     await page.getByLabel('Outcome').selectOption('all');
-    await picture(page, 'commands');
   });
 
   it('leave room for each other, also when one was refused at length', async () => {
@@ -294,7 +287,6 @@ inBrowser('a token', () => {
     await page.getByRole('dialog', { name: 'Access token' }).waitFor();
     await page.getByText('No access since').waitFor();
     await page.getByLabel('Token', { exact: true }).fill(tokens.reader);
-    await picture(page, 'token');
     await page.getByRole('button', { name: 'Use token' }).click();
     await page.locator('#link', { hasText: 'Live' }).waitFor();
     await page.reload();
@@ -341,7 +333,6 @@ inBrowser('a failure', () => {
         await page.locator('tr', { hasText: `${victim}Down for` }).waitFor();
         const words = `${victim} is down; every partition still has a leader`;
         await page.locator('h1', { hasText: words }).waitFor();
-        await picture(page, 'failover');
       });
       await page.locator('h1', { hasText: 'Everything is in order' }).waitFor();
     };
@@ -360,7 +351,6 @@ inBrowser('a failure', () => {
     const banner = page.getByText(/Disconnected since \d\d:\d\d:\d\d/);
     await banner.waitFor();
     expect(await page.locator('.tiles').count()).toBe(1);
-    await picture(page, 'disconnected');
     await door.reopen();
     await page.locator('#link', { hasText: 'Live' }).waitFor();
     expect(await banner.count()).toBe(0);

@@ -109,7 +109,6 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
       const title = `From version ${first} to version ${newest}`;
       await page.locator('h3', { hasText: title }).waitFor();
       expect(await page.locator('.record .panel.block').innerText()).toContain('worker-17');
-      await picture(page, 'record');
     });
 
     it('of an applied kind is found like any other', async () => {

@@ -73,7 +73,7 @@ const common = {
 };
 /** Of Nest 10, and 11 at first: resolution as of old, which knows no `exports`. */
 const commonJs = { ...common, module: 'commonjs', target: 'ES2021' };
-const nodeNext = {
+export const nodeNext = {
   ...common,
   module: 'nodenext',
   moduleResolution: 'nodenext',

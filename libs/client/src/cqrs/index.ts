@@ -62,6 +62,13 @@ export {
   RouteRemoved,
 } from './events.js';
 export { commandsOf, eventsOf, queriesOf } from './classes.js';
+export type {
+  CommandClass,
+  EventClass,
+  QueryClass,
+  SentCommandOptions,
+  SentQueryOptions,
+} from './classes.js';
 export { HistoryLost, RecordFound } from './event-listeners.js';
 export { MetadataCqrsModule } from './cqrs.module.js';
 export type { MetadataCqrsOptions } from './cqrs.module.js';

@@ -1,0 +1,110 @@
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from '@jest/globals';
+import { parse } from 'yaml';
+import { readKind } from '@metad/kinds/rules';
+import { typescriptOf } from '../../../src/cli/metactl/kinds/typescript.js';
+import { nodeNext } from './nest-projects.js';
+import { repository, run, type PackedClient } from './packed-client.js';
+
+// Compiles the TypeScript snippets of the client's pages against the packed client, with the
+// compiler options of `nest new`, and runs those that need no database.
+
+const read = (page: string) => readFileSync(join(repository, page), 'utf8');
+
+/** A snippet that begins with `// name.ts` is that file. The others, in order, form `main.ts`. */
+function filesOf(page: string): Record<string, string> {
+  const files: Record<string, string> = {};
+  for (const [, code = ''] of read(page).matchAll(/^```ts\n(.*?)^```$/gms)) {
+    const [, name = 'main.ts'] = /^\/\/ (\S+\.ts)\n/.exec(code) ?? [];
+    files[name] = (files[name] ?? '') + code;
+  }
+  return files;
+}
+
+/** The output of `metactl kind types` for the kind of the custom kinds guide. */
+function generatedKinds(): string {
+  const guide = read('docs/guides/custom-kinds.md');
+  const [, yaml = ''] = /gpu-pool\.yaml <<'END'\n(.*?)^END$/ms.exec(guide) ?? [];
+  return typescriptOf([readKind(parse(yaml), [])]);
+}
+
+/** Writes the files into a project and compiles them to `dist`. Throws on a compiler error. */
+function build(folder: string, type: 'module' | 'commonjs', files: Record<string, string>): void {
+  const compilerOptions = { ...nodeNext, strict: true, skipLibCheck: true };
+  const sources = { ...files, 'metad-kinds.ts': generatedKinds() };
+  writeFileSync(join(folder, 'package.json'), JSON.stringify({ type }));
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
+  mkdirSync(join(folder, 'src'));
+  for (const [name, code] of Object.entries(sources)) writeFileSync(join(folder, 'src', name), code);
+  run(process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')], folder);
+}
+
+/** Starts the guide's modules, moves a resource, and waits until the event handler has logged it. */
+const NEST_MAIN = `
+import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { CommandBus } from '@nestjs/cqrs';
+import { AssignResource } from '@metad/client/cqrs';
+import { AppModule } from './app.module.js';
+import { Placement } from './placement.js';
+import { ReportsModule } from './reports.module.js';
+
+@Module({ imports: [AppModule, ReportsModule] })
+class RootModule {}
+
+async function main(): Promise<void> {
+  const logged: string[] = [];
+  const print = console.log;
+  console.log = (line: string) => logged.push(line);
+  const app = await NestFactory.createApplicationContext(RootModule, { logger: ['error'] });
+  const placement = app.get(Placement);
+  // The subscription starts in the background with new events, so repeat until one arrives.
+  while (!logged.some((line) => line.includes('node-b'))) {
+    const resource = { tenantId: 'globex', resourceId: 'db-2', node: 'node-a' };
+    await app.get(CommandBus).execute(new AssignResource(resource));
+    await placement.move('globex', 'db-2', 'node-a', 'node-b');
+  }
+  print(await placement.nodeOf('globex', 'db-2'));
+  print(logged.find((line) => line.includes('node-b')));
+  await app.close();
+}
+void main();
+`;
+
+export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {
+  const runMain = (folder: string) =>
+    run(process.execPath, ['dist/main.js'], folder, { NATS_URL: natsUrl() });
+
+  /** Every `console.log` of a page is followed by a comment with its output. */
+  function expectOutputAsShown(page: string): string {
+    const folder = packed().newFolder('@types/node');
+    const files = filesOf(page);
+    build(folder, 'module', files);
+    const shown = [...(files['main.ts'] ?? '').matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)];
+    expect(runMain(folder).trimEnd().split('\n')).toEqual(shown.map(([, output]) => output));
+    return folder;
+  }
+
+  describe('the TypeScript snippets', () => {
+    it('of the Node client guide compile and print what the guide shows', () => {
+      const folder = expectOutputAsShown('docs/guides/node-client.md');
+      const report = run(process.execPath, ['--test', 'dist/lease.test.js'], folder);
+      expect(report).toMatch(/^. pass 1$/m);
+    });
+
+    it("of the package's README compile and print what it shows", () => {
+      expectOutputAsShown('libs/client/README.md');
+    });
+
+    it('of the Nest guide compile, send commands and handle events', () => {
+      const nest = ['common', 'core', 'cqrs', 'typeorm'].map((name) => `@nestjs/${name}`);
+      const others = ['typeorm', 'rxjs', 'reflect-metadata', '@types/node'];
+      const folder = packed().newFolder(...nest, ...others);
+      const files = filesOf('docs/guides/nest.md');
+      expect(Object.keys(files)).not.toContain('main.ts');
+      build(folder, 'commonjs', { ...files, 'main.ts': NEST_MAIN });
+      expect(runMain(folder)).toMatch(/^node-b\ndb-2 is on node-b since \d{4}-/);
+    });
+  });
+}
