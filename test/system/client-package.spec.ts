@@ -169,7 +169,10 @@ describe('the package @metad/client', () => {
 });
 
 nestProjectsChapter(() => packed);
-guideSnippetsChapter(() => packed, () => cluster.nats);
+guideSnippetsChapter(
+  () => packed,
+  () => cluster.nats,
+);
 
 /** What the compiler says of a strict program. */
 function compile(file: string): string {

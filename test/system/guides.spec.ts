@@ -8,9 +8,14 @@ import { expectTyped } from '../fixtures/cli/typed-guide.js';
 /** In this order: versions count on from one to the next. */
 const GUIDES = [
   'README.md',
-  ...['placement', 'locks-and-elections', 'discovery', 'shards-and-routes', 'custom-kinds', 'import-and-export'].map(
-    (name) => `docs/guides/${name}.md`,
-  ),
+  ...[
+    'placement',
+    'locks-and-elections',
+    'discovery',
+    'shards-and-routes',
+    'custom-kinds',
+    'import-and-export',
+  ].map((name) => `docs/guides/${name}.md`),
 ];
 
 const cluster = new ReadersCluster();

@@ -8,7 +8,10 @@ import { Operator, type Row } from './cli-verbs/operator.js';
 
 // Keys of a real etcd and a real Consul are carried over to real nodes, and followed.
 
-const GUIDE = readFileSync(join(import.meta.dirname, '../../docs/guides/migrate-from-etcd-or-consul.md'), 'utf8');
+const GUIDE = readFileSync(
+  join(import.meta.dirname, '../../docs/guides/migrate-from-etcd-or-consul.md'),
+  'utf8',
+);
 const [, MAP = ''] = /```yaml\n([\s\S]*?)```/.exec(GUIDE) ?? [];
 
 let operator: Operator;

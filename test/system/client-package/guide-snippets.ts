@@ -36,7 +36,8 @@ function build(folder: string, type: 'module' | 'commonjs', files: Record<string
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ type }));
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
   mkdirSync(join(folder, 'src'));
-  for (const [name, code] of Object.entries(sources)) writeFileSync(join(folder, 'src', name), code);
+  for (const [name, code] of Object.entries(sources))
+    writeFileSync(join(folder, 'src', name), code);
   run(process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')], folder);
 }
 
