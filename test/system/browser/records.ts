@@ -90,7 +90,7 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
 
   inBrowser('a record', () => {
     it('is found by its name, with its history and what each version changed', async () => {
-      const { desk, picture } = at();
+      const { desk } = at();
       const page = await desk.show('records/resource/prod');
       await page.locator('.browse').waitFor();
       await page.getByLabel('Id, or').fill('acme/db-1');
