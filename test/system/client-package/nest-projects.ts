@@ -73,7 +73,7 @@ const common = {
 };
 /** Compiler options of Nest 10 and early Nest 11, whose module resolution ignores `exports`. */
 const commonJs = { ...common, module: 'commonjs', target: 'ES2021' };
-const nodeNext = {
+export const nodeNext = {
   ...common,
   module: 'nodenext',
   moduleResolution: 'nodenext',
