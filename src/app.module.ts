@@ -18,7 +18,10 @@ import { QueryModule } from './query/query.module.js';
 import { TransportModule } from './transport/transport.module.js';
 import { WatchModule } from './watch/index.js';
 
-/** The root module of a node. The modules are listed roughly in the order a command meets them. */
+/**
+ * The root Nest module of a node. Its imports are listed roughly in the order in which they handle
+ * a command.
+ */
 @Module({})
 export class AppModule implements OnModuleInit {
   constructor(

@@ -40,9 +40,9 @@ const shutdownStepMsMax = 500;
 export async function runNode(
   program: Omit<AppOptions, 'connection' | 'tracing'>,
 ): Promise<number> {
-  // The objects of a request survive a few minor collections while it waits for consensus. V8 would
-  // conclude that they are long-lived and allocate them in the old generation, where they keep
-  // young garbage alive until the next full collection. That costs about 8% of the throughput.
+  // Disable V8's pretenuring, which costs about 8% of the throughput. Request objects survive a few
+  // minor garbage collections while they wait for consensus, so V8 would allocate them in the old
+  // generation. There they would keep other garbage alive until the next full collection.
   setFlagsFromString('--no-allocation-site-pretenuring');
   const { configuration, logger, version } = program;
   const { node, cluster, nats, http } = configuration;

@@ -2,7 +2,9 @@ import { Injectable, type OnModuleInit } from '@nestjs/common';
 import { DiscoveryService } from '@nestjs/core';
 import { AdminRouter } from './admin-router.js';
 
-/** Registers the administrative operations of all providers, in any module, with the router. */
+/**
+ * Finds the administrative operations of all Nest providers and registers them with `AdminRouter`.
+ */
 @Injectable()
 export class AdminOperationExplorer implements OnModuleInit {
   constructor(
@@ -11,7 +13,7 @@ export class AdminOperationExplorer implements OnModuleInit {
   ) {}
 
   onModuleInit(): void {
-    // One instance can be provided under several tokens.
+    // Remove duplicates, because one provider instance can be registered under several tokens.
     const instances = new Set(
       this.discovery.getProviders().map(({ instance }): unknown => instance),
     );

@@ -15,7 +15,7 @@ interface OperationMetadata {
   readonly schema: z.ZodType;
   /** True if the operation changes something. Each call is then audited. */
   readonly changes: boolean;
-  /** True if only operators may call the operation, although it changes nothing. */
+  /** True if the operation is read-only but still requires the operator role. */
   readonly isPrivate: boolean;
 }
 
@@ -38,8 +38,8 @@ const OPERATION = Symbol('AdminOperation');
 export const EMPTY_BODY_SCHEMA = z.strictObject({});
 
 /**
- * Marks a provider's method as an administrative operation that is not audited. Readers may call it
- * unless it is private.
+ * Marks a provider's method as a read-only administrative operation, which is not audited. Callers
+ * with the reader role may call the operation unless `isPrivate` is set.
  */
 export function ReadOperation<Body>(
   name: OperationName,

@@ -14,7 +14,7 @@ import type { IncomingRequest } from '../transport/incoming-request.js';
 import { AdminRouter, type AdminCaller } from './admin-router.js';
 
 const timeoutMs = 30_000;
-/** The node name in an admin request that means any node. */
+/** Wildcard that an admin request uses in place of a node name, so that any node may answer. */
 const ANY = '_any';
 /** The header in which a caller states its name for the audit log. The name is not verified. */
 const ACTOR_HEADER = 'Metad-Actor';
@@ -45,8 +45,8 @@ export class AdminRequestHandler {
   }
 
   /**
-   * Forwards an admin request to another node. Changes are audited on this node, because the other
-   * one does not know the caller.
+   * Forwards an admin request to another node. This node writes the audit record for a change,
+   * because the target node does not know the original caller.
    */
   private async forward(
     node: string,

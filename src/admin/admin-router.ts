@@ -7,8 +7,8 @@ import { findAdminOperations, type AdminOperation } from './admin-operation.js';
 /** The caller of an admin operation, as far as it is known. */
 export interface AdminCaller {
   /**
-   * How the request arrived. `node` means that another node sent it as part of an operation that it
-   * is running.
+   * How the request arrived. The value `node` means that a peer node sent the request as one step
+   * of an admin operation that the peer is running.
    */
   readonly via: 'nats' | 'http' | 'node';
   /** The name that the caller claims for itself. It is not verified. */
@@ -36,9 +36,9 @@ export class AdminRouter {
   private listener: (act: AdminOperationRecord) => void = () => undefined;
 
   /**
-   * Sets the listener that is called after each operation that makes changes, whether it succeeded
-   * or failed. If one node delegates to another, only the first reports the operation, because it
-   * knows the caller.
+   * Sets the audit listener, which is called after each modifying admin operation, successful or
+   * not. A forwarded operation is reported only by the node that first received it, because only
+   * that node knows the caller.
    */
   onOperation(listener: (act: AdminOperationRecord) => void): void {
     this.listener = listener;
@@ -54,8 +54,8 @@ export class AdminRouter {
   }
 
   /**
-   * Reports an operation that this node forwarded to another one, which does not know the original
-   * caller.
+   * Passes a forwarded operation to the audit listener. The target node cannot audit the operation,
+   * because it does not know the original caller.
    */
   report(act: AdminOperationRecord): void {
     this.listener(act);

@@ -8,7 +8,10 @@ import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from './admin-opera
 import { SystemPartitionLeader } from './system-leader.js';
 
 const raiseBody = z.strictObject({ dryRun: z.boolean().default(false) });
-/** Time limit for the leader to ask all members and commit the new feature level. */
+/**
+ * Time limit for raising the cluster's feature level: the leader must ask every member which level
+ * it supports and then commit the new level.
+ */
 const raiseMs = 5_000;
 
 /** Reports the partition map and raises the feature level. */

@@ -21,15 +21,18 @@ import { SystemPartitionLeader } from './system-leader.js';
 
 const pollMs = 20;
 /**
- * How long a request waits for the records to be checked against a kind change. After that, the
- * change continues in the background.
+ * How long an admin request waits while existing records are validated against a changed kind
+ * (record type). After this time the request returns, and validation continues in the background.
  */
 const settleMs = 15_000;
-/** How long to wait for each node to learn a kind change. Slower nodes are listed in the reply. */
+/**
+ * How long to wait for each node to apply a change to a kind (record type). Nodes that take longer
+ * are listed in the reply.
+ */
 const knownMs = 5_000;
 /**
- * Time limit for the leader of partition 0 to commit a kind change. A leader that takes longer may
- * have failed.
+ * Time limit for the leader of the system partition to commit a change to a kind (record type).
+ * After this time the leader is suspected to have failed.
  */
 const leaderMs = 1_000;
 
@@ -43,7 +46,7 @@ interface RemoveRequest {
   readonly withRecords: boolean;
 }
 
-/** The reply of the leader of partition 0 to a kind change. */
+/** The reply that the system partition's leader sends after committing a change to a kind. */
 interface LeaderReply {
   readonly generation: number;
 }
@@ -95,8 +98,8 @@ export class KindAdministration {
   }
 
   /**
-   * Creates or changes a dynamic kind. Resolves when every node knows the kind or the wait for it
-   * has timed out.
+   * Creates or changes a dynamic kind (a record type declared at run time). Resolves when every
+   * node has applied the change, or when waiting for the nodes times out.
    */
   async apply(request: ApplyRequest): Promise<object> {
     try {
@@ -149,8 +152,8 @@ export class KindAdministration {
   }
 
   /**
-   * Commits a kind change through the leader of partition 0. Returns the generation of the kinds
-   * after the change.
+   * Commits a change to a kind (record type) through the system partition's leader. Returns the new
+   * generation, a counter that increases with every change to any kind.
    */
   private async change(command: KindCommand): Promise<number> {
     const asked = ['kind', 'change', command] as const;
@@ -162,7 +165,10 @@ export class KindAdministration {
     return { generation: await this.changes.change(command) };
   }
 
-  /** Waits until this node and its tables have the given generation of the kinds. */
+  /**
+   * Waits until this node and its PostgreSQL tables have applied the kind declarations up to
+   * version `generation`.
+   */
   async known(generation: number): Promise<object> {
     const endsAt = this.clock.monotonic() + knownMs;
     const isKnown = await this.until(() => this.kinds.now.generation >= generation, endsAt);
@@ -170,7 +176,10 @@ export class KindAdministration {
     return { generation: this.kinds.now.generation, isShown };
   }
 
-  /** Waits until the tables reflect the known kinds. A node without a database does not wait. */
+  /**
+   * Waits until the PostgreSQL tables match this node's kind declarations. Returns at once if the
+   * node has no database.
+   */
   private async isProjected(endsAt: number): Promise<boolean> {
     return this.projections?.shows(this.kinds.now, endsAt - this.clock.monotonic()) ?? true;
   }
@@ -192,7 +201,10 @@ export class KindAdministration {
     throw new MetadError('RULE_VIOLATED', message, { rule: 'records-fit', kind, records, count });
   }
 
-  /** Waits for all nodes to learn the current kinds, and lists those that did not confirm it. */
+  /**
+   * Waits until all nodes have applied the current kind declarations. Returns the names of the
+   * nodes that did not confirm in time.
+   */
   private async waitForNodes(): Promise<{ generation: number; silent: string[] }> {
     const { generation } = this.kinds.now;
     const members = this.directory.members();

@@ -49,19 +49,28 @@ export class KindOperations {
     return this.kinds.remove(body);
   }
 
-  /** Handles a change that another node forwarded to the leader of partition 0. */
+  /**
+   * Handles a change to a kind (record type) that another node forwarded to the system partition's
+   * leader.
+   */
   @ChangeOperation('kind.change', changeBody)
   change(body: z.infer<typeof changeBody>): Promise<object> {
     return this.kinds.changeAsLeader(body);
   }
 
-  /** Waits until this node and its tables have the given generation of the kinds. */
+  /**
+   * Waits until this node and its PostgreSQL tables have applied the kind declarations up to
+   * version `generation`.
+   */
   @ReadOperation('kind.known', knownBody)
   known(body: z.infer<typeof knownBody>): Promise<object> {
     return this.kinds.known(body.generation);
   }
 
-  /** Checks the records in partitions that this node leads against a pending change. */
+  /**
+   * Validates existing records against the proposed new declaration of their kind, in the
+   * partitions that this node leads.
+   */
   @ChangeOperation('kind.check', checkBody)
   check(body: z.infer<typeof checkBody>): Promise<object> {
     return this.kindCheck.answer(body);

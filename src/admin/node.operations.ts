@@ -38,7 +38,10 @@ export class NodeOperations {
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
-  /** Answers a peer's handshake. A peer with an empty disk asks to join the cluster this way. */
+  /**
+   * Answers a peer's `node.hello` handshake. A handshake from a peer with an empty data directory
+   * also serves as a request to join the cluster.
+   */
   @ReadOperation('node.hello', helloBody)
   hello(peer: z.infer<typeof helloBody>): JoinHandshake {
     this.membership.recordHello(peer);
@@ -56,7 +59,10 @@ export class NodeOperations {
     return { now: this.clock.now() };
   }
 
-  /** Records, on the leader of partition 0, which rules a peer's binary has. */
+  /**
+   * Records the fingerprint of the command validation rules that are compiled into a peer's binary.
+   * Runs on the system partition's leader.
+   */
   @ChangeOperation('node.rules', rulesBody)
   async rules(body: z.infer<typeof rulesBody>): Promise<object> {
     await this.agreement.register(body);

@@ -35,7 +35,7 @@ export class PartitionTransfer {
    * NO_LEADER, NOT_LEADER or OUTCOME_UNKNOWN.
    */
   run(request: TransferRequest): Promise<object> {
-    // Do not retry a forwarded request, because the forwarding node searches for the leader.
+    // Do not retry a forwarded request here, because the node that forwarded it does the retrying.
     if (request.forwarded === true) return this.attempt(request);
     return this.searches.withRetries(() => this.attempt(request));
   }

@@ -72,7 +72,8 @@ export class QuotaOperations {
   change(body: SetBody): Promise<object> {
     return this.leader.runIfLeader(async () => {
       const command: SystemCommand = { type: 'SetQuota', ...body };
-      // Check before proposing: below the required feature level, older nodes cannot decode it.
+      // Validate the command before proposing it. If the cluster's feature level is too low for
+      // quotas, nodes on an older release could not decode the log entry.
       const { refusal } = decideSystemCommand(this.machines.system.state(), command);
       const result = refusal ?? (await this.membership.propose(command));
       if (result.accepted) return {};

@@ -26,7 +26,8 @@ export class RecordOperations {
     body: z.infer<typeof forwardedSetRecordSchema>,
     caller: AdminCaller,
   ): Promise<CommandReply> {
-    // Only a node is trusted to state the authenticated identity of the original caller.
+    // Accept the caller identity in the request body only if a peer node sent the request. A client
+    // could forge that identity.
     const provedBy = caller.via === 'node' ? body.provedBy : caller.provedBy;
     return this.records.executeAsLeader(body.setting, provedBy);
   }

@@ -8,5 +8,8 @@ export const memberName = z
   .string()
   .regex(/^[A-Za-z0-9_-]{1,64}$/, 'must be 1 to 64 letters, digits, _ or -');
 
-/** The voters that a partition is pinned to, or null to remove the pin. */
+/**
+ * Schema for the list of nodes that an operator chooses as a partition's voters. Null restores
+ * automatic placement.
+ */
 export const voters = z.array(memberName).max(5).nullable();

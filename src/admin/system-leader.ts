@@ -5,7 +5,10 @@ import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
 import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 
-/** Time limit for this node to apply what partition 0 had committed before a request. */
+/**
+ * Time limit for this node to catch up with the system partition's log before it handles an admin
+ * request.
+ */
 const catchUpMs = 2_000;
 
 /**

@@ -18,7 +18,10 @@ export class ApplicationModule {
   }
 }
 
-/** Provides a class or an instance, and registers it globally through its adapter. */
+/**
+ * Returns the Nest providers that register an application's guard or interceptor (a class or an
+ * instance) globally, wrapped by `adapt`.
+ */
 function register<Enhancer extends object>(
   globalToken: string,
   enhancer: Enhancer | Type<Enhancer>,

@@ -1,6 +1,7 @@
 /**
- * Adapters for the `guards` and `interceptors` of `serve()`. Unlike global ones, these apply to
- * commands only, and they see the same RPC context whether a command came over NATS or HTTP.
+ * Adapters for the guards and interceptors that an application passes to `serve()`. Unlike Nest's
+ * global guards and interceptors, they run only for commands. They receive the same RPC context
+ * whether the command arrived over NATS or HTTP.
  */
 import type { CallHandler, CanActivate, ExecutionContext, NestInterceptor } from '@nestjs/common';
 import type { Reflector } from '@nestjs/core';
@@ -20,7 +21,10 @@ export interface CommandContext {
   readonly provedBy: string | null;
 }
 
-/** The context of each request in flight, so that all guards and interceptors share one. */
+/**
+ * Caches the Nest execution context of each in-flight request, so that all guards and interceptors
+ * receive the same object.
+ */
 const commandContexts = new WeakMap<object, ExecutionContext>();
 
 /**

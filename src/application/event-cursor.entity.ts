@@ -23,7 +23,9 @@ export class EventCursorEntity {
   @Column('text', { nullable: true })
   holder!: string | null;
 
-  /** The time at which the holder's lease ends, by the database's clock. */
+  /**
+   * The time at which the delivering node's lease on this cursor expires, by PostgreSQL's clock.
+   */
   @Column('timestamptz', { name: 'held_until', nullable: true })
   heldUntil!: Date | null;
 }

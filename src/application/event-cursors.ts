@@ -3,8 +3,9 @@ import type { Repository } from 'typeorm';
 import { EventCursorEntity } from './event-cursor.entity.js';
 
 /**
- * Creates the table of event delivery cursors. Only a node whose application has event handlers
- * runs this. It is not a migration, so that other clusters need no schema upgrade for it.
+ * SQL that creates the table of event delivery cursors. A node runs it only if its application has
+ * event handlers. It is kept out of the migrations so that clusters without event handlers need no
+ * schema upgrade.
  */
 export const CREATE_EVENT_CURSOR = `CREATE TABLE IF NOT EXISTS _event_cursor (
   incarnation text,
@@ -21,8 +22,8 @@ export const cursorLeaseMs = 6_000;
 const leaseEnd = (): string => `clock_timestamp() + interval '${cursorLeaseMs} milliseconds'`;
 
 /**
- * Reads, leases and advances the event delivery cursors of one cluster incarnation on behalf of one
- * node.
+ * Lets one node read, lease and advance the event delivery cursors in PostgreSQL. A cursor is the
+ * last log index of a partition whose events the application has handled.
  */
 export class EventCursors {
   private constructor(
@@ -52,14 +53,17 @@ export class EventCursors {
     return this.lease(partition);
   }
 
-  /** Saves progress and extends the lease. Returns false if another node has taken it over. */
+  /**
+   * Saves the cursor's index and extends this node's lease on the cursor. Returns false if another
+   * node has taken over the lease.
+   */
   async renew(partition: number, index: number): Promise<boolean> {
     const held = { incarnation: this.incarnation, partition, holder: this.node };
     const { affected } = await this.repository.update(held, { index, heldUntil: leaseEnd });
     return affected === 1;
   }
 
-  /** Saves progress and gives up the lease. */
+  /** Saves the cursor's index and releases this node's lease on the cursor. */
   async release(partition: number, index: number): Promise<void> {
     const held = { incarnation: this.incarnation, partition, holder: this.node };
     await this.repository.update(held, { index, holder: null, heldUntil: null });

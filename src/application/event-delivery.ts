@@ -27,11 +27,11 @@ import { LiveEventSource } from '../events/live-event-source.js';
 import { ProjectionService, type ReadModelSession } from '../projection/projection.service.js';
 import { EventCursors, cursorLeaseMs } from './event-cursors.js';
 
-/** The pause between two passes over the partitions. */
+/** Interval between two polls of all partitions for new events to deliver. */
 const pollMs = 50;
 /** How long the events of one partition are delivered before the next partition has its turn. */
 const turnMs = 250;
-/** The pause after a failure of the database or the log. */
+/** Delay before event delivery is retried after a database error or a log read error. */
 const retryMs = 1_000;
 const readEntriesMax = 512;
 
@@ -40,7 +40,7 @@ export class EventDelivery implements OnApplicationBootstrap {
   private readonly passes: PeriodicTask;
   /** The last index of each partition that was in this node's log when the process started. */
   private readonly indexAtStart = new Map<PartitionId, number>();
-  /** How far this node has delivered each partition that it is currently responsible for. */
+  /** The last log index whose events this node has delivered, for each partition assigned to it. */
   private readonly delivered = new Map<PartitionId, number>();
   private opened: { session: ReadModelSession; cursors: EventCursors } | null = null;
   private firstSession: ReadModelSession | null = null;
@@ -101,7 +101,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     this.failure = null;
   }
 
-  /** Delivers the events of a partition up to the index `last`, for one turn. */
+  /** Delivers a partition's events up to log index `last`, stopping early after `turnMs`. */
   private async deliver(
     session: ReadModelSession,
     partition: PartitionId,
@@ -112,14 +112,16 @@ export class EventDelivery implements OnApplicationBootstrap {
     let leaseEndsAt = clock.monotonic() + cursorLeaseMs;
     const stored = await cursors.acquire(partition, this.initialIndex(session, partition));
     if (stored === null) return;
-    // The stored cursor is lower only if the database has lost recent transactions.
+    // Prefer the in-memory cursor if it is ahead of the stored one, which happens only if
+    // PostgreSQL has lost recent transactions.
     let index = Math.max(stored, this.delivered.get(partition) ?? 0);
 
     const renew = async (): Promise<void> => {
       const endsAt = clock.monotonic() + cursorLeaseMs;
       leaseEndsAt = (await cursors.renew(partition, index)) ? endsAt : -Infinity;
     };
-    // If renewals fail, the lease runs out and the turn ends.
+    // Ignore errors from renewing the cursor's lease. The lease then expires, which ends the
+    // delivery loop below.
     const renewals = new PeriodicTask(clock, cursorLeaseMs / 3, renew, () => undefined);
     renewals.start();
     try {
@@ -149,7 +151,10 @@ export class EventDelivery implements OnApplicationBootstrap {
     for (const change of entry.changes) await this.eventBus.publish(createEvent(change, entry));
   }
 
-  /** Returns the next entries after `after`, or moves `after` past entries that no longer exist. */
+  /**
+   * Reads the log entries that follow index `after`. If they have been deleted, logs an error and
+   * returns a new `after` that skips them.
+   */
   private async read(
     partition: PartitionId,
     after: number,
@@ -164,7 +169,8 @@ export class EventDelivery implements OnApplicationBootstrap {
       const lowest = await this.source.lowestCursor(partition);
       this.logger.error(
         { partition, from: after + 1, to: lowest },
-        "the application's event handlers miss these log entries, which have been deleted; " +
+        'log entries were deleted before their events were delivered, so the event handlers of ' +
+          'the application will never receive those events; ' +
           'keep the archive longer with METAD_ARCHIVE',
       );
       return { after: Math.max(after, lowest), entries: [] };
@@ -172,9 +178,10 @@ export class EventDelivery implements OnApplicationBootstrap {
   }
 
   /**
-   * Returns the index at which a missing cursor starts, or null if this node must not create it.
-   * Handlers that are new to a cluster do not receive its history. If the schema has been dropped,
-   * only the partition's leader still knows how far delivery had come.
+   * Returns the log index at which to create a missing delivery cursor, or null if this node must
+   * not create the cursor. Event handlers that are added to an existing cluster do not receive past
+   * events. If the PostgreSQL schema was dropped, only the partition's leader recreates the cursor,
+   * because it remembers the last delivered index.
    */
   private initialIndex(session: ReadModelSession, partition: PartitionId): number | null {
     const { node, disk } = this.raft;
@@ -202,6 +209,6 @@ export class EventDelivery implements OnApplicationBootstrap {
       this.logger.warn({ reason }, 'cannot deliver events to the application; retrying');
     }
     this.failure = { reason, at: this.clock.monotonic() };
-    this.opened = null; // The table may have been dropped.
+    this.opened = null; // Recreate the cursor table on retry, in case it was dropped.
   }
 }

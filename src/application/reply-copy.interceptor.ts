@@ -4,9 +4,9 @@ import { encodeJson } from '../transport/json-text.js';
 import { incomingRequestOf } from './incoming-request-of.js';
 
 /**
- * Gives an application's interceptors each reply as a plain object that they may modify. The
- * original is either encoded JSON or shares objects with the state machine. This interceptor must
- * be the innermost one.
+ * Copies each reply into a plain object that an application's interceptors may safely modify. The
+ * original reply is either a JSON string or shares objects with the state machine. This interceptor
+ * must run closest to the controller.
  */
 export class ReplyCopyInterceptor implements NestInterceptor {
   intercept(context: ExecutionContext, next: CallHandler): Observable<unknown> {

@@ -24,9 +24,9 @@ export class CommandAdmission {
   ) {}
 
   /**
-   * Returns the amount of work that the command causes; see `checkCommandWorkLimit`. The work limit applies to
-   * every command, including dry runs. Removals are exempt from the other limits, because they free
-   * space. `bytes` is the size of the request.
+   * Throws if a command exceeds a limit or quota, and otherwise returns its estimated processing
+   * cost. The cost limit applies to every command. Dry runs and commands that only remove data are
+   * exempt from the disk, memory and quota checks. `bytes` is the size of the request.
    */
   check(routed: RoutedCommand, bytes = 0): number {
     const { namespace, request, partition, checked } = routed;
@@ -36,8 +36,8 @@ export class CommandAdmission {
     if (!checked.grows || request.dryRun === true) return work;
     if (this.raft.log.isStorageFull()) throw proposalDroppedError(partition, 'storageFull', null);
     const grownBytes = this.growthOf(routed, featureLevel);
-    // A command that adds no bytes passes even when memory is full, so that owners can still renew
-    // their claims.
+    // Accept a command that does not enlarge the state even when memory is full, so that clients
+    // can still renew their leases.
     if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.fullError();
     if (!this.quotas.isOwn(namespace)) this.room.check(namespace, this.memory, grownBytes);
     checkQuota(records, namespace, checked, this.quotas.of(namespace), grownBytes);
@@ -45,8 +45,9 @@ export class CommandAdmission {
   }
 
   /**
-   * Returns a function that computes by how many bytes the command grows the state. The closure is
-   * anonymous because the bundler would otherwise set its name again for every command.
+   * Returns a function that computes by how many bytes the command would enlarge the state. The
+   * function is left unnamed for speed: the bundler adds a call that sets a named closure's `name`
+   * each time the closure is created.
    */
   private growthOf({ namespace, command, request, partition }: RoutedCommand, level: number) {
     return (): number => {

@@ -42,8 +42,8 @@ export class CommandForwarder {
     provedBy: string | null = null,
   ): Promise<Uint8Array | MetadError> {
     const { leaderCommand, leaderQuery, provedCommand } = this.subjects;
-    // Leaders that run the previous release do not subscribe to the subject for authenticated
-    // commands.
+    // Pass the caller's identity only at a sufficient feature level. A leader on an older release
+    // does not subscribe to the subject that carries the identity.
     const passesCaller =
       provedBy !== null && this.directory.cluster().featureLevel >= AUTHENTICATED_COMMAND_LEVEL;
     const toLeader = passesCaller ? provedCommand(partition, provedBy) : leaderCommand(partition);
@@ -52,9 +52,10 @@ export class CommandForwarder {
   }
 
   /**
-   * Sends a request to any subject of the partition's leader, with the same results as `forward`.
-   * If the leader fails without replying, the command may already be in the log, so it is sent
-   * again to the next leader. Deduplication then returns the original outcome.
+   * Sends a request to a NATS subject of the partition's leader and returns the reply or rejection.
+   * If the leader fails without replying, the request is sent again to the next leader. This is
+   * safe even if the command is already in the log, because a duplicate returns the original
+   * result.
    */
   async sendToLeader(
     partition: PartitionId,
@@ -80,7 +81,10 @@ export class CommandForwarder {
   }
 }
 
-/** Returns true if a reply is final even though an earlier attempt may have taken effect. */
+/**
+ * Returns true if the reply to a retried request can be passed to the client, given that an earlier
+ * attempt may already have taken effect.
+ */
 function isFinalReply(answer: Uint8Array | MetadError, isCommand: boolean): boolean {
   if (!(answer instanceof MetadError)) return true;
   return isCommand ? isDefiniteRejection(answer) : !isNoLeaderError(answer);

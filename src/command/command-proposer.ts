@@ -49,11 +49,12 @@ export class CommandProposer {
       const body = Buffer.from(bytes).toString('utf8');
       return this.renewals.renew(partition, { namespace, body, work });
     }
-    // The attachment saves the leader from parsing the body again when it applies the entry.
+    // Attach the parsed request to the proposal, so that the leader need not parse the body again
+    // when it applies the entry.
     return this.append(routed, bytes, submission.request.provedBy, { request, trace });
   }
 
-  /** Executes a command that the node has built itself, so that there is no request body. */
+  /** Executes a command that this node constructed itself instead of receiving it from a client. */
   async execute(routed: RoutedCommand, provedBy: string | null): Promise<CommandReply> {
     if (routed.request.dryRun === true) return this.dryRun(routed);
     this.admit(routed);
@@ -62,7 +63,10 @@ export class CommandProposer {
     return toCommandReply(await this.append(routed, body, provedBy), scope);
   }
 
-  /** Decides the command against linearizable state, without replicating anything. */
+  /**
+   * Computes the result that the command would have on up-to-date (linearizable) state, without
+   * writing to the Raft log.
+   */
   async dryRun(routed: RoutedCommand): Promise<CommandReply> {
     const { namespace, command, request, partition } = routed;
     this.admit(routed);
@@ -72,12 +76,18 @@ export class CommandProposer {
     return dryRunReply(result, this.scopeOf(routed));
   }
 
-  /** Returns the cluster incarnation and the partition, which turn a log index into a position. */
+  /**
+   * Returns the cluster's incarnation id and the command's partition. Together with a log index,
+   * they form the position token in the command's reply.
+   */
   scopeOf({ partition }: RoutedCommand): PositionScope {
     return { incarnation: this.directory.cluster().incarnation, partition };
   }
 
-  /** Returns the amount of work that the command causes; see `Admission.check`. */
+  /**
+   * Throws if the command violates a deadline limit, a resource limit or a quota. Returns its
+   * estimated processing cost.
+   */
   private admit(routed: RoutedCommand, bodyBytes = 0): number {
     this.checkDeadline(routed.request.deadline);
     return this.admission.check(routed, bodyBytes);

@@ -4,8 +4,9 @@ import type { Logger } from '../common/logger.js';
 import { LOGGER } from '../common/tokens.js';
 
 /**
- * A command that this node answered with an error. From status 500 on, the command was not invalid:
- * it could not be executed, or its outcome is unknown.
+ * A command that this node answered with an error. An error status below 500 means that the command
+ * was rejected. A status of 500 or more means that it could not be executed, or may or may not have
+ * taken effect.
  */
 export interface CommandRejection {
   readonly namespace: string;
@@ -17,7 +18,7 @@ export interface CommandRejection {
   readonly provedBy: string | null;
 }
 
-/** Reports rejected commands to the audit and the dashboard. */
+/** Notifies listeners, such as the audit log and the dashboard, of rejected commands. */
 @Injectable()
 export class CommandRejections {
   private readonly listeners: ((rejection: CommandRejection) => void)[] = [];

@@ -21,7 +21,8 @@ export interface RoutedCommand {
   readonly request: CommandRequest;
   readonly partition: PartitionId;
   /**
-   * The command's validated steps (one unless it is a transaction) and whether it can add records.
+   * The result of validating the command: its individual operations (several for a transaction,
+   * otherwise one) and whether it can add records.
    */
   readonly checked: CheckedCommand;
 }

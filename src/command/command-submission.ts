@@ -13,15 +13,15 @@ import type { RoutedCommand } from './command-router.js';
 export class CommandSubmission {
   readonly startedAt = performance.now();
   /**
-   * `read` sets the namespace, command and body as it parses them, so that the audit log can
-   * describe a request that fails validation.
+   * The namespace, command name and body are stored as soon as each is parsed, so that the audit
+   * log can describe a request that later fails validation.
    */
   namespace = '';
   command = '';
   body: RequestBody | null = null;
   /**
-   * The routed command. It is set only when this node handles the command as the partition's
-   * leader.
+   * The validated command and its partition. Null unless this node handles the command as the
+   * partition's leader.
    */
   routed: RoutedCommand | null = null;
   /** True if the command was forwarded and the leader has replied. */
@@ -30,14 +30,17 @@ export class CommandSubmission {
   constructor(
     readonly request: IncomingRequest,
     /**
-     * True if the request was sent to a leader's subject, so that its body names the namespace and
-     * the command.
+     * True if the request was sent to the NATS subject of a partition's leader. The namespace and
+     * command name are then in the body instead of the subject.
      */
     readonly isAtLeader: boolean,
     readonly trace: CommandTrace | null = null,
   ) {}
 
-  /** Validates the names and the envelope. Throws TOO_LARGE or INVALID_ARGUMENT. */
+  /**
+   * Parses and validates the request's namespace, command name and envelope fields. Throws
+   * TOO_LARGE or INVALID_ARGUMENT.
+   */
   read(): void {
     const { isAtLeader, request } = this;
     if (!isAtLeader) {
@@ -53,12 +56,12 @@ export class CommandSubmission {
     parseEnvelope(this.body.value);
   }
 
-  /** The validated envelope. Available after `read`. */
+  /** The command's parsed and validated request body. Call `read` first. */
   get envelope(): CommandRequest {
     return this.request.read().value as unknown as CommandRequest;
   }
 
-  /** The body as the log will store it. Available after `read`. */
+  /** The bytes of the request body as the Raft log will store them. Call `read` first. */
   get bytes(): Uint8Array {
     return this.request.read().body;
   }

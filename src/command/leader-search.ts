@@ -6,9 +6,9 @@ import { CLOCK } from '../common/tokens.js';
 /** Maximum time that a request waits for a partition leader, over all its attempts. */
 export const leaderSearchMsMax = 2_000;
 /**
- * Maximum number of requests on this node that may wait for a leader; further ones are rejected at
- * once. It is several times the in-flight limit of a namespace, so that one namespace cannot fill
- * the queue.
+ * Maximum number of requests on this node that may wait for a partition leader. Further requests
+ * are rejected at once. The limit is several times a namespace's quota of in-flight commands, so
+ * that one namespace cannot fill the queue.
  */
 const waitingMax = 16_384;
 /** Interval at which one waiting request per partition is retried to see if there is a leader. */
@@ -78,7 +78,10 @@ export class LeaderSearchQueue {
     }
   }
 
-  /** Fails all current and future searches, because this node can no longer forward requests. */
+  /**
+   * Fails all requests that are waiting for a leader, and any that would wait later. Called when
+   * this node can no longer forward requests.
+   */
   stop(): void {
     this.isStopped = true;
     this.cancelProbe?.();
@@ -88,8 +91,9 @@ export class LeaderSearchQueue {
   }
 
   /**
-   * Queues a search. Its `again` or `giveUp` method is called later, or `giveUp` at once if it
-   * cannot wait.
+   * Queues a request that is waiting for a partition leader. The queue later calls `search.again`
+   * to retry the request, or `search.giveUp` on timeout. It calls `giveUp` at once if the queue is
+   * full or stopped, or the time is already up.
    */
   wait(partition: number, search: LeaderSearch): void {
     const now = this.clock.monotonic();
@@ -104,8 +108,8 @@ export class LeaderSearchQueue {
   }
 
   /**
-   * Retries all requests that wait for the partition, because its leader has replied to one of
-   * them.
+   * Retries all requests that are waiting for a partition's leader. Called when one such request
+   * gets a reply, which shows that a leader exists again.
    */
   found(partition: number): void {
     for (const search of this.takeAll(partition)) search.again();
@@ -156,8 +160,8 @@ class LeaderSearch {
   }
 
   /**
-   * Records a rejection. Calls `again` when the request should be retried, or `giveUp` with the
-   * error to return.
+   * Records that an attempt failed for lack of a leader, and queues the request. Later calls either
+   * `again` to retry the request, or `giveUp` with the error for the client.
    */
   refused(refusal: MetadError, again: () => void, giveUp: (error: MetadError) => void): void {
     this.refusal = refusal;
@@ -167,7 +171,8 @@ class LeaderSearch {
   }
 
   /**
-   * Ends the search after the request got a reply, and wakes the other requests for its partition.
+   * Called when the request finally got a reply. Retries the other requests that are waiting for
+   * the same partition's leader.
    */
   end(): void {
     if (this.refusal !== null) this.searches.found(partitionOf(this.refusal));
@@ -180,7 +185,7 @@ class LeaderSearch {
   giveUp(now: number): void {
     const { refusal } = this;
     if (refusal === null) return;
-    this.refusal = null; // A search that gave up must not wake the other requests in `end`.
+    this.refusal = null; // Keep `end` from retrying other requests: no leader was found.
     this.onGivenUp(noLeaderFound(refusal, Math.round(now - this.startedAt)));
   }
 }
@@ -188,8 +193,8 @@ class LeaderSearch {
 const partitionOf = ({ details }: MetadError): number => Number(details['partition'] ?? 0);
 
 /**
- * Builds the error for a failed search. NOT_LEADER becomes NO_LEADER, because it would send the
- * client to a node that was already tried.
+ * Builds the error for a request that timed out waiting for a leader. NOT_LEADER is converted to
+ * NO_LEADER, because NOT_LEADER would redirect the client to a node that was already tried.
  */
 function noLeaderFound({ code, message, details }: MetadError, searchedMs: number): MetadError {
   if (code !== 'NOT_LEADER') return new MetadError(code, message, { ...details, searchedMs });

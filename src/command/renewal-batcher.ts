@@ -5,14 +5,14 @@ import { maxCommandWorkBytes, type ApplyResult } from '@metad/state-machine';
 /** Maximum number of lease renewals in one log entry. The rest wait for the next entry. */
 const requestsMax = 256;
 /**
- * Maximum size of the escaped renewal bodies in one log entry. A larger renewal gets an entry of
- * its own.
+ * Maximum total size of the lease renewal requests that are batched into one log entry. A single
+ * request above this size is proposed alone.
  */
 const entryBytesMax = 256 * 1024;
 /**
- * Limits on the number and total size of queued renewals per partition; further ones are rejected
- * with `OVERLOADED`. One namespace may use half of the bytes. Its number of renewals is already
- * limited by its quota of commands (`NamespaceQuota`).
+ * Limits on the number and total size of queued lease renewals per partition. Further renewals are
+ * rejected with `OVERLOADED`. One namespace may use at most half of the byte limit. The count needs
+ * no limit per namespace, because the quota of in-flight commands already bounds it.
  */
 const waitingMax = 8_192;
 const waitingBytesMax = 16 * 1024 * 1024;
@@ -21,8 +21,8 @@ interface QueuedRenewal {
   readonly namespace: string;
   readonly body: string;
   /**
-   * The renewal's amount of work (see `checkCommandWorkLimit`). A whole batch has the same work limit as one
-   * command.
+   * Estimated processing cost of the lease renewal. The total cost of a batch must stay within the
+   * limit for a single command.
    */
   readonly work: number;
   /** Upper bound on the number of bytes that the renewal takes in the log entry. */

@@ -31,7 +31,10 @@ import { CommandSubmission } from './command-submission.js';
 import { LeaderSearchQueue } from './leader-search.js';
 import { SubmitCommand } from './submit-command.js';
 
-/** A command takes one in-flight slot per 16 KiB of its body, which stays in memory. */
+/**
+ * Request bytes per slot of a namespace's concurrency limit. A large command takes several slots,
+ * because its body stays in memory until the reply.
+ */
 const bytesPerSlot = 16 * 1024;
 
 @CommandHandler(SubmitCommand)
@@ -51,7 +54,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     limits: NamespaceLimiters,
     @Inject(TRACING) private readonly tracing: Tracing | null,
   ) {
-    // The Raft node limits the total number of commands in flight.
+    // Set no total limit here, because the Raft node already limits the commands in flight.
     this.slots = limits.open('commands', 'commands', Infinity);
     this.rateLimit = limits.createRateLimiter('commands', 'commandsPerSecond');
   }
@@ -79,7 +82,10 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     }
   }
 
-  /** Routes the command anew on every attempt, because kinds and leaders change while it waits. */
+  /**
+   * Makes one attempt to propose or forward a command. Each attempt validates and routes the
+   * command again, because kind declarations and leaders may change between attempts.
+   */
   private async attempt(
     submission: CommandSubmission,
     partition: PartitionId | null,
@@ -131,7 +137,9 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     const { namespace, command, body, routed, request, isAnsweredByLeader } = submission;
     const { via, provedBy } = request;
     this.count(submission, error.code);
-    // The leader reports its own rejections, but it does not know how a forwarded command arrived.
+    // A leader audits the commands that it rejects. This node also audits a forwarded command if
+    // its caller was authenticated, because the leader does not know which transport the caller
+    // used.
     if (!isAnsweredByLeader || provedBy !== null) {
       this.rejections.report({
         namespace,
@@ -148,7 +156,10 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     return error;
   }
 
-  /** Only the leader counts a command, so that a forwarded command is counted once. */
+  /**
+   * Records a command in the metrics. Only the partition's leader does so, so that a forwarded
+   * command is not counted twice.
+   */
   private count(
     { routed, isAnsweredByLeader, startedAt }: CommandSubmission,
     outcome: string,

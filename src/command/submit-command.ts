@@ -13,7 +13,10 @@ import type { JsonText } from '../transport/json-text.js';
 export class SubmitCommand extends Command<JsonText> {
   constructor(
     readonly request: IncomingRequest,
-    /** Set if the request was sent to this partition's leader. It is then never forwarded. */
+    /**
+     * The partition whose leader the request was addressed to, or null if it was addressed to any
+     * node. A request addressed to a leader is never forwarded.
+     */
     readonly partition: PartitionId | null = null,
   ) {
     super();

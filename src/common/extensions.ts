@@ -9,7 +9,10 @@ export interface Extensions {
   readonly imports: NonNullable<ModuleMetadata['imports']>;
   /** Guards for commands only, as classes or instances. */
   readonly guards: readonly (CanActivate | Type<CanActivate>)[];
-  /** Interceptors for commands only. They see the command before it is routed, and its reply. */
+  /**
+   * Nest interceptors that run only for commands. Each receives the command before it is routed to
+   * a partition, and then the reply.
+   */
   readonly interceptors: readonly (NestInterceptor | Type<NestInterceptor>)[];
 }
 

@@ -2,9 +2,9 @@ import { Injectable } from '@nestjs/common';
 import { invariant } from '@metad/foundation';
 
 /**
- * The order in which the lifecycle hooks start. They flush and stop in reverse order, so `http`
- * stops first, because the requests that it has accepted need all other components. `audit` stops
- * after every component that accepts requests, so that it stores their last events.
+ * The order in which the node's components start. They stop in reverse order. The HTTP server stops
+ * first, because its in-flight requests need all other components. The audit log stops after every
+ * component that accepts requests, so that it can record the last requests.
  */
 const START_ORDER = [
   'events',

@@ -1,6 +1,6 @@
 /**
- * Waits for `work` for at most `ms`. Used during shutdown, when the other side may no longer
- * respond. An error from `work` is rethrown within the time limit and ignored after it.
+ * Waits until `work` settles or `ms` milliseconds pass. Shutdown uses this for steps that may hang.
+ * If `work` rejects in time, the error is rethrown; a later rejection is ignored.
  */
 export async function waitAtMost(ms: number, work: Promise<unknown>): Promise<void> {
   let timer: NodeJS.Timeout | undefined;

@@ -40,8 +40,8 @@ const archive = z.union([z.enum(['keep', 'off']), durationSchema], {
 });
 
 /**
- * The schema and default of each environment variable. Empty values are treated as unset before
- * they reach it.
+ * The validation schema and default value of each environment variable. Empty variables are treated
+ * as unset before validation.
  */
 export const environmentSchema = z.object({
   METAD_CLUSTER: token.default('metad'),
@@ -286,13 +286,13 @@ function toConfiguration(env: Environment) {
     nats: {
       servers: env.NATS_URL,
       /**
-       * Returns the current contents of NATS_URL_FILE, whose credentials may be renewed. Null
-       * without that file.
+       * A function that rereads NATS_URL_FILE, so that rotated credentials take effect. Null if
+       * NATS_URL_FILE is not set.
        */
       latest: env.NATS_URL_FILE === undefined ? null : createSecretReader(env.NATS_URL_FILE),
       /**
-       * An inbox prefix, possibly per namespace, on which clients may receive replies besides
-       * `_INBOX.…`; null if there is none.
+       * An additional NATS subject prefix, besides `_INBOX`, under which clients may receive
+       * replies. It may contain a namespace placeholder. Null if none is configured.
        */
       inboxPrefix: env.METAD_INBOX_PREFIX ?? null,
       credsFile: env.NATS_CREDS ?? null,
@@ -314,8 +314,8 @@ function toConfiguration(env: Environment) {
     electionMs: env.METAD_ELECTION_MS,
     snapshotEntries: env.METAD_SNAPSHOT_ENTRIES,
     /**
-     * Number of log entries after the snapshots from which a worker thread helps with the replay at
-     * startup; 0 disables it.
+     * Minimum number of log entries to replay at startup for which a worker thread is started to
+     * share the work. 0 disables the worker thread.
      */
     replayEntries: env.METAD_REPLAY_ENTRIES,
     /**
@@ -334,8 +334,8 @@ function toConfiguration(env: Environment) {
     /** The memory limit in bytes, or null to use the limit of the container or the machine. */
     memoryMax: env.METAD_MEMORY_MAX ?? null,
     /**
-     * Limits on the requests that this node admits. Limits that affect a command's outcome cannot
-     * be set per node: they are replicated, or are the same in every build (`LIMITS`).
+     * Limits on the requests that this node accepts. Limits that affect the result of applying a
+     * command are not configured here, because all replicas must use the same values.
      */
     limits: {
       requestBytesMax: env.METAD_REQUEST_BYTES_MAX,

@@ -32,8 +32,8 @@ export function createSecretReader(path: string): () => string {
     try {
       latest = readSecret(path);
     } catch {
-      // The file is probably being replaced. If the old secret has expired, connecting with it
-      // reports the error.
+      // Keep the previous secret, because the file is probably being replaced. If that secret has
+      // expired, the next connection attempt reports the error.
     }
     return latest;
   };

@@ -38,8 +38,9 @@ export function misspeltVariables(environment: Environment, known: readonly stri
 }
 
 /**
- * Returns a warning for each unknown `METAD_` variable that resembles no setting. It probably
- * belongs to the operator's own tools.
+ * Returns a warning for each unknown `METAD_` environment variable that does not look like a
+ * misspelt setting. Such a variable is not an error, because it may belong to the operator's own
+ * tools.
  */
 export function unknownVariableWarnings(
   environment: Environment,

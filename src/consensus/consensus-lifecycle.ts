@@ -87,8 +87,8 @@ export class ConsensusLifecycle {
       });
     });
     await this.open(SYSTEM_PARTITION, began ?? list);
-    // Store the member list only now: a new node that restarts before it has a log must repeat the
-    // join handshake.
+    // Save the member list only after the system partition's log exists. A new node that restarts
+    // before this point must repeat the join handshake.
     if (raft.disk.members === null) await raft.disk.remember(list);
     bootstrapper.rounds.start(0);
     rules.start(() => {
@@ -114,7 +114,8 @@ export class ConsensusLifecycle {
       if (directory.known) {
         const partitions = directory.map().partitions();
         if (partitions.every((partition) => raft.node.leaderOf(partition) !== null)) {
-          // Include partition 0, because a kind may have been declared while this node was down.
+          // Also catch up with the system partition, because a kind (record type) may have been
+          // declared there while this node was down.
           const waiting = [SYSTEM_PARTITION, ...partitions].values();
           const catchUp = async (): Promise<void> => {
             for (const partition of waiting) await this.caughtUp(partition);
@@ -146,7 +147,10 @@ export class ConsensusLifecycle {
     }
   }
 
-  /** Transfers all leaderships that other nodes can take. `undrain` lets this node lead again. */
+  /**
+   * Transfers this node's Raft leaderships to other nodes where possible. The node does not seek
+   * leadership again until `undrain` is called.
+   */
   drain(timeoutMs: number): Promise<void> {
     return this.raft.node.drain(timeoutMs);
   }
@@ -181,8 +185,8 @@ export class ConsensusLifecycle {
   }
 
   /**
-   * Opens the replica of a partition. If this node's disk was not part of the cluster at bootstrap,
-   * the replica must catch up before it votes.
+   * Opens this node's replica of a partition. If this node's data directory was created after the
+   * cluster was bootstrapped, the replica must catch up with the leader before it may vote.
    */
   private open(partition: PartitionId, began: Pick<InitialClusterConfig, 'disks'>): Promise<void> {
     const { node, disk } = this.raft;

@@ -12,7 +12,7 @@ export const STATIC_KINDS = Symbol('StaticKinds');
  */
 @Injectable()
 export class KnownKinds {
-  /** The newest generation of kinds that this node knows. */
+  /** The newest set of kinds (record types) that this node knows. */
   now: ActiveKinds;
   private readonly listeners: ((kinds: ActiveKinds) => void)[] = [];
 

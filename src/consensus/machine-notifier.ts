@@ -12,9 +12,9 @@ import { PartitionDirectory } from './partition-directory.js';
 import { PartitionStateMachines, type StateMachineListener } from './partition-machines.js';
 
 /**
- * Passes each notification of the state machines, synchronously, to the providers that depend on
- * it. They do not subscribe one by one, because their order would then depend on the order in
- * which Nest initializes them.
+ * Forwards each state machine notification synchronously to the dependent providers, in a fixed
+ * order. If each provider subscribed separately, the order would depend on Nest's initialization
+ * order.
  */
 @Injectable()
 export class StateMachineNotifier implements StateMachineListener, OnModuleInit {
@@ -44,7 +44,10 @@ export class StateMachineNotifier implements StateMachineListener, OnModuleInit 
     this.kinds.learn({ kinds });
   }
 
-  /** Updates the directory last, so that its listeners see the new kinds and rules. */
+  /**
+   * Passes a new cluster state to its consumers. `PartitionDirectory` is updated last, so that its
+   * listeners find the other consumers already up to date.
+   */
   clusterChanged(state: SystemState): void {
     this.kinds.learn(state);
     this.rules.learn(state);

@@ -137,8 +137,8 @@ export async function openRaft(options: OpenRaftOptions): Promise<OpenedRaft> {
 }
 
 /**
- * Returns a function that measures CPU use, or undefined if leaders are configured to always stay
- * spread across nodes.
+ * Returns a function that measures CPU use, which Raft uses to decide when to spread leaders across
+ * nodes. Returns undefined if leaders are configured to be spread at all times.
  */
 function coreUseOf({ configuration, clock }: OpenRaftOptions): (() => number) | undefined {
   if (configuration.leaders === 'apart') return undefined;
@@ -147,8 +147,8 @@ function coreUseOf({ configuration, clock }: OpenRaftOptions): (() => number) | 
 }
 
 /**
- * Creates the worker thread that replays logs at startup. It loads only the built-in rules, so it
- * is not used if the application has custom kinds.
+ * Creates the worker thread that replays Raft logs at startup. The thread loads only metad's
+ * built-in code, so it is not used if the application defines custom kinds (record types).
  */
 function replayerOf(
   { configuration, machines }: OpenRaftOptions,
@@ -188,8 +188,8 @@ const limitsOf = (configuration: Configuration) => ({
 });
 
 /**
- * Logs that a partition has stopped. The other partitions keep running, unless this binary is too
- * old for the cluster's feature level.
+ * Logs that a partition has stopped after an error. Other partitions keep running. The whole node
+ * stops only if its binary is too old for the cluster's feature level.
  */
 function handlePartitionStop(
   { logger, onFatal }: OpenRaftOptions,

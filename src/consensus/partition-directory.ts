@@ -3,7 +3,10 @@ import { getPartitionKey, getPrefixPartitionKey, MetadError, PartitionMap } from
 import { nodeName, type NodeName, type PartitionId } from '@metad/foundation';
 import type { SystemState } from '@metad/state-machine';
 
-/** The cluster state from partition 0, without the kinds, as far as this node has applied it. */
+/**
+ * This node's copy of the cluster state that the system partition stores, without the kind
+ * declarations.
+ */
 export type ClusterState = Omit<SystemState, 'kinds'>;
 
 /**
@@ -52,7 +55,8 @@ export class PartitionDirectory {
   }
 
   /**
-   * Returns the partition that owns a routing key. If `prefix` is true, the whole key is hashed.
+   * Returns the partition that owns a routing key. If `prefix` is true, `key` is already the key
+   * prefix that determines the partition, so all of it is hashed.
    */
   partitionOf(key: string, prefix: boolean): PartitionId {
     return this.map().ownerOf(prefix ? getPrefixPartitionKey(key) : getPartitionKey(key));

@@ -32,8 +32,8 @@ export interface StateMachineListener {
   restored(partition: PartitionId, index: LogIndex): void;
   clusterChanged(state: SystemState): void;
   /**
-   * Called when a user partition switches to new kinds. Events of those kinds follow, possibly
-   * before this node's partition 0 has reported them.
+   * Called when a data partition applies new kind declarations. The partition may then emit events
+   * for those kinds before this node's system partition has applied the same declarations.
    */
   kindsTakenUp(kinds: KindsState): void;
 }
@@ -69,7 +69,10 @@ export class PartitionStateMachines {
     }, levels);
   }
 
-  /** Sets the only listener. `create` fails until it is set, so it cannot miss a notification. */
+  /**
+   * Sets the single listener for state machine notifications. No state machine can be created
+   * before this call, so the listener misses no notification.
+   */
   subscribe(listener: StateMachineListener): void {
     invariant(this.listener === null, 'the state machines have only one listener');
     this.listener = listener;
@@ -153,8 +156,8 @@ class NotifyingMachine extends PartitionMachine {
     levels: FeatureLevels,
   ) {
     const hashSeed = randomInt(0x7fff_ffff);
-    // An applied entry holds its command and the previous versions of the changed records, so count
-    // both.
+    // Estimate the memory of an applied entry as the size of its command plus the size of the old
+    // record versions that it replaced, because it references both.
     const sink = (entry: AppliedEntry): void =>
       listener.applied(entry, this.entryBytes + this.records.dropped - this.droppedBefore);
     super({ partition: id, registry, levels, sink, hashSeed });

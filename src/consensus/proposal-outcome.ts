@@ -68,8 +68,8 @@ export function outcomeUnknownError(partition: PartitionId, reason: string): Met
 }
 
 /**
- * Adapts the three callbacks of a `ProposalObserver` to one promise. `R` is the state machine's
- * result.
+ * Converts the callbacks that report a Raft proposal's fate (applied, dropped or unknown) into one
+ * promise. `R` is the type of the state machine's result.
  */
 export class AwaitedProposal<R> implements ProposalObserver {
   readonly promise: Promise<R>;

@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { effectiveQuotas, type NamespaceQuota } from '@metad/state-machine';
 import { PartitionDirectory } from './partition-directory.js';
 
-/** Holds the namespace quotas, as far as this node has applied partition 0. */
+/** Holds this node's copy of the namespace quotas, which the system partition stores. */
 @Injectable()
 export class Quotas {
   private known = effectiveQuotas({});

@@ -40,8 +40,8 @@ const evictionsPerPushMax = 4;
 export class EntryRingBuffer {
   private readonly tails = new Map<PartitionId, Tail>();
   /**
-   * For each of the `entriesMax` ring slots, in order of arrival, the partition that owns the
-   * entry. `sizes` holds the entry's size.
+   * The partition of each buffered entry, indexed by ring buffer slot. The parallel array `sizes`
+   * holds each entry's size in bytes.
    */
   private readonly owners: (Tail | undefined)[];
   private readonly sizes: Int32Array;
@@ -155,9 +155,9 @@ export class EntryRingBuffer {
   }
 
   /**
-   * Returns true if the oldest entry can be evicted because every reader has passed it; keeping it
-   * would only burden the garbage collector. The entry object itself is not read, because it is
-   * unlikely to be in the CPU cache.
+   * Returns true if every reader has consumed the oldest buffered entry, so that it can be evicted.
+   * For speed, the check uses only indexes and does not touch the entry object, which is probably
+   * not in the CPU cache.
    */
   private isOldestUnwanted(): boolean {
     if (this.count <= this.limits.entriesMin) return false;
@@ -173,7 +173,8 @@ export class EntryRingBuffer {
     this.owners[this.oldest] = undefined;
     this.oldest = (this.oldest + 1) % this.limits.entriesMax;
     this.count -= 1;
-    // Entries that `jump` discarded still occupy ring slots, although nothing reads them.
+    // The slot may belong to an entry that was already discarded when its partition installed a
+    // snapshot.
     if (!tail || tail.skipped >= tail.entries.length) return;
     tail.entries[tail.skipped] = undefined;
     tail.skipped += 1;

@@ -2,9 +2,9 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 
 /**
- * Maximum number of replays that are cached for readers to continue. Each holds a partition's whole
- * state. If more readers than this take turns, each finds its replay evicted and must restart it on
- * every read.
+ * Maximum number of log replays that are cached so that lagging readers can resume them. Each
+ * replay holds a copy of a partition's whole state. With more lagging readers than this, the
+ * readers evict each other's replays, and every read starts again from a snapshot.
  */
 export const cachedReplaysMax = 4;
 
@@ -34,8 +34,8 @@ export interface EventSource {
    */
   lowestCursor(partition: PartitionId): Promise<LogIndex>;
   /**
-   * Returns true if reading after index `after` needs a replay. A reader should use only one replay
-   * at a time.
+   * Returns true if the entries after index `after` are no longer in memory and must be rebuilt by
+   * replaying the log. Replays are expensive, so a reader should replay one partition at a time.
    */
   isReplayed(partition: PartitionId, after: LogIndex): boolean;
   /**
@@ -43,11 +43,13 @@ export interface EventSource {
    * for it.
    */
   leave(partition: PartitionId, at: LogIndex): void;
-  /** Calls `listener` after `head` moved, at most once per turn of the event loop. */
+  /**
+   * Calls `listener` when a partition has new entries to read, at most once per event loop turn.
+   */
   onAdvance(listener: (partition: PartitionId) => void): () => void;
   /**
-   * Calls `listener` with each entry as this node applies it, before the command is answered. Use
-   * it for work that must happen immediately or not at all. The listener must not throw.
+   * Calls `listener` synchronously with each log entry that this node applies, before the client
+   * gets its reply. Missed entries are not delivered later. The listener must not throw.
    */
   onApplied(listener: (entry: AppliedEntry) => void): () => void;
 }

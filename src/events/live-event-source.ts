@@ -55,8 +55,8 @@ export class LiveEventSource implements EventSource {
   }
 
   /**
-   * Returns true if reading after index `after` needs a replay. A reader should use only one replay
-   * at a time.
+   * Returns true if the entries after index `after` are no longer in memory and must be rebuilt by
+   * replaying the log. Replays are expensive, so a reader should replay one partition at a time.
    */
   isReplayed(partition: PartitionId, after: LogIndex): boolean {
     return !this.ring.holds(partition, after);
@@ -77,7 +77,10 @@ export class LiveEventSource implements EventSource {
     return this.noted(partition, after, entries);
   }
 
-  /** Records that a reader has skipped from index `from` to index `to` without reading. */
+  /**
+   * Records that a reader has skipped from log index `from` to `to`, so that the buffer need not
+   * keep the entries in between for that reader.
+   */
   moved(partition: PartitionId, from: LogIndex, to: LogIndex): void {
     this.marks.moved(partition, from, to);
   }
@@ -121,8 +124,8 @@ export class LiveEventSource implements EventSource {
 
   private noted(partition: PartitionId, after: LogIndex, entries: readonly AppliedEntry[]) {
     this.marks.moved(partition, after, entries.at(-1)?.index ?? after);
-    // Evict the entries that have been read now, because an idle partition has no later push to do
-    // it.
+    // Evict consumed entries from the buffer now. Eviction otherwise happens only when an entry is
+    // added, which may never happen in an idle partition.
     this.ring.evictConsumed();
     return entries;
   }

@@ -26,10 +26,12 @@ export class OrderedEventPublisher implements IEventPublisher, OnModuleInit {
 
   publish(event: IEvent, context?: unknown): Promise<void> | void {
     if (context instanceof ProjectionDispatch) {
-      // The call is synchronous, so an exception reaches the processor and discards its batch.
+      // Call the projection's handler synchronously, so that an exception reaches the projection
+      // processor, which then discards its uncommitted rows.
       return context.handler.handle(event as CommittedEvent, context.rows);
     }
-    // The stream feeds sagas, and the handlers of events that an application defines itself.
+    // Also emit the event on Nest's event stream. Sagas subscribe to that stream, as do the
+    // handlers of application-defined events.
     this.eventBus.subject$.next(event);
     if (event instanceof CommittedEvent) return this.application.handle(event as CommittedEvent);
   }

@@ -11,10 +11,10 @@ const marksMax = 16;
 const readerIdleMsMax = 60_000;
 
 /**
- * Estimates the positions of each partition's readers from their reads. A reader that has read up
- * to an index within the last minute is expected to continue from there. A wrong estimate costs
- * memory or a replay, but never loses an entry. At most 16 readers are tracked per partition;
- * beyond that, the one furthest ahead is dropped.
+ * Tracks how far each reader has read in a partition's log, so that consumed entries can be evicted
+ * from memory. A reader that has been idle for a minute is forgotten. A wrong estimate wastes
+ * memory or forces a log replay, but never loses an entry. At most 16 readers are tracked per
+ * partition; beyond that, the reader furthest ahead is forgotten.
  */
 export class ReaderPositions {
   private readonly marks = new Map<PartitionId, ReaderPosition[]>();

@@ -25,7 +25,7 @@ export interface SnapshotSource {
   newest(partition: PartitionId, atMost: LogIndex): Promise<ReplaySnapshot | null>;
 }
 
-/** A private state machine for a replay. Clients never see its changes. */
+/** A separate state machine that is used only to replay past log entries. Clients never read it. */
 export interface ReplayMachine extends Pick<StateMachine, 'apply' | 'restore' | 'appliedIndex'> {
   /** Returns the current records in any order. The result is valid until the next `apply`. */
   records(): Iterable<StoredRecord>;

@@ -21,8 +21,8 @@ export interface ReplayedState {
  */
 export class Replay {
   /**
-   * Collects applied entries during `next`. It is null at other times, and the entries are then
-   * discarded.
+   * Collects the entries that are applied during a call of `next`. Null while the replay is only
+   * seeking to its start index, when applied entries are discarded.
    */
   private out: AppliedEntry[] | null = null;
   private readonly machine: ReplayMachine;
@@ -119,9 +119,9 @@ export class Replay {
 }
 
 /**
- * Returns the lowest index from which a replay can reach index `held`. That is the index of the
- * oldest snapshot that the log or archive follows without a gap, or 0 if the whole log exists.
- * Returns `held` if no replay is possible.
+ * Returns the lowest log index from which the log can be replayed up to index `held`. This is 0 if
+ * the whole log still exists. Otherwise it is the index of the oldest snapshot after which no entry
+ * is missing. Returns `held` if no replay is possible.
  */
 export async function lowestReplayableIndex(
   { log, snapshots }: ReplayPorts,

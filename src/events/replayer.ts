@@ -5,16 +5,16 @@ import { Replay } from './replay.js';
 import type { ReplayPorts } from './replay-ports.js';
 
 /**
- * A cached replay with the entries from its last two reads, which run from after `from` to its
- * current index.
+ * A cached log replay, with the entries that its last two reads returned. The first of those
+ * entries has index `from + 1`.
  */
 interface CachedReplay {
   readonly partition: PartitionId;
   readonly from: LogIndex;
   readonly entries: readonly AppliedEntry[];
   /**
-   * Null once the replay has reached the in-memory buffer, when only its last entries are still
-   * needed.
+   * The replay's state. Null once the replay has caught up with the in-memory buffer; only the
+   * cached entries are needed then.
    */
   readonly replay: Replay | null;
   /**
@@ -37,8 +37,8 @@ export class Replayer {
   constructor(
     private readonly ports: ReplayPorts,
     /**
-     * Returns true if the ring buffer holds all entries after `index`. A replay that gets that far
-     * is released.
+     * Returns true if the in-memory ring buffer holds all entries after `index`. A log replay that
+     * reaches such an index is no longer needed.
      */
     private readonly isHeld: (partition: PartitionId, index: LogIndex) => boolean,
     private readonly replaysMax = cachedReplaysMax,

@@ -46,14 +46,17 @@ export class ConcurrencyLimiter {
     return this.limits.name;
   }
 
-  /** Returns true if a waiting request would get a slot that this namespace releases. */
+  /**
+   * Returns true if another request is waiting and would be granted a concurrency slot that this
+   * namespace released.
+   */
   isWanted(namespace: string): boolean {
     return this.queues.has(namespace) || (this.total >= this.limits.max && this.queues.size > 0);
   }
 
   /**
-   * Takes `count` slots if at least one is free, so that a large request cannot starve. Otherwise
-   * throws OVERLOADED, naming the limit.
+   * Takes `count` concurrency slots, or throws OVERLOADED if none is free. One free slot is enough,
+   * even if `count` exceeds the limit, so that large requests are not starved by small ones.
    */
   take(namespace: string, count = 1): void {
     if (!this.hasRoom(namespace)) throw this.refuse(namespace);
@@ -99,9 +102,9 @@ export class ConcurrencyLimiter {
   }
 
   /**
-   * Returns the number of rejections since startup, by namespace. The first namespaces to be
-   * rejected keep their own counter. Choosing the largest instead could make the sum of the others
-   * fall, which a Prometheus counter must not do.
+   * Returns the number of rejections since startup, by namespace. The first 50 namespaces with a
+   * rejection each get a counter, and the rest share `_other`. The assignment never changes,
+   * because moving a namespace out of `_other` would make that Prometheus counter decrease.
    */
   refused(): ReadonlyMap<string, number> {
     return this.refusals;

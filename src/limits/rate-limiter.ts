@@ -2,7 +2,8 @@ import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 
 /**
- * How far a namespace may run ahead of its rate limit, to allow for imprecise timers and bursts.
+ * Burst allowance: an operation may start this many milliseconds before the time that the rate
+ * limit assigns to it. This also absorbs timer imprecision.
  */
 const aheadMs = 100;
 /** Maximum time that a request waits for the rate limiter. */
@@ -20,13 +21,16 @@ interface RateLimiterOptions {
 }
 
 /**
- * Limits the number of operations that each namespace may start per second. An early operation
- * waits for its turn. One that would wait too long is rejected only after the maximum wait, because
- * a client that retries immediately would cost more than the rejected work. The caller must limit
+ * Limits the number of operations that each namespace may start per second, by delaying operations
+ * that exceed the rate. If the delay would exceed the maximum, the operation is rejected. The
+ * rejection is itself delayed, to slow down clients that retry immediately. The caller must limit
  * the number of waiting operations.
  */
 export class RateLimiter {
-  /** By namespace, the time at which the next operation would start if all were evenly spaced. */
+  /**
+   * For each namespace, the earliest time at which the rate limit allows its next operation, not
+   * counting the burst allowance.
+   */
   private readonly nextAt = new Map<string, number>();
   private remembered = rememberedMin;
 

@@ -2,7 +2,9 @@ import { Injectable } from '@nestjs/common';
 import { ChangeOperation, EMPTY_BODY_SCHEMA } from '../admin/admin-operation.js';
 import { NodeLifecycle } from './lifecycle.js';
 
-/** Takes this node out of service and puts it back. */
+/**
+ * Admin operations that take this node out of service (drain) and return it to service (undrain).
+ */
 @Injectable()
 export class DrainOperations {
   constructor(private readonly lifecycle: NodeLifecycle) {}

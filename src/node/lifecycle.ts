@@ -65,8 +65,8 @@ export class NodeLifecycle {
   }
 
   /**
-   * Registers a callback that stops accepting requests. It is called synchronously when the node
-   * fails, and must not throw.
+   * Registers a callback that makes a transport stop accepting requests after a fatal error. The
+   * callback is called synchronously and must not throw.
    */
   onFailure(shut: () => void): void {
     this.failureCallbacks.push(shut);
@@ -151,14 +151,15 @@ export class NodeLifecycle {
     if (this.isStopping) return;
     this.strategy.openShared();
     this.facts.state = 'serving';
-    // Drain a node that is being removed. It no longer hears from leaders, so requests to it would
-    // stall.
+    // Drain this node when it is being removed from the cluster. Leaders stop replicating to a
+    // removed node, so client requests to it would stall.
     this.membership.onLeaving(() => {
       this.drain().catch((error: unknown) =>
         this.logger.debug({ err: error }, 'cannot drain this leaving node yet'),
       );
     });
-    // Log this line at every log level, because launchers wait for it.
+    // Log the `ready` line regardless of the configured log level, because the programs that launch
+    // a node wait for that line.
     this.logger.child({}, { level: 'info' }).info({ ...listens, members, partitions }, 'ready');
   }
 
@@ -218,8 +219,8 @@ export class NodeLifecycle {
   }
 
   /**
-   * Undrains the node if it is drained but still leads a partition, because the nodes that could
-   * take over may be gone.
+   * Returns a drained node to service if it still leads a partition. Such leadership suggests that
+   * no other node is available to take over.
    */
   private undrainIfNeeded(): void {
     if (this.state === 'drained' && this.consensus.leads() > 0) this.undrain();

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 const OTHERS = 0o077;
 
 /**
- * `closed` counts the files and directories that were made private. `open` counts the files whose
- * permissions could not be changed.
+ * The result of restricting a directory to its owner. `closed` counts the files and directories
+ * whose permissions were tightened. `open` counts the files whose permissions could not be changed.
  */
 interface PermissionCounts {
   closed: number;
@@ -28,7 +28,8 @@ function visit(path: string, found: PermissionCounts): void {
   if ((entry.mode & OTHERS) !== 0) {
     const isClosed = tried(() => chmodSync(path, entry.mode & 0o700));
     if (isClosed) found.closed += 1;
-    // Count only files, because the root directory of a volume may belong to the system.
+    // Report only files whose permissions cannot be changed. This is normal for a directory, such
+    // as a volume's mount point that root owns.
     else if (entry.isFile()) found.open += 1;
   }
   if (!entry.isDirectory()) return;
@@ -36,8 +37,8 @@ function visit(path: string, found: PermissionCounts): void {
 }
 
 /**
- * Runs `act` and returns false if permission is denied, as for a `lost+found` that another user
- * owns.
+ * Runs a file system operation and returns false if permission is denied, for example on a
+ * `lost+found` directory that root owns.
  */
 function tried(act: () => void): boolean {
   try {

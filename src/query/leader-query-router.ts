@@ -24,9 +24,8 @@ export class LeaderQueryRouter {
   ) {}
 
   /**
-   * Retries `answer` during a leader change. If this node's replica is not running, forwards a
-   * lookup to the leader, so that one stopped replica does not fail a query that other nodes can
-   * answer.
+   * Runs a query and retries it while the partition has no leader. If the local replica is not
+   * running, a lookup by key is forwarded to the partition's leader instead of failing.
    */
   run(
     answer: () => Promise<QueryReply>,

@@ -3,7 +3,7 @@ import type { QueryReply, QueryRequest } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 
-/** Asks for the answer to the query in a request. `RunQueryHandler` executes it. */
+/** The CQRS query that carries a client's read request to `RunQueryHandler`. */
 export class RunQuery extends Query<QueryReply> {
   constructor(
     readonly request: IncomingRequest,
@@ -17,7 +17,10 @@ export class RunQuery extends Query<QueryReply> {
   }
 }
 
-/** Asks for the events after a position, for the query `Catchup`. The watch module executes it. */
+/**
+ * The CQRS query for a client's `Catchup` request, which reads the events after a log position. The
+ * watch module handles it.
+ */
 export class ReadEventsQuery extends Query<QueryReply> {
   constructor(
     readonly namespace: string,

@@ -95,7 +95,7 @@ export class QueryService {
       case 'outcome':
         return this.outcome(query, checked, at);
       case 'events':
-        throw this.unknownQuery(name); // `RunQueryHandler` sends it to the watch module.
+        throw this.unknownQuery(name); // `RunQueryHandler` routes event queries elsewhere.
     }
   }
 
@@ -140,8 +140,8 @@ export class QueryService {
   ): Promise<QueryReply> {
     requireQueryNamespace(request.namespace, query.name);
     const { commandId, key } = request.params as { commandId: string; key: string };
-    // A routing key does not show how its kind hashes it, so check both partitions that it could
-    // belong to.
+    // Search two candidate partitions. Some kinds (record types) are partitioned by the whole key
+    // and others by a key prefix, and this request does not name the kind.
     const candidates = [this.lookup.partitionOf(key, false), this.lookup.partitionOf(key, true)];
     const partitions = [...new Set(candidates)];
     this.mustOwn(at, partitions);
@@ -180,7 +180,8 @@ export class QueryService {
   }
 
   /**
-   * Waits for the tables to be fresh enough, in only those partitions that can hold matching rows.
+   * Waits until the PostgreSQL tables are fresh enough for the query. Only partitions that can hold
+   * matching rows are waited for.
    */
   private async demandOf(
     model: ReadModel,

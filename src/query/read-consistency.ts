@@ -94,8 +94,9 @@ export class ReadConsistency {
   }
 
   /**
-   * Returns the position and lag for rows that were read at checkpoint `at`. Throws
-   * POSITION_NOT_REACHED if they are less fresh than requested.
+   * Checks that rows read from PostgreSQL are as fresh as the query requested, and throws
+   * POSITION_NOT_REACHED otherwise. `at` is the last projected log index of each partition. Returns
+   * the log position and lag to report in the reply.
    */
   checkResult(
     model: ReadModel,
@@ -126,8 +127,9 @@ export class ReadConsistency {
   }
 
   /**
-   * Checks that each position in the query's parameters belongs to the current cluster incarnation
-   * and to a partition that the query reads. It would be meaningless anywhere else.
+   * Validates the log positions in a query's parameters. Each must refer to a partition that the
+   * query reads, and to the cluster's current incarnation (the id that changes when the cluster is
+   * restored).
    */
   checkMoments(
     { moments = [] }: Pick<ListQuery, 'moments'>,
@@ -176,7 +178,7 @@ export class ReadConsistency {
       return await this.barrier.readIndex(partition, this.waitMs);
     } catch (error) {
       if (!(error instanceof MetadError)) throw error;
-      const message = `partition ${partition} cannot confirm its latest state: ${error.message}`;
+      const message = `partition ${partition} cannot serve a linearizable read, because no leader confirmed which writes are committed: ${error.message}`;
       throw new MetadError(error.code, `${message}${staleReadHint}`, error.details);
     }
   }

@@ -28,7 +28,8 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
     try {
       const { value, body } = request.read();
       const { namespace: namespaceInBody, query: queryInBody, ...envelope } = value;
-      // On a leader's subject, the namespace and query name are only in the body.
+      // A request sent to a partition leader's NATS subject carries the namespace and query name in
+      // its body, not in the subject.
       const [inAddress = null, queryInAddress = null] = partition === null ? request.names : [];
       const namespace = resolveRequestNamespace(inAddress, namespaceInBody);
       const query = resolveRequestName('query', queryInAddress, queryInBody);

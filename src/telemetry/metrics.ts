@@ -10,16 +10,17 @@ import { OutcomeCounts } from './outcome-counts.js';
 type Row = readonly [...labels: string[], value: number];
 
 /**
- * Metrics whose values a component already keeps and that are read at each Prometheus scrape. The
- * key defines the metric: `metad_requests_total{kind}` has one label, and is a counter because it
- * ends in `_total`.
+ * Definitions of Prometheus metrics whose values are read from a component at each scrape. Each key
+ * gives a metric's name and labels, as in `metad_requests_total{kind}`. A name that ends in
+ * `_total` defines a counter; any other name defines a gauge.
  */
 export type MetricDefinitions = Readonly<
   Record<string, readonly [help: string, read: () => number | Iterable<Row>]>
 >;
 
 /**
- * Defines metrics that are all derived from one source. `source` is called again for each metric.
+ * Defines several metrics that each read one value from the same statistics object. `source` is
+ * called once per metric at each scrape.
  */
 export const defineMetricsFrom = <Source>(
   source: () => Source,
@@ -71,7 +72,7 @@ export class Metrics {
       ],
     });
     for (const histogram of [this.commandSeconds, this.querySeconds]) {
-      // The registry only reads `name` and calls `get`.
+      // The cast is safe, because the Prometheus registry only reads `name` and calls `get`.
       this.registry.registerMetric(histogram as unknown as Metric);
     }
   }

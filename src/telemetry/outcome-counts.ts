@@ -1,6 +1,6 @@
 /**
- * Maximum number of distinct names that are counted, because names come from clients. Further names
- * count as `other`.
+ * Maximum number of distinct command or query names that get their own metric label. Clients choose
+ * the names, so the number must be bounded. Further names are counted as `other`.
  */
 const namesMax = 256;
 

@@ -5,7 +5,10 @@ import { extractPacketId, readRequestBody, type RequestBody } from '@metad/contr
 import type { Logger } from '../common/logger.js';
 import { encodeJson, JsonText } from './json-text.js';
 
-/** The names and the caller that are parsed from a request's NATS subject or HTTP path. */
+/**
+ * The routing information in a request's NATS subject or HTTP path: its name tokens (such as
+ * namespace and command) and the authenticated caller.
+ */
 export interface RequestAddress {
   /** The tokens that follow the type of request, such as `['prod', 'AssignResource']`. */
   readonly names: readonly string[];
@@ -49,9 +52,10 @@ export abstract class IncomingRequest {
   }
 
   /**
-   * Returns a copy of the parsed body for an application's guards and interceptors. They must not
-   * be able to change the original: the leader applies it, while followers parse the logged bytes.
-   * A malformed body appears as an empty object, and the controller then rejects the request.
+   * Returns a copy of the parsed body for an application's guards and interceptors. Changing the
+   * original would make replicas diverge, because the leader applies the parsed object while
+   * followers parse the logged bytes. Returns an empty object for a malformed body, which the
+   * controller rejects later.
    */
   copyOfBody(): Record<string, unknown> {
     try {
@@ -61,7 +65,10 @@ export abstract class IncomingRequest {
     }
   }
 
-  /** Returns the reply to send. A Nest `ClientProxy` expects it inside a packet with its id. */
+  /**
+   * Formats a reply for sending. If the request came from a Nest `ClientProxy`, wraps the reply in
+   * the packet format that `ClientProxy` expects.
+   */
   formatReply(reply: unknown): unknown {
     const packetId = this.packetId();
     if (packetId === null) return reply;

@@ -1,8 +1,8 @@
 import { LIMITS, MetadError } from '@metad/contract';
 
 /**
- * Maximum length of an error's message or details in a shortened reply. They can quote the request,
- * so they could be as long as the request.
+ * Maximum length of an error's message or details when a batch reply must be shortened. An error
+ * can quote the request, so it could otherwise be as long as the request.
  */
 const errorCharsMax = 500;
 const bytesPerCharMax = 3;
@@ -43,8 +43,9 @@ interface Answer {
 }
 
 /**
- * Shortens a reply by removing its events and record, and marks it `brief`. A lookup result is
- * replaced by an error that tells the client to repeat the lookup.
+ * Shortens one reply in an oversized batch. A command reply loses its events and record, and gets
+ * `brief: true`. A lookup result is replaced by an error that tells the client to send the lookup
+ * separately.
  */
 function shortenReply(text: string): string {
   const answer = JSON.parse(text) as Answer;

@@ -18,8 +18,8 @@ import { SystemPartitionLeader } from '../system-leader.js';
 
 const count = z.int().min(0);
 /**
- * If true, the backup reads to the end of this node's log, committed or not. Used when there is no
- * quorum.
+ * If true, the backup includes uncommitted entries, up to the end of this node's Raft log. This
+ * allows a backup while the cluster has no quorum.
  */
 const unconfirmed = z.boolean().default(false);
 /**
@@ -37,8 +37,9 @@ const chunksBody = z.strictObject({
 });
 
 /**
- * Reply size after which no further snapshot chunk is added. An encoded chunk has up to 700,000
- * characters, and a NATS message holds about one million.
+ * Size threshold for a reply that carries snapshot chunks: no chunk is added once it is reached.
+ * One more base64 chunk (up to 700,000 characters) must still fit into a NATS message of about 1
+ * MB.
  */
 const replyCharsWanted = 300_000;
 const readBytesMax = 1024 * 1024;
@@ -48,9 +49,9 @@ const noteEveryMs = 60_000;
 const confirmMs = 5_000;
 
 /**
- * Supplies the contents of a backup, together with `log.entries`. All operations are private
- * because a backup exposes every record. None counts as a change, because a continuous backup
- * would fill the audit log.
+ * Admin operations through which a backup tool reads the cluster's data, together with
+ * `log.entries`. They require the operator role, because a backup exposes every record. They are
+ * not audited, because a continuous backup would flood the audit log.
  */
 @Injectable()
 export class BackupOperations {
@@ -77,7 +78,8 @@ export class BackupOperations {
   @ReadOperation('backup.note-here', noteBody, { isPrivate: true })
   noteHere(body: NoteBody): Promise<object> {
     return this.leader.runIfLeader(async () => {
-      // A time in the future would suppress the alert for a missing backup.
+      // Cap the backup's end time at the current time. A future time would suppress the alert for
+      // an overdue backup.
       const until = Math.min(body.until, Math.floor(this.clock.now()));
       this.levels.noteBackup(until);
       const state = this.machines.system.state();
@@ -126,8 +128,9 @@ export class BackupOperations {
   }
 
   /**
-   * Applies all locally stored entries of partition 0, committed or not, to a copy of its state. A
-   * node that starts without a quorum cannot learn which entries were committed.
+   * Computes the cluster state by applying all locally stored entries of the system partition,
+   * committed or not, to a copy of its state machine. This is needed because a node that starts
+   * without a quorum cannot learn which entries were committed.
    */
   private unconfirmedState(): ClusterState {
     const machine = this.machines.system.copy();

@@ -12,8 +12,8 @@ import { partition } from '../schemas.js';
 const readBytesMax = 256 * 1024;
 const entriesBytesMax = 256 * 1024;
 /**
- * Maximum size of the entries in one reply. It holds a whole read, and stays under the broker's
- * default 1 MiB payload limit in base64.
+ * Maximum total size of the log entries in one reply. The limit is larger than one read from the
+ * log, yet stays under the default 1 MiB NATS payload limit after base64 encoding.
  */
 const replyBytesMax = 384 * 1024;
 const entryOverheadBytes = 64;
@@ -49,7 +49,10 @@ export class LogOperations {
     throw new MetadError('POSITION_COMPACTED', message, { available });
   }
 
-  /** Returns complete entries, for backups and for a peer that received a snapshot instead. */
+  /**
+   * Returns log entries with their data. Backups call this, and so do peers that skipped the
+   * entries by installing a snapshot.
+   */
   @ReadOperation('log.entries', entriesBody, { isPrivate: true })
   async entries({ partition, from, unconfirmed }: z.infer<typeof entriesBody>): Promise<object> {
     const { node, readArchived } = this.raft;
@@ -58,7 +61,8 @@ export class LogOperations {
     const kept = unconfirmed
       ? node.readStored(id, first, entriesBytesMax)
       : node.readCommitted(id, first, entriesBytesMax);
-    // The entry is not lost: this replica is starting, or does not yet know that it is committed.
+    // Ask the caller to retry. This replica is still starting, or has not yet learned that the
+    // requested entry is committed.
     if (node.status(id) === null || kept?.length === 0) throw notYet(partition, from);
     const found = kept ?? (await readArchived(id, first)) ?? [];
     return { entries: withinReply(found).map(entryToJson) };

@@ -28,7 +28,10 @@ type MemberChange = Extract<
   { type: 'ExpectMember' | 'DismissMember' | 'PinVoters' }
 >;
 
-/** Adds, removes and replaces cluster members, and pins the voters of partitions. */
+/**
+ * Adds, removes and replaces cluster members, and lets an operator choose the voting replicas of a
+ * partition.
+ */
 @Injectable()
 export class MemberAdministration {
   constructor(
@@ -68,8 +71,8 @@ export class MemberAdministration {
   }
 
   /**
-   * Commits a membership change from any node. Returns the member's new status, or the partition's
-   * replicas after a pin.
+   * Commits a membership change; any node may call this. Returns the member's new status or, if the
+   * change set a partition's voters, that partition's replicas.
    */
   async change(command: MemberChange): Promise<object> {
     const { leader } = this;
@@ -98,13 +101,13 @@ export class MemberAdministration {
   }
 
   /**
-   * Throws if removing the node would cost a partition its majority, or if a node to be replaced is
-   * still running with its disk.
+   * Throws if removing the node would leave a partition without a quorum. Also throws if the node
+   * is to be replaced but is still running with its original data directory.
    */
   private async checkRemovable(command: MemberChange & { type: 'DismissMember' }): Promise<void> {
     const state = this.state();
     const { state: after } = decideSystemCommand(state, command);
-    if (after === null) return; // The state machine rejects it with its own message.
+    if (after === null) return; // The command is invalid; the state machine will reject it.
     const { node } = command;
     const alive = [this.handshake.hello(), ...(await this.handshake.greetAll())];
     const disks = memberDisks(state);

@@ -36,7 +36,7 @@ export class MemberOperations {
     return this.members.change({ type: 'DismissMember', node, returns: true });
   }
 
-  /** Handles a change that another node forwarded to the leader of partition 0. */
+  /** Handles a membership change that another node forwarded to the system partition's leader. */
   @ChangeOperation('member.change', changeBody)
   change(body: z.infer<typeof changeBody>): Promise<object> {
     return this.members.changeAsLeader(body);

@@ -38,7 +38,7 @@ export class DeadLetterOperations {
   async skip(body: z.infer<typeof decisionBody>): Promise<object> {
     const { letters } = requireProjections(this.projections);
     if (await letters.skip(await waiting(letters, body.id), body.actor)) return { skipped: 1 };
-    await waiting(letters, body.id); // Another node may have retried or skipped it meanwhile.
+    await waiting(letters, body.id); // Throws if another node has just resolved the dead letter.
     const message =
       'earlier changes of the same record are still waiting; retry or skip them first';
     throw new MetadError('RULE_VIOLATED', message, { rule: 'dead-letters-in-order' });

@@ -6,7 +6,10 @@ import { requireProjections } from './require-projections.js';
 
 const printBody = z.strictObject({ role: z.string().min(1).max(63).optional() });
 
-/** Reports and adopts the database schema that this node projects into. */
+/**
+ * Admin operations that describe the PostgreSQL schema holding this node's projection tables, print
+ * its SQL, or take over an existing schema.
+ */
 @Injectable()
 export class SchemaOperations {
   constructor(@Inject(ProjectionService) private readonly projections: ProjectionService | null) {}

@@ -68,8 +68,8 @@ export class ClockSkewMonitor {
   }
 
   /**
-   * Measures the clock offset once. Gives up leadership if the clock is skewed, and accepts it
-   * again after recovery.
+   * Compares this node's clock with the other nodes' clocks once. If the clock is skewed, transfers
+   * this node's Raft leaderships away. Once the clock is correct again, allows the node to lead.
    */
   async round(): Promise<void> {
     const reported = await Promise.all(this.otherMembers().map((node) => this.offsetOf(node)));
@@ -83,7 +83,7 @@ export class ClockSkewMonitor {
     }
     if (wasOff && !isOff)
       this.logger.info({ offsetMs }, "this node's clock agrees with the cluster again");
-    // A node that is starting, stopping or drained by an operator is left as it is.
+    // Do not change leaderships while this node is starting, stopping or drained by an operator.
     if (this.facts.state !== 'serving' || this.isStopped) return;
     if (isOff) await this.retire();
     else if (this.hasRetired) this.leadAgain();

@@ -11,8 +11,9 @@ export interface DigestVerdict {
 }
 
 /**
- * Compares the voters' digests at `index`. `marks` has one element per voter; a null or a digest
- * for another index counts as no answer.
+ * Finds the state digest that a majority of a partition's voters reported for log index `index`.
+ * The input has one element per voter. A null element, or a digest for another index, counts as no
+ * answer.
  */
 export function findMajorityDigest(
   index: number,

@@ -11,8 +11,9 @@ import { PartitionStateMachines } from '../partition-machines.js';
 import { findMajorityDigest } from './majority.js';
 
 /**
- * Interval of the check for partitions that need a digest entry. It is shorter than the time a
- * partition takes to quiesce, because only active partitions get such an entry.
+ * Interval at which the leader checks which partitions are due for a state digest. Digests are
+ * taken only in active partitions, so the interval must be shorter than the idle time after which a
+ * partition stops sending heartbeats.
  */
 const markRoundMs = 250;
 /** Interval at which a busy partition records a digest of its state. */
@@ -35,7 +36,7 @@ interface Comparison {
   markedAt: number;
   /** The digest that a majority of the replicas had in the latest comparison. */
   agreed: DigestAtIndex | null;
-  /** The log index of the last digest that every voter has reported. */
+  /** The newest log index for which every voter has reported its state digest. */
   settledIndex: number;
   /** The log index of the last digest for which a mismatch was logged. */
   loggedIndex: number;
@@ -82,8 +83,8 @@ export class ReplicaDivergenceDetector {
   }
 
   /**
-   * Proposes a digest entry in each busy partition that is due for one. Does not wake quiescent
-   * partitions.
+   * Proposes a log entry that makes all replicas compute a state digest, in each active partition
+   * that is due for a comparison. Idle partitions are skipped so that they stay idle.
    */
   markRound(): void {
     if (!this.directory.known) return;
@@ -166,7 +167,7 @@ export class ReplicaDivergenceDetector {
       const entry = encodeEntry('digest', stamp, { agreed: comparison.agreed });
       await this.consensus.propose(partition, entry);
     } catch (error) {
-      // This leader or the next one proposes the digest entry again later.
+      // Ignore the failure: the partition's leader proposes a new digest entry later.
       this.logger.debug({ partition, err: error }, 'failed to commit a digest entry');
     } finally {
       comparison.isProposing = false;

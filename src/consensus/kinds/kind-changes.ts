@@ -18,8 +18,8 @@ const reportedRecordsMax = 10;
 const attemptsMax = 10;
 
 /**
- * The partitions that have been checked for a pending kind change. The check starts again if
- * partition 0 changes its leader.
+ * Tracks which partitions have validated their records against a proposed change to a kind. A new
+ * leader of the system partition starts the validation again.
  */
 interface Progress {
   readonly generation: number;
@@ -27,9 +27,9 @@ interface Progress {
 }
 
 /**
- * Completes pending changes of kinds. The leader of partition 0 asks every partition's leader
- * whether the existing records satisfy the kind's new declaration. The change takes effect if all
- * records do, and is rejected as soon as one does not.
+ * Completes proposed changes to kinds (record types). The system partition's leader asks every
+ * partition's leader whether the existing records satisfy the new declaration. The change takes
+ * effect if all records are valid, and is rejected as soon as an invalid record is found.
  */
 @Injectable()
 export class KindChangeCoordinator {
@@ -51,9 +51,10 @@ export class KindChangeCoordinator {
   }
 
   /**
-   * Decides and commits a change of kinds. Runs on the leader of partition 0, which decides alone
-   * because other nodes may run binaries that do not know the kinds. Returns the generation of the
-   * kinds after the command. Throws the reason for a rejection, or NO_LEADER.
+   * Validates and commits a change to a kind (record type), and returns the new version number of
+   * the kind declarations. Only the system partition's leader validates the change, because other
+   * nodes may run binaries with different built-in kinds. Throws the validation error, or
+   * NO_LEADER.
    */
   async change(command: KindCommand): Promise<number> {
     for (let attempt = 1; ; attempt += 1) {
@@ -64,7 +65,8 @@ export class KindChangeCoordinator {
       const stamp = createEntryStamp(this.clock, this.directory.cluster().featureLevel);
       const change = { type: 'ChangeKinds', from: now.generation, step } as const;
       if ((await this.consensus.proposeSystem(stamp, change)).accepted) return after.generation;
-      // Another change was committed first, so decide this one again against the new state.
+      // A concurrent change was committed first, so validate this change again against the new
+      // state.
       if (attempt === attemptsMax) throw proposalDroppedError(SYSTEM_PARTITION, 'overloaded', null);
     }
   }
@@ -109,7 +111,10 @@ export class KindChangeCoordinator {
     this.progress.delete(kind);
   }
 
-  /** Asks the leader of some partitions to check their records. Returns null without an answer. */
+  /**
+   * Asks a node to validate the records in the partitions that it leads against a changed kind.
+   * Returns null if the node does not reply.
+   */
   private ask(leader: NodeName, question: KindCheckRequest): Promise<KindCheckResult | null> {
     if (leader === this.consensus.node.self) return this.check.answer(question);
     return this.peers.askOrNull(leader, 'kind', 'check', question);

@@ -22,7 +22,9 @@ const removalsAtOnce = 256;
 
 export interface KindCheckRequest {
   readonly kind: string;
-  /** The generation of the kinds in which the pending change began. */
+  /**
+   * The version number that the kind declarations had when the change being checked was proposed.
+   */
   readonly generation: number;
   readonly partitions: readonly number[];
 }
@@ -31,13 +33,17 @@ export interface KindCheckRequest {
 export interface KindCheckResult {
   /** The partitions that were checked completely. */
   readonly partitions: readonly number[];
-  /** The first few records that prevent the change. `count` is their total number. */
+  /**
+   * The first few records that violate the kind's new declaration. `count` is the total number of
+   * such records.
+   */
   readonly records: readonly OffendingRecord[];
   readonly count: number;
 }
 
 /**
- * Checks the records of a kind against its pending change, in the partitions that this node leads.
+ * Validates existing records against the proposed new declaration of their kind (record type), in
+ * the partitions that this node leads.
  */
 @Injectable()
 export class KindRecordChecker {
@@ -50,8 +56,8 @@ export class KindRecordChecker {
   ) {}
 
   /**
-   * Checks the requested partitions. Those that cannot be checked now are left out of the result,
-   * and the caller asks again.
+   * Validates the records of the requested partitions against a changed kind. A partition that
+   * cannot be checked now is omitted from the result, so the caller must request it again.
    */
   async answer(question: KindCheckRequest): Promise<KindCheckResult> {
     const endsAt = this.clock.monotonic() + answerMs;

@@ -33,9 +33,9 @@ export class KindsPropagator {
   ) {}
 
   /**
-   * Proposes the kind changes that this node knows and the partition lacks. Returns null if there
-   * are none. An entry that is proposed after this call follows them in the log, so the caller need
-   * not wait.
+   * Appends to a partition's log the kind declarations that the partition has not yet applied.
+   * Returns null if it is up to date. The caller need not await the result, because any entry
+   * proposed later follows the declarations in the log.
    */
   propagate(partition: PartitionId): Promise<void> | null {
     const { now } = this.kinds;

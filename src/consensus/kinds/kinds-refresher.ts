@@ -28,10 +28,11 @@ const mayBeCausedByStaleKinds = (refusal: unknown): boolean =>
  */
 @Injectable()
 export class KindsRefresher {
-  /** Resolves when the most recently requested read of partition 0 has finished. */
+  /** Resolves when the most recently requested catch-up with the system partition has finished. */
   private last: Promise<void> = Promise.resolve();
   /**
-   * The queued read of partition 0, if any. It has not started yet, so new callers can share it.
+   * The next catch-up with the system partition, if one is queued. New callers can share it because
+   * it has not started yet.
    */
   private next: Promise<void> | null = null;
 
@@ -69,8 +70,8 @@ export class KindsRefresher {
     try {
       await this.consensus.linearize(SYSTEM_PARTITION, timeoutMs);
     } catch {
-      // If partition 0 has no leader, the kinds cannot be refreshed and the original error is
-      // returned.
+      // The kind declarations cannot be refreshed while the system partition has no leader. The
+      // client then receives its request's original error.
     }
   }
 }

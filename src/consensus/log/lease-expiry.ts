@@ -48,8 +48,8 @@ export class LeaseExpiry {
     const stamp = createEntryStamp(this.clock, this.directory.cluster().featureLevel);
     const isMeasuring = machine.isLeaseClockStarted(term);
     const due = machine.takeDueExpiries(term, stamp.monotonic, expiriesPerEntryMax);
-    // A new leader's first expiry entry only starts the lease clock, which gives every lease its
-    // full time again.
+    // Skip the entry if no lease has expired. The exception is a new leader's first entry, which is
+    // always proposed because it restarts the time to live of every lease.
     if (isMeasuring && due.length === 0) return;
     this.proposing.add(partition);
     const records = due.map(({ kind, namespace, key, version }) => ({
@@ -71,7 +71,7 @@ export class LeaseExpiry {
       await this.consensus.propose(partition, encodeEntry('expiry', stamp, { term, records }));
       this.expired += records.length;
     } catch (error) {
-      // This leader or the next one proposes the expiry again in a later round.
+      // Ignore the failure: the partition's leader proposes the expired leases again later.
       this.logger.debug({ partition, term, err: error }, 'failed to commit a lease expiry');
     } finally {
       this.proposing.delete(partition);

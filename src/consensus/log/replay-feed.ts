@@ -12,7 +12,10 @@ import type {
 import { STATIC_KINDS } from '../known-kinds.js';
 import { OpenedRaft } from '../opened-raft.js';
 
-/** Gives a replay its inputs: committed entries, retained snapshots and a private state machine. */
+/**
+ * Supplies what is needed to replay a partition's past log entries: the committed log, the stored
+ * snapshots and a separate state machine.
+ */
 @Injectable()
 export class ReplayFeed implements ReplayPorts {
   constructor(

@@ -52,13 +52,13 @@ export class FeatureLevelRaiser {
    */
   readonly rounds: PeriodicTask;
   /**
-   * By feature level, the time at which this leader of partition 0 first saw that all members
-   * support it.
+   * For each feature level, the time at which this node, as the system partition's leader, first
+   * saw that all members support that level.
    */
   private readonly knownSince = new Map<number, number>();
   /**
-   * End time of the newest backup reported to this leader. Below feature level 2, backups are not
-   * recorded in partition 0.
+   * End time of the newest backup reported to this node. It is kept in memory because clusters
+   * below feature level 2 do not record backups in the Raft log.
    */
   private backedUpUntil = 0;
 
@@ -111,8 +111,8 @@ export class FeatureLevelRaiser {
       return;
     }
     const members = await this.askAll();
-    // An unreachable node, such as one that is restarting, delays the raise but does not reset the
-    // 24-hour wait.
+    // Ignore unreachable nodes here, so that a restart does not reset the 24-hour waiting period
+    // before an automatic raise. An unreachable node still blocks the raise itself.
     const answers = members.flatMap(({ told }) => (told === null ? [] : [told.knownLevel]));
     const known = Math.min(this.own().knownLevel, ...answers);
     const now = clock.monotonic();

@@ -37,8 +37,8 @@ const linearizeMs = 1_000;
 const askerMs = 5_000;
 const askersMax = 32;
 /**
- * Number of rounds between two checks of whether this node is still a member, and between two
- * greetings to nodes that may have missed a forced recovery.
+ * Number of membership polling rounds between two handshakes with the peers. The handshakes check
+ * that this node is still a member, and inform nodes that missed a forced recovery.
  */
 const doubtRounds = 10;
 
@@ -46,10 +46,11 @@ const doubtRounds = 10;
 export type JoiningNode = Pick<JoinHandshake, 'node' | 'identity' | 'hasLog' | 'former'>;
 
 /**
- * Moves the replicas of each partition to the nodes that partition 0 assigns. Each partition's
- * leader changes its own Raft configuration. The leader of partition 0 admits new disks, and
- * forgets old ones once no partition includes them. Every step is derived from the current state,
- * so a crash leaves nothing to clean up.
+ * Moves each partition's replicas to the nodes that the system partition assigns to it. Each
+ * partition's leader changes its own Raft configuration. The system partition's leader admits
+ * joining nodes, and deletes a leaving node's disk id (the id of its data directory) once no
+ * partition has a replica there. Every step is derived from the current state, so a crash leaves
+ * nothing to clean up.
  */
 @Injectable()
 export class Membership {
@@ -59,12 +60,13 @@ export class Membership {
   private settled: { readonly members: readonly Member[]; readonly done: Set<PartitionId> } | null =
     null;
   private pinned: SystemState['pinned'] = undefined;
-  /** By partition, the nodes for which a membership change is waiting. */
+  /** For each partition, the nodes that are holding up its pending Raft membership change. */
   readonly waiting = new Map<PartitionId, readonly NodeName[]>();
   private doubts = 0;
   private calls = 0;
   /**
-   * True if a peer has reported that this node's cluster incarnation was replaced by a newer one.
+   * True if a peer has reported that the cluster was recovered or restored without this node, so
+   * that this node's data is obsolete.
    */
   private isLeftBehind = false;
   /**
@@ -133,9 +135,9 @@ export class Membership {
   }
 
   /**
-   * Greets the nodes that a forced recovery left out, so that they learn of the new cluster
-   * incarnation. Otherwise a majority of them could return together and keep serving the old
-   * history.
+   * Sends a handshake to the nodes that a forced recovery excluded, so that they learn that the
+   * cluster continued without them. Otherwise, enough of them could restart to form a quorum and
+   * serve obsolete data.
    */
   private async callLeftBehind({ former = [] }: SystemState): Promise<void> {
     this.calls = former.length === 0 ? 0 : this.calls + 1;
@@ -143,8 +145,8 @@ export class Membership {
   }
 
   /**
-   * Refreshes the member list after this node gains a leadership, so that it does not add back
-   * members that have been removed.
+   * Catches up with the cluster's member list after this node becomes a partition's leader. With a
+   * stale list, the node could add removed members back to the partition.
    */
   private async refreshMembers(): Promise<void> {
     const { consensus } = this;
@@ -152,7 +154,8 @@ export class Membership {
     const isNew = led.filter(([id, term]) => this.currentIn.get(id) !== term);
     if (isNew.length === 0) return;
     await consensus.linearize(SYSTEM_PARTITION, linearizeMs);
-    // Check these partitions again, because another leader may have changed their configuration.
+    // Recheck the Raft configuration of the partitions that this node has just started to lead,
+    // because the previous leader may have changed it.
     for (const [id] of isNew) this.settled?.done.delete(id);
     this.currentIn = new Map(led);
   }
@@ -180,7 +183,10 @@ export class Membership {
     }
   }
 
-  /** Admits each expected member that has asked to join with an empty disk. */
+  /**
+   * Admits each node that an operator has added and that has asked to join with an empty data
+   * directory.
+   */
   private async admit(state: SystemState): Promise<void> {
     for (const { node, identity: disk } of this.joiningNodes()) {
       const isExpected = state.members.some((one) => one.node === node && one.disk === null);
@@ -190,9 +196,9 @@ export class Membership {
   }
 
   /**
-   * Returns true if every member has recorded that the node's former disk is gone. Otherwise, if
-   * the old disk came back, a member could count its vote in a partition in which the new disk
-   * already votes.
+   * Returns true if every member has durably recorded that a replaced node's old disk id (the id of
+   * its data directory) is revoked. The replacement must not join earlier: if the old data
+   * directory came back, the same node could vote twice.
    */
   private async haveForgotten({ members, forgotten }: SystemState, node: string): Promise<boolean> {
     const before = forgotten?.[node];
@@ -204,7 +210,8 @@ export class Membership {
   }
 
   /**
-   * Forgets the disk of each leaving member once no partition's configuration includes that member.
+   * Revokes the disk id (the id of the data directory) of each leaving member, once no partition's
+   * Raft configuration includes that member.
    */
   private async forget(state: SystemState): Promise<void> {
     const { consensus } = this;
@@ -224,7 +231,7 @@ export class Membership {
   private counts(partition: PartitionId, node: string): boolean {
     const status = this.consensus.node.status(partition);
     if (status === null || (status.state !== 'running' && status.state !== 'quiet')) return true;
-    // Also check the uncommitted configuration, because it may still be committed.
+    // Also look for the node in the latest uncommitted Raft configuration, which may still commit.
     return [status.conf, status.confInForce].some(
       ({ voters, votersOutgoing, learners, learnersNext }) =>
         [voters, votersOutgoing, learners, learnersNext].some((names) =>

@@ -10,7 +10,10 @@ import { PeerAdminClient } from './peer-admin.js';
 
 const helloTimeoutMs = 1_000;
 
-/** Exchanges `node.hello` messages, from which nodes learn whether and how the cluster exists. */
+/**
+ * Exchanges `node.hello` handshakes with peers. From the replies, a node learns whether the cluster
+ * has been bootstrapped and who its members are.
+ */
 @Injectable()
 export class PeerHandshake {
   constructor(
@@ -20,7 +23,10 @@ export class PeerHandshake {
     private readonly peers: PeerAdminClient,
   ) {}
 
-  /** Describes this node and its view of the cluster. */
+  /**
+   * Builds this node's handshake message, which contains its identity and the member list that it
+   * knows.
+   */
   hello(): JoinHandshake {
     const { node, cluster, members, partitions } = this.configuration;
     const { machines } = this;
@@ -43,7 +49,10 @@ export class PeerHandshake {
     };
   }
 
-  /** Greets one peer and records the members that it reports. Returns null without an answer. */
+  /**
+   * Sends a `node.hello` handshake to one peer and records the member list in the reply. Returns
+   * null if the peer does not reply.
+   */
   async greet(peer: NodeName): Promise<JoinHandshake | null> {
     const own = this.hello();
     const reply = await this.peers.askOrNull<JoinHandshake>(
@@ -57,7 +66,10 @@ export class PeerHandshake {
     return reply;
   }
 
-  /** Greets all other current, expected and former members, and returns the replies received. */
+  /**
+   * Sends a `node.hello` handshake to every other known node: current members, nodes that are
+   * waiting to join, and removed members. Returns the replies that arrive in time.
+   */
   async greetAll(): Promise<readonly JoinHandshake[]> {
     const { system, members } = this.machines;
     const { members: expected = [], forgotten } = system.state() ?? {};

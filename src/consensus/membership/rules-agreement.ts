@@ -20,7 +20,10 @@ import { PeerAdminClient } from './peer-admin.js';
 const roundMs = 200;
 const catchUpTimeoutMs = 1_000;
 
-/** The rules fingerprint and zone that a node reports to the leader of partition 0. */
+/**
+ * What a node reports to the system partition's leader: its failure zone, and a fingerprint of the
+ * command-handling rules compiled into its binary.
+ */
 export interface NodeRulesReport {
   readonly node: string;
   readonly rules: RulesFingerprint;
@@ -29,15 +32,18 @@ export interface NodeRulesReport {
 }
 
 /**
- * Prevents nodes with different rules from applying the same log, which would make their replicas
- * diverge. Every node registers the fingerprint of its binary's rules in partition 0. A node opens
- * no user partition until its rules are the cluster's active rules, and it stops if other rules
- * become active.
+ * Ensures that all nodes apply the log with the same rules (the application's command-handling
+ * code), because otherwise their replicas would diverge. Every node registers a fingerprint of its
+ * rules in the system partition. A node opens no data partition until its fingerprint matches the
+ * cluster's active one, and it stops if the active fingerprint changes to a different one.
  */
 @Injectable()
 export class RulesAgreement {
   readonly rounds: PeriodicTask;
-  /** True once the cluster's active rules match the rules of this binary. */
+  /**
+   * True once this binary's command-handling rules match those that the cluster uses, so that this
+   * node may apply commands.
+   */
   mayDecide = false;
   private state: SystemState | null = null;
   /** True once this node has caught up with partition 0 since it started. */
@@ -64,8 +70,8 @@ export class RulesAgreement {
   }
 
   /**
-   * Starts the periodic registration. `onAgreed` is called when this node's rules first match the
-   * cluster's active rules.
+   * Starts a periodic task that registers the fingerprint of this node's command-handling rules.
+   * Calls `onAgreed` when that fingerprint first matches the cluster's active one.
    */
   start(onAgreed: () => void): void {
     this.onAgreed = onAgreed;
@@ -73,15 +79,18 @@ export class RulesAgreement {
   }
 
   /**
-   * Compares this node's rules with the active rules. Called whenever the state of partition 0
-   * changes.
+   * Checks that this node's command-handling rules match those that the cluster uses. Called
+   * whenever the system partition's state changes.
    */
   learn(state: SystemState): void {
     this.state = state;
     this.judge(state);
   }
 
-  /** Records a node's rules and zone. Must be called on the leader of partition 0. */
+  /**
+   * Commits a node's failure zone and the fingerprint of its command-handling rules. Must be called
+   * on the system partition's leader.
+   */
   async register({ node, rules, zone }: NodeRulesReport): Promise<void> {
     const { consensus, clock } = this;
     const stamp = createEntryStamp(clock, this.state?.featureLevel ?? 1);
@@ -113,7 +122,8 @@ export class RulesAgreement {
     const { logger, fatalErrors } = this;
     const self = this.configuration.node;
     const own = this.application.fingerprint;
-    // If no node has ever had custom rules, this node need not wait to catch up with partition 0.
+    // The fingerprints are normally compared only after catching up with the system partition. That
+    // wait is skipped if neither this node nor the cluster has custom command-handling rules.
     const isUsual = rules === undefined && Object.keys(own).length === 0;
     if (!this.isCurrent && !isUsual) return;
     const { agreed, others } = rules ?? BUILT_IN_RULES;
@@ -134,8 +144,8 @@ export class RulesAgreement {
 }
 
 /**
- * Builds the message that lists the kinds in which a node's rules differ from the active rules, and
- * says how to fix it.
+ * Builds the error message for a node whose command-handling rules differ from the cluster's. The
+ * message lists the affected kinds (record types) and the remedy.
  */
 function describeRulesMismatch(
   node: string,

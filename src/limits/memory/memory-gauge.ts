@@ -23,8 +23,8 @@ export interface MemoryUsageSource {
 
 const MEASURE_EVERY_MS = 250;
 /**
- * After this many request bytes, memory is measured again at once, because each byte may be copied
- * several times.
+ * Number of accepted request bytes after which memory use is measured again without waiting for the
+ * interval. Large requests use memory quickly, because their bytes are copied several times.
  */
 const MEASURE_EVERY_BYTES = 2 * 1_024 ** 2;
 const COLLECT_EVERY_MS = 5_000;
@@ -38,8 +38,8 @@ const RESERVE = 0.2;
 /** Minimum memory reserve in bytes. A few concurrent requests of maximum size need this much. */
 const RESERVE_BYTES_MIN = 128 * 1_024 ** 2;
 /**
- * Extra fraction of memory that must become free before the "full" state ends, so that the state
- * does not flap.
+ * Additional fraction of memory that must be freed before a node that ran short of memory accepts
+ * writes again. This hysteresis prevents rapid switching.
  */
 const HYSTERESIS = 0.08;
 const retryAfterMs = 5_000;
@@ -77,7 +77,8 @@ export class MemoryGauge {
     this.measuredAt = now;
     this.admitted = 0;
     this.reading = this.memory.read();
-    // Much of the used memory may be garbage, because V8 does not know that memory is short.
+    // Force a garbage collection before reporting that memory is full. V8 does not know the
+    // process's memory limit, so much of the used memory may be garbage.
     if (this.isShort() && now >= this.collectFrom) this.collect(now);
     const isFull = this.isShort();
     if (isFull !== this.full) {

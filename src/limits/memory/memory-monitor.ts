@@ -7,8 +7,8 @@ import { MemoryGauge } from './memory-gauge.js';
 const intervalMs = 250;
 
 /**
- * Measures memory use periodically. Commands trigger a measurement too, but memory also grows
- * without them: on followers, and while a node replays its log at startup.
+ * Measures memory use on a timer. Measuring only when a command arrives is not enough, because
+ * memory also grows on followers and during log replay at startup.
  */
 @Injectable()
 export class MemoryMonitor implements OnModuleInit {

@@ -23,9 +23,9 @@ const collectGarbage = once((): (() => void) => {
 });
 
 /**
- * Measures the memory use of this process. The resident set rarely shrinks, because freed memory is
- * reused instead of being returned to the operating system. Use is therefore computed as V8's
- * current count plus the other resident memory at startup.
+ * Measures the memory use of this process. The resident set size overstates it, because freed
+ * memory is rarely returned to the operating system. Memory use is therefore computed as V8's heap
+ * and buffers, plus the non-V8 resident memory measured at startup.
  */
 export class ProcessMemory implements MemoryUsageSource {
   /**
@@ -57,6 +57,7 @@ export class ProcessMemory implements MemoryUsageSource {
 
 function measured(): { rss: number; counted: number; heapUsed: number } {
   const { rss, heapTotal, heapUsed, external, arrayBuffers } = process.memoryUsage();
-  // Shared buffers count only as `arrayBuffers`; other buffers also count as `external`.
+  // Take the larger of the two buffer figures instead of their sum. Node.js counts ordinary buffers
+  // in both `external` and `arrayBuffers`, but shared buffers only in `arrayBuffers`.
   return { rss, heapUsed, counted: heapTotal + Math.max(external, arrayBuffers) };
 }

@@ -19,7 +19,7 @@ export interface Page {
 
 interface PageReading {
   readonly page: Page;
-  /** The checkpoints that all rows of the page are guaranteed to include. */
+  /** For each partition, a log index up to which the page's rows reflect all changes. */
   readonly at: Checkpoints;
 }
 
@@ -66,8 +66,8 @@ export async function readPage(
 }
 
 /**
- * Returns the lower checkpoint for each partition, because consecutive statements may see different
- * database states.
+ * Returns the lower of two projected log indexes for each partition. A page that is read with
+ * several SQL statements is only as fresh as the oldest state that any of them saw.
  */
 const lower = (one: Checkpoints, other: Checkpoints): Checkpoints =>
   new Map([...one].map(([p, index]) => [p, Math.min(index, other.get(p) ?? 0) as LogIndex]));

@@ -1,6 +1,6 @@
 import type { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 
-/** Limits that grant a database connection to every query. */
+/** A test stub for `NamespaceLimiters` that lets every query use a database connection at once. */
 export const unlimitedConnections = {
   open: () => ({ during: (_namespace: string, work: () => unknown) => work() }),
 } as unknown as NamespaceLimiters;

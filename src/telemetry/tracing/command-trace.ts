@@ -9,8 +9,8 @@ export type CommandTimings = Readonly<
  */
 export class CommandTrace {
   /**
-   * The time of arrival. All times here are `performance.now()` values, and are 0 until their step
-   * happens.
+   * The time at which the command arrived. All timestamps of a trace are `performance.now()`
+   * values; 0 means that the step has not happened yet.
    */
   readonly receivedAt = performance.now();
   proposedAt = 0;

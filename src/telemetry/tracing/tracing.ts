@@ -21,10 +21,10 @@ type WriteSpan = (
 const unprojectedMax = 20_000;
 
 /**
- * Writes the trace spans of commands. The leader writes receive, propose, commit and apply in the
- * caller's trace. Each node writes project in the command's own trace, whose id is the commandId,
- * because log entries do not carry the caller's trace context. An instance exists only if tracing
- * is configured.
+ * Writes the OpenTelemetry spans of commands. The leader adds the `receive`, `propose`, `commit`
+ * and `apply` spans to the caller's trace. Each node adds a `project` span to a separate trace
+ * whose id is the commandId, because log entries do not carry the caller's trace context. This
+ * class is instantiated only if tracing is configured.
  */
 export class Tracing {
   /** By commandId, the time at which this node applied each command that is not yet projected. */
@@ -44,7 +44,10 @@ export class Tracing {
     return new CommandTrace(traceparent, (timings) => this.writeCommand(timings));
   }
 
-  /** Records the time at which this node applied an entry, which starts its project span. */
+  /**
+   * Records when this node applied a log entry. That time becomes the start of the entry's
+   * `project` tracing span.
+   */
   applied({ commandId }: AppliedEntry): void {
     if (commandId === null || commandSpanContext(commandId, this.ratio) === null) return;
     if (this.unprojected.size >= unprojectedMax) {
@@ -54,7 +57,10 @@ export class Tracing {
     this.unprojected.set(commandId, performance.now());
   }
 
-  /** Writes the project spans of entries whose rows are now in the tables. */
+  /**
+   * Writes a `project` tracing span for each log entry whose rows have just been committed to
+   * PostgreSQL.
+   */
   projected(entries: readonly AppliedEntry[]): void {
     const endTime = performance.now();
     for (const entry of entries) {
@@ -80,8 +86,8 @@ export class Tracing {
     const { error: failure } = timings;
     const own = commandId === null ? null : commandSpanContext(commandId, this.ratio);
     const caller = parseTraceparent(timings.traceparent);
-    // Skip a command that is not sampled, or that was forwarded, in which case the leader writes
-    // the spans.
+    // Write no spans for a command that is not sampled. Also skip a forwarded command, because the
+    // leader writes its spans.
     if (caller === null && own === null && (commandId !== null || failure === null)) return;
     const links: Link[] = caller !== null && own !== null ? [{ context: own }] : [];
     const attributes = attributesOf(timings);

@@ -8,7 +8,8 @@ import { inboxPrefixOf, hasNamespacePlaceholder } from '@metad/contract';
 export const NODE_INBOX_PREFIX = '_INBOX.$node';
 
 /**
- * Returns a random inbox prefix for a node. Only the recipients of the node's requests learn it.
+ * Returns a random NATS inbox prefix on which a node receives replies. The prefix cannot be
+ * guessed, so only recipients of the node's requests can reply to it.
  */
 export const newNodeInbox = (): string => `${NODE_INBOX_PREFIX}.${randomBytes(16).toString('hex')}`;
 
@@ -30,7 +31,8 @@ const isBelow = (subject: string, prefix: string): boolean =>
  */
 export class InboxPolicy {
   /**
-   * True if a client's inbox must be under the prefix of the namespace that its request addresses.
+   * True if each namespace has its own NATS inbox prefix. A client must then use the prefix of the
+   * namespace that its request addresses.
    */
   readonly areByNamespace: boolean;
   /** The inbox prefix that is allowed in addition to `_INBOX…`, or null if there is none. */

@@ -45,7 +45,10 @@ export async function connectNats(
   }
 }
 
-/** Logs why reconnecting fails, which the NATS client does not report. Ends with the connection. */
+/**
+ * Logs why reconnecting to NATS fails, because the NATS client does not report the reason. Runs
+ * until the connection is closed.
+ */
 async function explainOutages(
   connection: NatsConnection,
   options: NodeConnectionOptions,
@@ -80,9 +83,9 @@ function warnWhileUnreachable(
 }
 
 /**
- * Returns the reason why the broker is unreachable, or null if it is reachable now. Uses a separate
- * connection, because with `waitOnFirstConnect` the NATS client does not report errors, and without
- * it the client forgets servers that were unreachable.
+ * Returns the reason why the NATS broker is unreachable, or null if it is reachable now. It opens a
+ * separate test connection, because the main connection uses `waitOnFirstConnect`, which hides
+ * errors. That option is needed so that the client keeps trying unreachable servers.
  */
 async function whyUnreachable(options: NodeConnectionOptions): Promise<string | null> {
   const asked = { waitOnFirstConnect: false, reconnect: false, timeout: warningIntervalMs };
@@ -96,8 +99,9 @@ async function whyUnreachable(options: NodeConnectionOptions): Promise<string | 
 }
 
 /**
- * Returns a function that gives the current login, which may be renewed in NATS_URL_FILE. TLS cannot
- * be made mandatory on an open connection, so a login that newly demands it is not used.
+ * Returns a function that reads the current NATS credentials, which may be rotated in
+ * NATS_URL_FILE. A new URL that switches to `tls://` is ignored until the node restarts, because
+ * TLS cannot be made mandatory on an existing connection.
  */
 function followLogin(
   urls: readonly string[],

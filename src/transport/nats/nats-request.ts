@@ -20,16 +20,17 @@ export interface NatsEndpoint {
   /** When the subscription was opened, on the `performance.now()` clock. */
   readonly since: number;
   /**
-   * True if only clients publish to this subscription. The first name in the subject is then a
-   * namespace.
+   * True if this subscription receives requests from clients and not from peer nodes. The subject
+   * of such a request names a namespace.
    */
   readonly isForClients: boolean;
   /** True if a message may hold a list of requests. */
   readonly takesLists: boolean;
   readonly statistics: EndpointStatistics;
   /**
-   * Arrival times of the unanswered messages, oldest first. The set does not hold the messages
-   * themselves, because its discarded hash tables would keep them alive until a full collection.
+   * Arrival times of the unanswered NATS messages, oldest first. Only the times are stored: a `Set`
+   * of the messages would keep them in memory until the next full garbage collection, even after
+   * their removal.
    */
   readonly unanswered: Set<{ readonly at: number }>;
   /** Sends a reply. Never throws. */
@@ -94,7 +95,10 @@ export function createSingleRequest(endpoint: NatsEndpoint, message: Msg): NatsR
   });
 }
 
-/** Handles each request of a list on its own, and sends all answers in one list, in order. */
+/**
+ * Handles a NATS message that contains a batch of requests. Each request runs independently, and
+ * the replies are sent together as one array in request order.
+ */
 export function handleRequestList(endpoint: NatsEndpoint, message: Msg): void {
   const bodies = splitJsonArray(message.data, LIMITS.listRequestsMax);
   if (bodies === null || bodies.length > LIMITS.listRequestsMax) {
@@ -122,8 +126,9 @@ export function handleRequestList(endpoint: NatsEndpoint, message: Msg): void {
 }
 
 /**
- * Answers an empty list, which a client sends when replies are overdue. The answer tells the client
- * whether this leader can still hold its requests, or whether they went to an earlier leader.
+ * Answers an empty request batch, which a client sends as a probe when its replies are overdue. The
+ * reply gives the age of this subscription and of its oldest unanswered request. From these, the
+ * client can tell whether its requests are still pending here or went to an earlier leader.
  */
 function answerProbe(endpoint: NatsEndpoint, message: Msg): void {
   const now = performance.now();

@@ -37,7 +37,7 @@ const LEADER_PATTERNS: readonly MessagePatternName[] = [
   MESSAGE_PATTERNS.leaderQuery,
 ];
 
-/** A transport that only collects the handlers that Nest creates for the controllers. */
+/** A minimal Nest transport that only stores the controllers' message handlers and does no I/O. */
 class HandlerRegistry extends Server implements CustomTransportStrategy {
   listen(callback: () => void): void {
     callback();
@@ -72,7 +72,7 @@ export class NatsServerStrategy extends HandlerRegistry {
   /** Number of requests that were ignored because their reply subject is not allowed. */
   unanswerable = 0;
   private readonly subscriptions = new Map<string, Subscription>();
-  /** True once the node has stopped serving. No subject is opened afterwards. */
+  /** True once the node has stopped serving. No new NATS subscription is created afterwards. */
   private isShut = false;
   private readonly inboxes: InboxPolicy;
   private readonly warnings = new FailedAttemptCounter(() => performance.now());
@@ -174,7 +174,8 @@ export class NatsServerStrategy extends HandlerRegistry {
   /** Runs a request through Nest's guards, interceptors, controller and filters, and answers it. */
   private async dispatch(handler: MessageHandler, request: NatsRequest): Promise<void> {
     try {
-      // The controllers read the body from the request. Only an application looks at the payload.
+      // Copy the body into Nest's payload argument only if the application has its own modules,
+      // which may read it. metad's controllers read the body from the request context instead.
       const payload = this.extensions.imports.length > 0 ? request.copyOfBody() : null;
       const result: unknown = await handler(payload, request);
       request.reply(isObservable(result) ? await lastValueFrom(result) : result);
@@ -195,7 +196,7 @@ export class NatsServerStrategy extends HandlerRegistry {
       ...(queue !== null && { queue }),
       callback: (error, message) => {
         if (!error) return this.receive(endpoint, message);
-        // A missing permission is logged once, not at every retry.
+        // Log a subscription that NATS denies only once, not at every retry.
         const isLogged = isRetry && performance.now() - endpoint.since < resubscribeMs;
         if (!isLogged) this.log.warn({ subject, error: error.message }, 'subscription failed');
         this.resubscribe(subscription, queue, pattern);
@@ -224,8 +225,9 @@ export class NatsServerStrategy extends HandlerRegistry {
   }
 
   /**
-   * Retries a subscription that the broker denied. The client library drops it for good, even
-   * across reconnects, so the node would receive nothing after its permissions were restored.
+   * Retries a subscription that the NATS server denied for lack of permission. The NATS client
+   * never restores such a subscription, even after a reconnect. Without the retry, the node would
+   * receive nothing after its permissions were fixed.
    */
   private resubscribe(
     denied: Subscription,
@@ -242,8 +244,8 @@ export class NatsServerStrategy extends HandlerRegistry {
   }
 
   /**
-   * Drains a subscription, because a request that is dropped would cost its sender a timeout.
-   * Never rejects: a closed connection delivers no more requests anyway.
+   * Closes a NATS subscription after handling the requests already received, so that their senders
+   * do not time out. Errors are ignored, because they mean that the connection is closed anyway.
    */
   private async unsubscribe(subject: string): Promise<void> {
     const subscription = this.subscriptions.get(subject);

@@ -2,9 +2,9 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import type { z } from 'zod';
 
 /**
- * Broadcasts hints from one node to all nodes of the cluster, including itself. Hints are not
- * authenticated or acknowledged and may be lost, so a receiver may use one only to do sooner what
- * it would do anyway.
+ * Broadcasts best-effort notifications (hints) over NATS to all nodes, including the sender. Hints
+ * are not authenticated and may be lost. A receiver may therefore use a hint only to start work
+ * earlier that it would do later anyway.
  */
 export class HintBroadcaster<Hint> {
   constructor(

@@ -22,8 +22,7 @@ export function createSubjectParser(
   if (subscribed === subjects.commandsBy) {
     return (subject) => {
       const [user = '', ...names] = namesIn(subject);
-      // The user is appended to the names so that `CommandSubmission.read` can reject an invalid
-      // one.
+      // Append the user name to the parsed tokens, so that `CommandSubmission.read` validates it.
       return { names: [...names, user], provedBy: formatIdentity('nats', user) };
     };
   }
