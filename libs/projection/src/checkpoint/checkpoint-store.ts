@@ -18,7 +18,10 @@ const moveWhere = (rows: string): string => `UPDATE projection_checkpoint c
   RETURNING n.place::integer AS place`;
 
 const MOVE = { name: 'move checkpoints beside', text: moveWhere('') };
-/** Moves checkpoints only if their version is still live: another node may have replaced it. */
+/**
+ * The statement that advances checkpoints only if their table version is still the live one. The
+ * check is needed because another node may have activated newer tables.
+ */
 const MOVE_IF_LIVE = {
   name: 'move checkpoints',
   text: moveWhere(`AND EXISTS (SELECT FROM projection_version v
@@ -32,9 +35,9 @@ const LOCK = `SELECT FROM projection_checkpoint c
   ORDER BY projection, version, partition FOR UPDATE OF c`;
 
 /**
- * Blocks the writers of a projection's live tables until the transaction ends. Afterwards each
- * writer finds out whether its tables are still live. Returns the live version number, or null if
- * there is none.
+ * Blocks the writers of a projection's live tables until the transaction ends, by locking the
+ * checkpoint rows. When a blocked writer continues, it checks whether its tables have been
+ * replaced. Returns the version number of the live tables, or null if there are none.
  */
 export async function blockLiveTableWriters(
   session: SqlSession,
@@ -49,7 +52,10 @@ export async function blockLiveTableWriters(
   return rows[0]?.version ?? null;
 }
 
-/** Locks the checkpoints of a batch, and waits for other nodes that are writing the same ones. */
+/**
+ * Locks the checkpoint rows that a write batch will update. Waits if another node holds a lock on
+ * any of those rows.
+ */
 export async function lockCheckpoints(
   session: SqlSession,
   moves: readonly CheckpointMove[],
@@ -99,18 +105,25 @@ export async function moveCheckpoints(
   return new Set(moves.filter((_, at) => !moved.has(at + 1)).map(({ cursor }) => cursor));
 }
 
-/** The version and progress of a projection's live tables, as a writer last saw them. */
+/**
+ * The state of a projection's live tables as this node last saw it: the table version, and how many
+ * log entries the tables contain.
+ */
 export interface ExpectedTableProgress {
   readonly projection: string;
   readonly version: number;
-  /** The sum of the checkpoint indexes. Every earlier state of the tables has a smaller sum. */
+  /**
+   * The sum of the checkpoints' log indexes over all partitions. The sum only grows, so a smaller
+   * stored sum reveals lost writes.
+   */
   readonly indexes: number;
 }
 
 /**
  * Checks in one statement that the database still holds everything that this node wrote. Throws
- * `DatabaseWentBack` if a projection's checkpoints are lower or it has no live version. Higher
- * checkpoints or a different live version are normal, because other nodes also write.
+ * `DatabaseWentBack` if a projection's stored checkpoints are lower than this node remembers, or if
+ * the projection has no live tables. Higher checkpoints or a different table version are not
+ * errors, because other nodes also write.
  */
 export async function checkForLostCommits(
   session: SqlSession,
@@ -148,8 +161,9 @@ interface CheckpointRow {
 const COLUMNS = 'projection, partition, index, term, log_time, digest, row_count, incarnation';
 
 /**
- * Loads a version's cursors from the stored checkpoints. A partition without a checkpoint gets one
- * at index 0. Returns the stored incarnations, which the caller compares with the log's.
+ * Loads the stored checkpoints of a table version into its in-memory cursors. Creates a checkpoint
+ * at index 0 for each partition that has none. Returns the cluster incarnation IDs found in the
+ * checkpoints, so that the caller can detect rows that came from a different log.
  */
 export async function loadCursors(
   session: SqlSession,
@@ -180,8 +194,9 @@ export async function loadCursors(
 }
 
 /**
- * Reloads the cursors of the given partitions for all versions in one statement. Skips partitions
- * for which `isWanted` is false when the result arrives.
+ * Reloads the in-memory log positions (cursors) of the given projections and partitions from the
+ * stored checkpoints, in one statement. Skips partitions for which `isWanted` is false when the
+ * result arrives.
  */
 export async function reloadCursors(
   session: SqlSession,
@@ -210,8 +225,8 @@ export async function reloadCursors(
 }
 
 /**
- * Stops a version that another node has replaced, until this node opens the new live tables. List
- * queries already read the new tables.
+ * The fault that stops writes to a projection's old tables after another node has replaced them.
+ * The fault lasts until this node opens the new tables. List queries already read the new tables.
  */
 const REPLACED: ProjectionFault = {
   kind: 'ahead',
@@ -232,8 +247,9 @@ const OUTDATED: ProjectionFault = {
 };
 
 /**
- * Parses a checkpoint's digest. Returns null if it was computed by another version of the digest
- * algorithm. A checkpoint at index 0 without rows has the empty digest.
+ * Parses the digest (checksum of the rows) that is stored in a checkpoint. Returns null if a
+ * different version of the digest algorithm computed it. Returns the empty digest for a checkpoint
+ * at index 0 without rows.
  */
 function digestOf({ digest, index, row_count: rows }: CheckpointRow): RowDigest | null {
   if (Number(index) === 0 && Number(rows) === 0) return new RowDigest();

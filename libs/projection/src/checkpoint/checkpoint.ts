@@ -2,8 +2,9 @@ import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
 import type { RowDigest } from '../table/row-digest.js';
 
 /**
- * The last log entry of a partition that a projection version has applied, and the digest of its
- * rows at that entry. A checkpoint is committed in the same transaction as the rows.
+ * Records how far a projection's tables have been updated in one partition: the last applied log
+ * entry, and a digest (checksum) of the rows at that entry. A checkpoint is committed in the same
+ * transaction as the rows.
  */
 export interface Checkpoint {
   readonly index: LogIndex;
@@ -20,7 +21,10 @@ interface CheckpointKey {
   readonly partition: PartitionId;
 }
 
-/** The in-memory position of one projection version in the log of one partition. */
+/**
+ * The in-memory copy of a checkpoint: the last log entry of one partition that has been processed
+ * for one version of a projection's tables.
+ */
 export class Cursor {
   readonly projection: string;
   readonly version: number;
@@ -46,7 +50,7 @@ export class Cursor {
   }
 }
 
-/** The positions of a cursor before and after a batch, for the update of its stored checkpoint. */
+/** One checkpoint update: the log position of a projection before a write batch and after it. */
 export interface CheckpointMove {
   readonly cursor: Cursor;
   readonly from: Checkpoint;
@@ -63,8 +67,9 @@ export class FencedError extends Error {
 }
 
 /**
- * Thrown when the database no longer holds what this node wrote, because it lost its last commits,
- * was replaced by an older copy, or has other live tables. All cached state must be discarded.
+ * Thrown when the database no longer holds what this node wrote. The database may have lost its
+ * last commits, been restored from an older copy, or switched to other tables. The node must then
+ * discard everything that it has cached about the database.
  */
 export class DatabaseWentBack extends Error {
   override readonly name = 'DatabaseWentBack';

@@ -15,8 +15,10 @@ interface FreshnessPorts {
 const reportIntervalMs = 1_000;
 
 /**
- * Starts a task that records in the schema, once per second, how current the tables are. The task
- * runs even when no rows are written, because SQL clients cannot ask a node.
+ * Starts a task that updates the table `projection_freshness` once per second with the time up to
+ * which each projection is up to date. Clients that query PostgreSQL directly read that table to
+ * learn the lag. The task also runs while there are no changes, so that idle tables do not look
+ * stale.
  */
 export function startFreshnessReporting(ports: FreshnessPorts): PeriodicTask {
   const rounds = new PeriodicTask(
@@ -30,9 +32,10 @@ export function startFreshnessReporting(ports: FreshnessPorts): PeriodicTask {
 }
 
 /**
- * Records the time up to which each projection is current. Records nothing while a partition has no
- * leader, because this node may then be missing entries. Skips tables that hold less than this node
- * wrote, because the database may have lost commits.
+ * Stores the time up to which each projection is up to date. Stores nothing while a partition has
+ * no leader, because this node may then be missing log entries. Skips a projection whose stored
+ * checkpoints are lower than those that this node wrote, because the database may have lost
+ * commits.
  */
 async function recordFreshness(ports: FreshnessPorts): Promise<void> {
   const { database, processor, clock } = ports;

@@ -6,12 +6,19 @@ import { bigintToNumberTransformer, createReadTransformer } from '../postgres/co
 
 export type DeadLetterState = 'waiting' | 'retried' | 'skipped';
 
-/** The API reports these times in PostgreSQL's text format: `2026-01-31 12:00:00.123+00`. */
+/**
+ * Converts a timestamp to the form in which the API reports dead-letter times, which is
+ * PostgreSQL's text format: `2026-01-31 12:00:00.123+00`.
+ */
 const asSqlText = createReadTransformer((time: Date) =>
   time.toISOString().replace('T', ' ').replace('Z', '+00'),
 );
 
-/** A change that a projection's handler rejected, or a later change of the same record. */
+/**
+ * A dead letter: a record change that was stored for an operator instead of being projected. Either
+ * the projection's handler threw on this change, or an earlier change of the same record is still
+ * unresolved.
+ */
 @Entity('projection_dead_letter')
 export class DeadLetterEntity {
   @PrimaryColumn('bigint', { generated: 'identity', transformer: bigintToNumberTransformer })

@@ -25,15 +25,19 @@ interface DeadLetterPorts {
   onTrouble(reason: string, error: unknown): void;
 }
 
-/** Interval between retries of the changes that follow a skipped dead letter. */
+/**
+ * Interval of the background task that retries dead letters which were queued behind a dead letter
+ * that an operator has skipped.
+ */
 const resumeIntervalMs = 1_000;
 /** Maximum attempts to retry a dead letter while another node writes the same partition. */
 const attemptsMax = 20;
 
 /**
- * Lists, retries and skips dead letters: changes that a handler rejected and that wait for an
- * operator. A record with a waiting letter is parked: to keep their order, its later changes also
- * become letters until all of them have been retried or skipped.
+ * Lists, retries and skips dead letters. A dead letter is a record change on which a projection's
+ * handler threw, and which waits for an operator. While a record has a waiting dead letter, the
+ * record is "parked": its later changes are also stored as dead letters, so that they stay in
+ * order.
  */
 export class DeadLetters {
   private readonly rounds: PeriodicTask;
@@ -49,7 +53,7 @@ export class DeadLetters {
     );
   }
 
-  /** Returns the letters in the given state, oldest first. */
+  /** Returns the dead letters in the given state, oldest first. */
   async list(
     limit: number,
     state: DeadLetterState = 'waiting',
@@ -63,7 +67,10 @@ export class DeadLetters {
     return letters.findOneBy({ id });
   }
 
-  /** Starts to retry, in the background, the changes that follow a skipped one. */
+  /**
+   * Starts the background task that retries dead letters which were queued behind a skipped dead
+   * letter.
+   */
   start(): void {
     this.rounds.start();
   }
@@ -73,18 +80,18 @@ export class DeadLetters {
   }
 
   /**
-   * Passes all waiting changes of the letter's record to the handler again, in order, and writes
-   * their rows in one transaction. Returns the number of changes. If the handler throws, nothing is
-   * written and the promise rejects.
+   * Retries all waiting dead letters of the record to which `letter` belongs. Passes the changes to
+   * the projection's handler in order and writes their rows in one transaction. Returns the number
+   * of changes. If the handler throws, nothing is written and the promise rejects.
    */
   retry(letter: StoredDeadLetter, actor: string): Promise<number> {
     return this.ports.processor.exclusive(() => this.replay(letter, actor));
   }
 
   /**
-   * Discards one change without calling the handler. The record's rows stay as they are, and
-   * verification reports them, until the next change is applied to the state that preceded the
-   * skipped one. Returns false unless `letter` is the oldest waiting letter of its record.
+   * Discards a dead letter without calling the projection's handler. The record's rows stay out of
+   * date, and verification reports them, until the record's next change replaces them. Returns
+   * false, and does nothing, unless `letter` is the oldest waiting dead letter of its record.
    */
   skip(letter: StoredDeadLetter, actor: string): Promise<boolean> {
     const { database, processor } = this.ports;
@@ -107,7 +114,10 @@ export class DeadLetters {
     });
   }
 
-  /** Retries the changes that wait only behind a skipped one, and records why any of them fails. */
+  /**
+   * Retries the dead letters that were queued behind a dead letter which has since been skipped. If
+   * the handler throws again, stores the error as their new reason.
+   */
   private async resumeAfterSkips(): Promise<void> {
     const { database, processor } = this.ports;
     const letters = await repositoryOf(database, DeadLetterEntity);
@@ -131,8 +141,9 @@ export class DeadLetters {
   }
 
   /**
-   * Applies a record's waiting dead letters. Must run between two batches. If another node writes
-   * the same rows or resolves the same letters meanwhile, reloads the checkpoints and tries again.
+   * Applies a record's waiting dead letters. Must be called while the projection processor has no
+   * write in progress. If another node writes the same rows or resolves the same dead letters
+   * meanwhile, this method reloads the checkpoints and tries again.
    */
   private async replay(letter: StoredDeadLetter, actor: string): Promise<number> {
     const version = this.versionOf(letter);
@@ -151,8 +162,8 @@ export class DeadLetters {
   }
 
   /**
-   * Commits the rows of retried dead letters. `before` is the state of the record that its current
-   * rows reflect. May reject with `FencedError`.
+   * Commits the rows of retried dead letters. `before` is the record value from which the currently
+   * stored rows were computed. Rejects with `FencedError` if another node has written first.
    */
   private async write(
     version: ProjectionVersion,
@@ -165,7 +176,8 @@ export class DeadLetters {
       const cursor = version.cursors.get(partitionId(letter.partition));
       if (!cursor) throw new Error(`partition ${letter.partition} is not on this node`);
       const change = at === 0 ? { ...letter.change, before } : letter.change;
-      // A letter stores only its own change, so the handler sees no other changes of the entry.
+      // A dead letter stores a single change, so the handler does not see the other changes of the
+      // same log entry.
       const entry = { ...letter.entry, changes: [change], prolonged: [] };
       try {
         batch.applyChange(version, cursor, change, entry);
@@ -179,7 +191,10 @@ export class DeadLetters {
     );
   }
 
-  /** Returns the record's letters since its last retried one: first skipped, then waiting ones. */
+  /**
+   * Returns a record's dead letters that are newer than its last successfully retried dead letter.
+   * They are in order: skipped ones first, then waiting ones.
+   */
   private async unapplied(letter: StoredDeadLetter): Promise<readonly StoredDeadLetter[]> {
     const { projection, version, kind, namespace } = letter;
     const letters = await repositoryOf(this.ports.database, DeadLetterEntity);

@@ -10,15 +10,19 @@ interface ParkedRow {
 }
 
 /**
- * The stored reason of a dead letter that waits only because the previous change was skipped.
- * `DeadLetters` retries such letters automatically.
+ * The reason stored with a dead letter that did not fail itself, but whose record's previous change
+ * was skipped by an operator. `DeadLetters` retries these dead letters automatically.
  */
 export const PREVIOUS_CHANGE_SKIPPED_REASON = 'the change before it was skipped';
 
 /**
- * Reloads the set of parked records: those whose newest dead letter was not retried, and those
- * whose handler has just failed. After a waiting letter, later changes must queue to keep their
- * order. After a skipped letter, the rows do not match the state that the next change expects.
+ * Reloads the set of parked records, whose new changes must be stored as dead letters instead of
+ * being projected. A record is parked in three cases:
+ *
+ * - The projection's handler has just failed on the record.
+ * - Its newest dead letter is waiting, so later changes must queue to stay in order.
+ * - Its newest dead letter was skipped, so the stored rows are not those that the next change
+ *   expects.
  */
 export async function loadParkedRecords(
   session: SqlSession,

@@ -14,8 +14,9 @@ export class ProjectionDispatch {
 }
 
 /**
- * Nest's `EventBus`, as the engine uses it. Its publisher must call the handler synchronously and
- * let the handler's exception propagate to the caller.
+ * The part of Nest's `EventBus` that the projection engine uses. `publish` must call the
+ * projection's handler synchronously, and must let the handler's exceptions propagate to the
+ * caller.
  */
 export interface ProjectionEventBus {
   publish(event: CommittedEvent, dispatch: ProjectionDispatch): unknown;

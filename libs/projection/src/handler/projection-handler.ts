@@ -1,13 +1,16 @@
 import type { CommittedEvent, StoredRecord } from '@metad/eventsourcing';
 import type { Row, TableShape } from '../table/table-shape.js';
 
-/** Collects the rows that a handler produces for a change. They are written with the batch. */
+/**
+ * Collects the table rows that a projection's handler produces for a change. The rows are written
+ * to PostgreSQL later, in one transaction with the rows of other changes.
+ */
 export interface RowSink {
   /**
-   * Replaces a record's old rows with its new ones. Rows with the same key are overwritten, and
-   * rows that are only in `before` are deleted. Both lists must come from the same function,
-   * applied to the record before and after the change, because the digest is updated by their
-   * difference.
+   * Replaces a record's old rows (`before`) with its new rows (`after`). Rows with the same key are
+   * overwritten, and rows that are only in `before` are deleted. `before` must be exactly the rows
+   * that were produced for the record's previous state, because they are subtracted from the
+   * table's checksum.
    */
   replace(table: TableShape, before: readonly Row[], after: readonly Row[]): void;
   /** Adds a row to an append-only table. */
@@ -45,14 +48,21 @@ export type FailurePolicy =
   /** The failing change and all later changes of its record wait, in order, as dead letters. */
   | 'park';
 
-/** Identifies the declaration behind a projection that can change while records exist. */
+/**
+ * Identifies the revision of the record kind's declaration from which a projection was created.
+ * Needed for projections whose declaration can change while records exist.
+ */
 interface DeclarationGenerations {
   /**
-   * The generation of kinds in which the projection's kind was created. A later kind with the same
-   * name has a different value. Null for a custom projection that is compiled into the application.
+   * The generation (revision number of the cluster's set of record kinds) in which the projection's
+   * kind was created. It distinguishes the kind from a later kind with the same name. Null for a
+   * custom projection that is compiled into the application.
    */
   readonly since: number | null;
-  /** The generation of kinds in which the projection's kind last changed, or 0. */
+  /**
+   * The generation (revision number of the cluster's set of record kinds) in which the projection's
+   * kind last changed, or 0.
+   */
   readonly generation: number;
 }
 
@@ -61,12 +71,16 @@ export interface ProjectionDefinition {
   readonly name: string;
   readonly tables: readonly TableShape[];
   readonly onFailure: FailurePolicy;
-  /** Names of the event classes that the projection handles. Null means all but `LEASE_PROLONGED_EVENT`. */
+  /**
+   * Names of the event classes that the projection handles. Null means every event except lease
+   * renewals (`LEASE_PROLONGED_EVENT`).
+   */
   readonly events: ReadonlySet<string> | null;
   readonly handler: ProjectionHandler;
   /**
-   * Omitted for the projection of a compiled-in kind. If it is set, the projection's first table is
-   * filled from the existing records before it goes live.
+   * Identifies the declaration of a projection that can be added while records already exist. The
+   * first table of such a projection is filled from the existing records before queries can use it.
+   * Omitted for the projection of a record kind that is compiled into the binary.
    */
   readonly applied?: DeclarationGenerations;
 }

@@ -9,7 +9,7 @@ import type {
 
 /**
  * The metadata key under which `@EventsHandler` stores its event classes. `@nestjs/cqrs` does not
- * export it, so a test checks that it is still correct.
+ * export the key, so it is copied here, and a test checks that the copy is still correct.
  */
 const EVENTS_HANDLER_METADATA = '__eventsHandler__';
 const PROJECTION_METADATA = 'metad:projection';

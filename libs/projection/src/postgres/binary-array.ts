@@ -16,12 +16,16 @@ const OIDS: Readonly<Record<PgArrayElementType, number>> = {
 const HEADER_BYTES = 20;
 const TWO_TO_32 = 2 ** 32;
 
-/** A reusable encoding buffer. It grows to the largest array so far, and results are copied out. */
+/**
+ * A buffer that is reused for encoding every array. It grows to fit the largest array encoded so
+ * far. Each result is copied into a new buffer.
+ */
 let scratch = Buffer.allocUnsafe(64 * 1024);
 
 /**
  * Encodes a one-dimensional array in PostgreSQL's binary format, which needs no escaping or
- * parsing. Throws TypeError for a cell of the wrong type, which the server would misread.
+ * parsing. Throws TypeError if an element does not match `type`, because the server would misread
+ * it.
  */
 export function encodeBinaryArray(type: PgArrayElementType, cells: readonly Cell[]): Buffer {
   let at = HEADER_BYTES;

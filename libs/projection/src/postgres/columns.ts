@@ -1,6 +1,9 @@
 import type { ValueTransformer } from 'typeorm';
 
-/** Writes the database's current time. Nodes compare such times, so they must share one clock. */
+/**
+ * Returns the SQL expression for the database's current time. Timestamps that several nodes compare
+ * use the database's clock, because the nodes' own clocks may differ.
+ */
 export const databaseTime = (): string => 'clock_timestamp()';
 
 /** Returns a transformer that converts the values read from a column, except for null. */

@@ -21,13 +21,19 @@ export interface PgDatabaseOptions {
   readonly connectTimeoutMs?: number;
   /** How long a statement waits for a lock. Default 10 s. */
   readonly lockMs?: number;
-  /** If true, timestamps are returned as strings. Query results have many, and need no `Date`. */
+  /**
+   * If true, timestamps are returned as strings. This avoids creating a `Date` for each of the many
+   * timestamps in a query result.
+   */
   readonly timesAsText?: boolean;
   /** The connection's name in `pg_stat_activity`. */
   readonly applicationName: string;
 }
 
-/** What a connection leads to: its own server process, a transaction pooler, or PGlite. */
+/**
+ * The type of server at the other end of a connection: PostgreSQL itself, a transaction pooler such
+ * as PgBouncer, or the embedded PGlite.
+ */
 type Backend = 'direct' | 'pooler' | 'pglite';
 
 const defaultConnectTimeoutMs = 5_000;
@@ -193,9 +199,10 @@ const TIMES_AS_TEXT: CustomTypesConfig = {
 };
 
 /**
- * Disables the idle timeout for snapshot transactions. Verification keeps one open for minutes
- * while it replays a state machine. The timeout, which is meant for writers that hang while holding
- * locks, would end it with SQLSTATE 25P03.
+ * Disables PostgreSQL's idle-in-transaction timeout for read-only snapshot transactions. Table
+ * verification keeps such a transaction open for minutes while it replays the log, and the timeout
+ * would abort it with SQLSTATE 25P03. The timeout is only meant for writers that hang while holding
+ * locks.
  */
 const IDLE_WITHOUT_LIMIT = 'idle_in_transaction_session_timeout = 0';
 

@@ -3,7 +3,10 @@ export interface Statement {
   readonly name?: string;
   readonly text: string;
   readonly values?: readonly unknown[];
-  /** The data for `COPY … FROM STDIN`, in COPY's text format. Excludes `values`. */
+  /**
+   * The data for `COPY … FROM STDIN`, in COPY's text format. A statement cannot have both this
+   * field and `values`.
+   */
   readonly rows?: Buffer;
   /** Returns an INSERT of the same rows, for PGlite, which cannot run `COPY … FROM STDIN`. */
   readonly asInsert?: () => Statement;
@@ -31,8 +34,9 @@ export interface TransactionOptions {
    */
   readonly frozen?: boolean;
   /**
-   * If true, the commit waits for the server's disk. Use it for data that the log cannot restore:
-   * the live version, the set of tables, and jobs. Default false.
+   * If true, the commit waits until PostgreSQL has flushed it to disk. Use this for data that
+   * cannot be recomputed from the Raft log, such as jobs, the set of tables, and which table
+   * version is live. Default false.
    */
   readonly durable?: boolean;
   /** How long a statement waits for a lock. Defaults to the database's `lockMs` option. */
@@ -49,7 +53,10 @@ export interface SqlDatabase extends SqlSession {
   close(): Promise<void>;
 }
 
-/** Returns a database whose transactions are all part of the open transaction of `session`. */
+/**
+ * Wraps an open transaction as a `SqlDatabase`. A transaction that is started on the result runs
+ * inside the already open transaction of `session`.
+ */
 export const databaseInTransaction = (session: SqlSession): SqlDatabase => ({
   run: (statement) => session.run(statement),
   transaction: (work) => work(session),
@@ -72,8 +79,8 @@ export function sqlStateOf(error: unknown): string | null {
 }
 
 /**
- * Classifies an error by its SQLSTATE. An error without one counts as a connection failure, unless
- * it is a TypeError or RangeError from this code.
+ * Classifies an error by its SQLSTATE code. An error without a code counts as a connection failure.
+ * The exceptions are TypeError and RangeError, which indicate a bug in metad.
  */
 export function classifySqlError(error: unknown): SqlFailure {
   if (error instanceof TypeError || error instanceof RangeError) return 'other';

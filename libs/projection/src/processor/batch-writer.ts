@@ -7,8 +7,8 @@ import type { ProjectionFault, ProjectionVersion, VersionedTable } from './proje
 import { appendStatement, deleteStatement, upsertStatement } from '../table/statements.js';
 
 /**
- * A finished batch whose checkpoint moves are fixed, so that the next batch can advance the
- * cursors.
+ * A batch of rows that is ready to be written, with a copy of its checkpoint updates. The copy lets
+ * the next batch advance the in-memory log positions while this batch is being written.
  */
 export interface SealedBatch {
   readonly batch: Batch;
@@ -61,13 +61,19 @@ export class TableFailure extends Error {
   }
 }
 
-/** Lock timeout of a batch. A locked table delays the other projections once, for this long. */
+/**
+ * How long the transaction that writes projection rows waits for a lock. After a timeout the locked
+ * table's projection is stopped, so the other projections are delayed only once.
+ */
 const lockMs = 1_000;
 
 export interface BatchWriterPorts {
   readonly database: SqlDatabase;
   readonly incarnation: string;
-  /** True if other nodes write the same tables. A conflict then drops only one cursor's rows. */
+  /**
+   * True if other nodes write to the same tables. After a write conflict, only the rows of the
+   * affected projection and partition are then discarded, instead of the whole batch.
+   */
   readonly isShared?: boolean;
 }
 
@@ -105,7 +111,10 @@ export async function writeBatch(
   );
 }
 
-/** Writes a table's buffered rows, except for cursors in `lost`, which another writer has moved. */
+/**
+ * Writes a table's buffered rows. Omits the rows of the cursors in `lost`, because another node has
+ * already advanced their checkpoints.
+ */
 async function writeRows(
   session: SqlSession,
   buffer: RowBuffer,
@@ -129,7 +138,10 @@ async function writeRows(
   }
 }
 
-/** Returns true if all checkpoints match the batch's end: it committed, but the reply was lost. */
+/**
+ * Checks whether a batch was committed although the reply to its COMMIT was lost. Returns true if
+ * all stored checkpoints equal the positions at the end of the batch.
+ */
 export async function wasBatchCommitted(
   database: SqlDatabase,
   { moves }: SealedBatch,
@@ -151,8 +163,9 @@ export async function wasBatchCommitted(
 }
 
 /**
- * Stores a dead letter. Rejects with `FencedError` if it should queue behind earlier letters that
- * another node has since retried or skipped, because the change must then go to the handler.
+ * Stores a dead letter. Rejects with `FencedError` if the change was meant to queue behind earlier
+ * dead letters of its record, but another node has resolved those in the meantime. The change must
+ * then be passed to the projection's handler instead.
  */
 async function insertLetter(session: SqlSession, letter: DeadLetter): Promise<void> {
   const { cursor, entry, change, reason, follows } = letter;

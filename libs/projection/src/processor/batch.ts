@@ -11,7 +11,10 @@ import type { ProjectionVersion, VersionedTable } from './projection-version.js'
 import { RowBuffer } from '../table/row-buffer.js';
 import { rowKeyOf, rowText, type Row, type TableShape } from '../table/table-shape.js';
 
-/** A change that waits for an operator instead of being projected. */
+/**
+ * A record change that is stored for an operator to retry or skip, because the projection's handler
+ * failed on it or on an earlier change of the record.
+ */
 export interface DeadLetter {
   /** The cursor of the projection version and partition that the change belongs to. */
   readonly cursor: Cursor;
@@ -23,9 +26,10 @@ export interface DeadLetter {
 }
 
 /**
- * The contents of one transaction: rows of many projections and partitions, dead letters, and the
- * checkpoints that moved. Cursors advance as changes are added, so the checkpoints must be reloaded
- * after a batch is discarded.
+ * Collects everything that one PostgreSQL transaction will write: rows of many projections and
+ * partitions, dead letters, and checkpoint updates. Adding changes advances the in-memory log
+ * positions (cursors). If a batch is discarded, the caller must therefore reload the cursors from
+ * the database.
  */
 export class Batch {
   private readonly starts = new Map<Cursor, Checkpoint>();
@@ -54,7 +58,10 @@ export class Batch {
     return this.starts.size === 0;
   }
 
-  /** Advances a cursor to `entry`, and remembers its position at the start of the batch. */
+  /**
+   * Marks the log up to `entry` as processed by advancing `cursor` to that entry. The cursor's
+   * original position is saved first, for the compare-and-set on the stored checkpoint.
+   */
   move(cursor: Cursor, entry: AppliedEntry): void {
     this.touch(cursor);
     cursor.index = entry.index;
@@ -63,7 +70,9 @@ export class Batch {
   }
 
   /**
-   * Remembers a cursor's position at the start of the batch. Call it before changing the digest.
+   * Saves a cursor's current log position and row digest, unless this batch has already saved them.
+   * The saved values are used for the compare-and-set on the stored checkpoint. Call this method
+   * before modifying the cursor.
    */
   touch(cursor: Cursor): void {
     if (!this.starts.has(cursor)) this.starts.set(cursor, cursor.checkpoint());
@@ -121,7 +130,10 @@ export class Batch {
     return buffer;
   }
 
-  /** Returns the checkpoint moves. Call it once, before a later batch advances the cursors. */
+  /**
+   * Returns the old and new value of every checkpoint that this batch updates. Call this method
+   * once, before the next batch starts to advance the same cursors.
+   */
   moves(): readonly CheckpointMove[] {
     return [...this.starts].map(([cursor, from]) => ({ cursor, from, to: cursor.checkpoint() }));
   }
@@ -175,7 +187,9 @@ class BatchSink implements RowSink {
     }
   }
 
-  /** Replaces the rows of a record that has several. Unchanged rows are not written. */
+  /**
+   * Replaces the table rows of a record that produces several rows. Unchanged rows are not written.
+   */
   private replaceMany(
     buffer: RowBuffer,
     cursor: Cursor,
@@ -199,7 +213,10 @@ class BatchSink implements RowSink {
     }
   }
 
-  /** Updates a record's contribution to a table of sums. Most changes leave it the same. */
+  /**
+   * Updates an aggregate table by subtracting a record's old values from the totals and adding its
+   * new values. Does nothing in the common case that the values are unchanged.
+   */
   private replaceSums(
     buffer: RowBuffer,
     cursor: Cursor,

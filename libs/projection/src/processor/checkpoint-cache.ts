@@ -12,8 +12,9 @@ export interface DurableCheckpoint {
 }
 
 /**
- * Caches the checkpoints, watermark and lag of every projection, as last read or written by this
- * process. The database may have lost commits since; `remembered` returns the values to check.
+ * Caches the checkpoints and lag of every projection, as last read or written by this process. The
+ * cache can be ahead of a database that has lost commits. To detect that, callers compare the
+ * result of `remembered` with the database.
  */
 export class CheckpointCache {
   private readonly watermarks = new Map<string, Watermark>();
@@ -90,7 +91,7 @@ export class CheckpointCache {
     for (const meter of this.meters.values()) meter.advanced(partition);
   }
 
-  /** Caches a version's cursors after they have been loaded from the database. */
+  /** Caches a projection's checkpoints after they have been loaded from the database. */
   loaded(version: ProjectionVersion): void {
     this.checkpoints.delete(version.name);
     if (!this.watermarks.has(version.name)) this.add(version.name);

@@ -23,8 +23,9 @@ interface DeliveryPorts extends BatchWriterPorts {
   onWaiting(reason: string | null): void;
   isStopped(): boolean;
   /**
-   * True if the caller builds a new batch after a statement timeout or a locked table. Such errors
-   * are then thrown, because retrying the same batch would fail again.
+   * True if the caller handles a statement timeout or a locked table by building a different batch.
+   * These two errors are then thrown to the caller instead of being retried, because the same batch
+   * would fail again.
    */
   readonly makesOthers?: boolean;
 }
@@ -35,10 +36,13 @@ const QUERY_CANCELED = '57014';
 export const isStatementTimeout = (error: unknown): boolean => sqlStateOf(error) === QUERY_CANCELED;
 
 /**
- * Writes a batch, and retries with backoff for as long as the database is unreachable. A commit
- * whose reply was lost is recognized by its checkpoints. Rejects if the processor stops or a retry
- * cannot help: a conflict with another writer, invalid data or a missing table. Returns the cursors
- * that another writer of shared tables has moved.
+ * Writes a batch of rows, and retries with backoff for as long as the database is unreachable.
+ * Before each retry it reads the stored checkpoints, in case the last attempt committed and only
+ * the reply was lost.
+ *
+ * Rejects if the processor stops, or after an error that a retry cannot fix: a conflict with
+ * another writer, invalid data or a missing table. Returns the cursors whose rows were not written
+ * because another node had advanced their checkpoints first.
  */
 export async function writeBatchWithRetry(
   ports: DeliveryPorts,

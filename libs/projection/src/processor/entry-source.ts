@@ -2,8 +2,9 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 
 /**
- * Supplies the processor with each partition's applied entries, in log order. Every index appears,
- * even if its entry changed nothing, so an index is all that a reader needs to resume.
+ * Supplies the projection processor with each partition's applied log entries, in order. Entries
+ * that changed nothing are included, so the indexes have no gaps and a reader can resume from any
+ * index.
  */
 export interface EntrySource {
   /** Returns the highest log index that can be read in the partition. */
@@ -17,13 +18,18 @@ export interface EntrySource {
     entriesMax: number,
   ): Promise<readonly AppliedEntry[]>;
   /**
-   * True if reading after index `after` needs a log replay. Callers finish one replay at a time.
+   * Returns true if the entries after index `after` are no longer in memory and must be recomputed
+   * by replaying the log. Callers should finish one partition's replay before they start another.
    */
   isReplayed?(partition: PartitionId, after: LogIndex): boolean;
-  /** Reports that a reader skipped from index `from` to `to`, so that later entries stay cached. */
+  /**
+   * Tells the entry cache that a reader has jumped from log index `from` to `to` without reading
+   * the entries in between. The cache then keeps the entries after `to` in memory for that reader.
+   */
   moved?(partition: PartitionId, from: LogIndex, to: LogIndex): void;
   /**
-   * Calls `listener` whenever a partition's head advances. Returns a function that unsubscribes.
+   * Calls `listener` whenever new entries become readable in a partition. Returns a function that
+   * unsubscribes.
    */
   onAdvance(listener: (partition: PartitionId) => void): () => void;
 }

@@ -20,7 +20,10 @@ export class HandlerFailure extends Error {
     super(`projection ${version.name} failed on ${change.type} of ${change.key}: ${reason}`);
   }
 
-  /** Parks the failing record or stops its projection, so that other projections can continue. */
+  /**
+   * Isolates a handler failure, so that the other projections can continue. With the failure policy
+   * `park`, the record's changes become dead letters. Otherwise the failing projection is stopped.
+   */
   holdBack(ports: { onTrouble?(reason: string, error: unknown): void }): void {
     const { version, change, message } = this;
     ports.onTrouble?.(message, this);
@@ -41,13 +44,19 @@ class MissingColumnError extends Error {
 }
 
 export interface BatchReadLimits {
-  /** Number of changes at which a batch is full. The last entry may exceed the limit. */
+  /**
+   * Number of record changes at which a write batch is full. A log entry is never split, so the
+   * last entry may take the batch over this limit.
+   */
   readonly changesMax: number;
   /** Maximum number of log entries requested in one read. */
   readonly readEntriesMax: number;
 }
 
-/** Returns the last index to read in a partition: the log's head, or the target of a rebuild. */
+/**
+ * Returns the last log index to read in a partition: either the newest applied index, or the index
+ * at which a rebuild must stop.
+ */
 export type ReadLimit = (partition: PartitionId) => LogIndex;
 
 /**
@@ -106,7 +115,7 @@ const cursorsOf = (
     return cursor ? [[version, cursor] as const] : [];
   });
 
-/** Returns the projection versions with the lowest cursor in a partition. */
+/** Returns the projections that are furthest behind in a partition's log. */
 export function slowestVersions(
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
@@ -116,7 +125,10 @@ export function slowestVersions(
   return cursors.filter(([, cursor]) => cursor.index === index).map(([version]) => version);
 }
 
-/** Returns the lowest cursor index in a partition, or null if no version is running there. */
+/**
+ * Returns the log index that the slowest running projection has reached in a partition, or null if
+ * no projection is running there.
+ */
 export const lowestCursorIndex = (
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
@@ -131,8 +143,9 @@ function lowest(cursors: readonly VersionCursor[]): LogIndex | null {
 }
 
 /**
- * Marks a version as `foreign` if its checkpoint has a higher term than the next log entry. Terms
- * never decrease within a log, so such rows must come from a different log.
+ * Detects tables that were built from a different log, and stops their projection with the fault
+ * `foreign`. Raft terms never decrease within a log, so a checkpoint with a higher term than the
+ * next log entry cannot belong to this log.
  */
 function checkTerms(
   entries: readonly AppliedEntry[],
@@ -147,7 +160,7 @@ function checkTerms(
   }
 }
 
-/** Returns a memoized function that finds the versions which handle an event type. */
+/** Returns a memoized function that finds the projections which handle a given event type. */
 function subscribersByEventType(
   cursors: readonly VersionCursor[],
 ): (type: string) => readonly VersionCursor[] {

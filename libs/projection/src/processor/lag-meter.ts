@@ -15,23 +15,31 @@ interface PartitionBacklog {
   marks: readonly Mark[];
 }
 
-/** Maximum marks per partition. Beyond it, every second mark is merged into the one before it. */
+/**
+ * Maximum number of timestamps kept per partition for measuring lag. At the limit, every second
+ * timestamp is dropped.
+ */
 const marksMax = 32;
-/** Entries that are applied within this interval share one timestamp mark. */
+/**
+ * Log entries that are applied within this many milliseconds share one timestamp in the lag
+ * measurement.
+ */
 const spacingMs = 4;
 /**
- * Entries also share a timestamp mark if they are within the current lag divided by this number.
+ * Makes the lag measurement coarser as the lag grows. The minimum interval between two recorded
+ * timestamps is the current lag divided by this number.
  */
 const spacingDivisor = 16;
 
 /**
- * Measures how far a projection's tables lag behind this node's state machine, in entries and in
- * milliseconds since the oldest missing entry was applied. From the event-loop turn in which the
- * log was seen to advance, the lag is never underestimated. It may be overestimated by the spacing
- * of the marks.
+ * Measures how far a projection's tables lag behind this node's state machine. The lag is reported
+ * as a number of log entries, and as the milliseconds since the oldest missing entry was applied.
  *
- * Entries that are already missing when the tables are loaded count from the log time of the
- * tables' last entry. Limitation: the lag of empty tables counts from when they were loaded.
+ * Time counts from the event-loop turn in which the meter learns of an entry. Neighboring entries
+ * share a timestamp, so the lag may be slightly overestimated, but is never underestimated.
+ *
+ * If the tables are already behind when they are opened, time counts from the timestamp of the last
+ * entry that they contain. For empty tables, time counts from when they were opened.
  */
 export class LagMeter {
   private readonly behind = new Map<PartitionId, PartitionBacklog>();
@@ -42,7 +50,10 @@ export class LagMeter {
     private readonly clock: Clock,
   ) {}
 
-  /** Records that a partition's log has advanced. Ignored until its checkpoint has been loaded. */
+  /**
+   * Records the time at which new log entries were applied in a partition. Does nothing until the
+   * partition's checkpoint has been loaded.
+   */
   advanced(partition: PartitionId): void {
     if (!this.watermark.knows(partition)) return;
     const head = this.source.head(partition);
@@ -61,7 +72,7 @@ export class LagMeter {
     if (marks.length >= marksMax) behind.marks = behind.marks.filter((_, place) => place % 2 === 0);
   }
 
-  /** Drops the timestamp marks of entries that the tables now contain. */
+  /** Discards the timestamps of log entries whose rows have now been written to the tables. */
   absorbed(partition: PartitionId): void {
     const behind = this.behind.get(partition);
     if (!behind) return;
@@ -73,7 +84,10 @@ export class LagMeter {
     }
   }
 
-  /** Initializes the lag after checkpoints are loaded. `ageMs` is the age of the last entry. */
+  /**
+   * Initializes a partition's lag after its checkpoint has been loaded. `ageMs` is the age of the
+   * last log entry that the tables contain.
+   */
   loaded(partition: PartitionId, ageMs: number): void {
     const [above, head] = [this.watermark.at(partition), this.source.head(partition)];
     const [first] = this.behind.get(partition)?.marks ?? [];

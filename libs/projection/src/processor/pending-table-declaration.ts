@@ -9,9 +9,9 @@ interface MissingColumn {
 }
 
 /**
- * A projection's new declaration, whose tables have not been built yet. The old tables are updated
- * until the first record that they cannot represent, so list results stay correct for the index
- * that they report.
+ * A changed table declaration for which new tables have not been built yet. Meanwhile the old
+ * tables are still updated, until a record needs a column that they lack. Updates stop at that
+ * record, so that queries return correct, though older, results.
  */
 export class PendingTableDeclaration {
   private readonly lacking = new Map<TableShape, readonly MissingColumn[]>();

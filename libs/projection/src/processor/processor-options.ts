@@ -19,7 +19,8 @@ export interface ProcessorPorts {
   /** Notifications between nodes that share the tables. Without them, nodes rely on polling. */
   readonly hints?: TableHints;
   /**
-   * Compares loaded checkpoints with the log, and sets `fault` on a version that does not match.
+   * Checks that the checkpoints loaded from the database belong to this cluster's log. If they do
+   * not, sets `version.fault`, which stops the projection.
    */
   inspect?(version: ProjectionVersion, incarnations: ReadonlySet<string>): Promise<void>;
   /** Returns true if a read failed because the entries after the cursor have been compacted. */
@@ -38,7 +39,8 @@ export interface ProcessorOptions {
   /** Minimum interval between batches. */
   readonly lingerMs: number;
   /**
-   * How long the processor works before it yields the event loop, which Raft needs more urgently.
+   * How many milliseconds the projection processor may run before it yields the event loop, so that
+   * Raft processing is not delayed.
    */
   readonly sliceMs: number;
   readonly backOff: BackOff;

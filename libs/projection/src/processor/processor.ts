@@ -69,9 +69,15 @@ export class OrderedProcessor {
   private readonly exclusives: ExclusiveTask[] = [];
   private readonly shared: SharedCursors;
   private readonly pause: InterruptibleSleep;
-  /** True while the processor waits for more changes. New log entries do not wake it then. */
+  /**
+   * True while the processor deliberately waits to collect more changes into the next batch. New
+   * log entries do not end this wait.
+   */
   private isGathering = false;
-  /** True during the delay after a failure. Neither new entries nor readers shorten the delay. */
+  /**
+   * True while the processor waits before retrying after a failure. New log entries and waiting
+   * queries do not shorten this wait.
+   */
   private isBackingOff = false;
   /**
    * Number of consecutive failures. It resets when a batch is written or nothing is left to write.
@@ -109,7 +115,10 @@ export class OrderedProcessor {
     return this.live;
   }
 
-  /** Creates a batch for a rebuild or a retried dead letter, which use the same event bus. */
+  /**
+   * Creates an empty write batch that uses this processor's event bus. Rebuilds and dead-letter
+   * retries call this method.
+   */
   createBatch(): Batch {
     return new Batch(this.ports.eventBus);
   }
@@ -152,8 +161,9 @@ export class OrderedProcessor {
   }
 
   /**
-   * Runs `work` between two batches, when no transaction is open and the cursors equal the stored
-   * checkpoints. Checkpoints are reloaded afterwards, so `work` may change them or call `replace`.
+   * Runs `work` while the processor is paused between two write batches. At that point no
+   * transaction is open, and the in-memory positions equal the stored checkpoints. The processor
+   * reloads the checkpoints afterwards, so `work` may change them or call `replace`.
    */
   exclusive<T>(work: () => Promise<T>): Promise<T> {
     return new Promise<T>((resolve, reject) => {
@@ -164,14 +174,15 @@ export class OrderedProcessor {
   }
 
   /**
-   * Starts to update a version in place of any with the same name. Call only inside `exclusive`.
+   * Makes the processor write to the given version of a projection's tables, instead of the version
+   * that it used before. Call this method only from a callback passed to `exclusive`.
    */
   replace(version: ProjectionVersion): void {
     this.live = [...this.live.filter(({ name }) => name !== version.name), version];
     this.written.loaded(version);
   }
 
-  /** Stops updating a projection. Call only inside `exclusive`. */
+  /** Stops updating a projection. Call this method only from a callback passed to `exclusive`. */
   remove(projection: string): void {
     this.live = this.live.filter(({ name }) => name !== projection);
     this.written.remove(projection);
@@ -255,10 +266,11 @@ export class OrderedProcessor {
         await this.runExclusives();
         return;
       }
-      // The previous batch succeeded and nothing is left to write, so reset the backoff.
+      // The previous write succeeded and nothing is left to write, so reset the retry backoff.
       if (batch.isEmpty) this.failures = 0;
       writing = batch.isEmpty ? Promise.resolve() : this.write(batch);
-      // The write is awaited after the next gather. Avoid an unhandled rejection until then.
+      // This promise is awaited only after the next batch has been collected. Prevent an unhandled
+      // rejection until then.
       writing.catch(() => undefined);
       if (!this.isFull(batch)) await this.idle(writing);
     }
@@ -295,7 +307,8 @@ export class OrderedProcessor {
       if (this.isFull(batch) || this.exclusives.length > 0) return;
       if (slices.isOver) await slices.next();
     }
-    // Replay only one partition at a time, and stay with it until its replay has finished.
+    // Replay the log of only one partition at a time, and finish that replay before starting
+    // another.
     while (replayed !== null && !this.isFull(batch)) {
       if (!(await this.feed(replayed, batch, limits))) return;
     }
@@ -329,7 +342,10 @@ export class OrderedProcessor {
     }
   }
 
-  /** Entries without changes also fill a batch, or a long run of them would never be committed. */
+  /**
+   * Returns true if a batch has reached its size limit. Log entries without changes also count,
+   * because otherwise a long run of them would never advance the stored checkpoint.
+   */
   private isFull(batch: Batch): boolean {
     const { changesMax } = this;
     return batch.changes >= changesMax || batch.entries >= changesMax * 4;
@@ -368,14 +384,16 @@ export class OrderedProcessor {
       }
     }
     this.shared.wrote(written);
-    // Report only partitions that this node wrote. The node that won a conflict reports the rest.
+    // Pass on only the entries of partitions that this node wrote. If another node wrote a
+    // partition first, that node reports the partition's entries.
     const collected = batch.collected.filter(({ partition }) => written.has(partition));
     if (collected.length > 0) this.ports.onWritten?.(collected);
   }
 
   /**
-   * Waits for more changes after a write has begun, or sleeps until the log advances. A reader that
-   * starts waiting for rows ends the wait early.
+   * Waits before the next batch is collected, so that more changes can accumulate. If there are no
+   * new log entries, sleeps until some arrive. The wait ends early when a query starts to wait for
+   * new rows.
    */
   private async idle(writing: Promise<void>): Promise<void> {
     const { clock } = this.ports;

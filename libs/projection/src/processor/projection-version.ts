@@ -6,7 +6,10 @@ import type { PendingTableDeclaration } from './pending-table-declaration.js';
 import { tableHashSeed } from '../table/row-digest.js';
 import { tableName, type TableShape } from '../table/table-shape.js';
 
-/** A table of one projection version, with its SQL name and the hash seed for its rows. */
+/**
+ * One physical table of a projection, such as `resource_v2`, with its SQL name and the seed for
+ * hashing its rows.
+ */
 export interface VersionedTable {
   readonly shape: TableShape;
   readonly name: string;
@@ -23,37 +26,58 @@ export interface ProjectionFault {
      * be rebuilt from a snapshot.
      */
     | 'compacted'
-    /** The rows come from a different log and must not be read. */
+    /** The rows were built from a different Raft log than this cluster's, and must not be read. */
     | 'foreign'
-    /** The tables match an older declaration or release. They are served until rebuilt. */
+    /**
+     * The tables were built from an older table declaration or by an older release. Queries can
+     * still read them until they are rebuilt.
+     */
     | 'outdated'
-    /** The tables match a newer declaration than this node knows. They are still served. */
+    /**
+     * The tables were built from a newer table declaration than this node knows. Queries can still
+     * read them.
+     */
     | 'ahead'
     /** Another session has locked one of the tables, or the write privilege was revoked. */
     | 'locked'
     /** One of the tables was dropped, so the projection must be rebuilt. */
     | 'missing'
-    /** An operator paused the projection. The log keeps its entries, up to a size limit. */
+    /**
+     * An operator paused the projection. The log entries that it has not processed are protected
+     * from compaction, up to a size limit.
+     */
     | 'paused';
   readonly reason: string;
 }
 
-/** The state of a parked record, whose changes wait as dead letters. */
+/**
+ * The state of a record on which the projection's handler has failed. Further changes of the record
+ * are stored as dead letters.
+ */
 interface Parked {
   readonly reason: string;
   /** False until the change that the handler rejected has been added as a dead letter. */
   hasLetter: boolean;
 }
 
-/** One version of a projection, with its tables, its cursors and any fault that stops it. */
+/**
+ * One version of a projection's tables; every rebuild creates a new version. Holds the tables, the
+ * log position in each partition, and any fault that has stopped updates.
+ */
 export class ProjectionVersion {
   readonly tables: readonly VersionedTable[];
   readonly cursors = new Map<PartitionId, Cursor>();
-  /** Records whose changes wait as dead letters, by `recordKey`. Only with the policy `park`. */
+  /**
+   * The records whose changes are being stored as dead letters, keyed by `recordKey`. Always empty
+   * unless the projection's failure policy is `park`.
+   */
   readonly parked = new Map<string, Parked>();
-  /** While a fault is set, the version receives no events. */
+  /** The reason why these tables are no longer updated, or null while they are being updated. */
   fault: ProjectionFault | null = null;
-  /** The projection's newer declaration, if any. Set until rebuilt tables replace this version. */
+  /**
+   * The projection's newer table declaration, if it has changed since these tables were built. It
+   * stays set until a rebuild replaces the tables.
+   */
   successor: PendingTableDeclaration | null = null;
 
   constructor(

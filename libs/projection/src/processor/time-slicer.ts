@@ -1,6 +1,9 @@
 import type { Clock } from '@metad/foundation';
 
-/** Length of a time slice: far below an election timeout, and far above the cost of yielding. */
+/**
+ * How long work may run before it yields the event loop. The value is much shorter than a Raft
+ * election timeout, but long enough that yielding adds little overhead.
+ */
 const defaultSliceMs = 4;
 
 /**

@@ -7,9 +7,10 @@ interface Waiter {
 }
 
 /**
- * The highest committed index of one projection in each partition, as this node remembers it.
- * Readers wait on it for their own writes instead of polling the database. The database may have
- * lost commits since, so each query also reads the stored checkpoints to learn how current it is.
+ * Tracks, per partition, the highest log index whose rows one projection has committed to
+ * PostgreSQL. A query that must see a recent write waits on this object instead of polling the
+ * database. The values are only cached, and the database may have lost commits, so each query also
+ * reads the stored checkpoints.
  */
 export class Watermark {
   private readonly indexes = new Map<PartitionId, LogIndex>();
@@ -40,7 +41,10 @@ export class Watermark {
     for (const { partition } of this.waiters) partitions.add(partition);
   }
 
-  /** Sets the committed index and wakes readers. It may decrease after a rebuild or a restore. */
+  /**
+   * Records the highest log index whose rows are committed, and wakes the queries that wait for it.
+   * The index may decrease after a rebuild or a database restore.
+   */
   set(partition: PartitionId, index: LogIndex): void {
     this.indexes.set(partition, index);
     for (const waiter of this.waiters) {

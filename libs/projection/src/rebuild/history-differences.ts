@@ -27,9 +27,10 @@ export interface HistoryLogSource {
 const entriesMax = 1_000;
 
 /**
- * Finds the rows of a history table that differ from the log up to index `end`. It regenerates the
- * rows and compares them in chunks, since both are in log order. It reports nothing for entries
- * that are no longer available or that precede the snapshot from which the table was built.
+ * Finds the rows of a history table that differ from the log, up to index `end`. Regenerates the
+ * expected rows from the log and compares them with the stored rows, one range of indexes at a
+ * time. Ignores log entries that are no longer available, and entries older than the snapshot from
+ * which the table was built.
  */
 export async function findHistoryDifferences(
   { session, version, partition, slices }: PartitionScan,
@@ -74,7 +75,10 @@ const indexOf = (row: Row): number => Number(row[0]);
 interface HistoryRows {
   /** The regenerated history rows, by table and key. */
   readonly rows: ReadonlyMap<VersionedTable, Map<string, Row>>;
-  /** The text of each initial row that a rebuild from a snapshot at these entries would produce. */
+  /**
+   * The rows, encoded as text, with which the history table would begin if it had been rebuilt from
+   * a snapshot taken at one of these log entries.
+   */
   readonly begins: ReadonlySet<string>;
 }
 

@@ -47,7 +47,10 @@ export class JobThrottle {
     this.wake();
   }
 
-  /** Counts written rows against the rate limit, which delays the next `turn`. */
+  /**
+   * Counts written rows against the job's rate limit. The next call of `turn` waits until the limit
+   * allows more rows.
+   */
   spend(rows: number): void {
     if (this.rowsPerSecond === null) return;
     const now = this.clock.monotonic();

@@ -13,7 +13,7 @@ export interface JobOptions {
   readonly throttle: number | null;
   /** If false, the job stops in the state `ready` and waits to be activated. */
   readonly activate: boolean;
-  /** Whether the new version is compared with the live version. */
+  /** Whether the rebuilt tables are compared with the live tables that they replace. */
   readonly compareWithLive: boolean;
 }
 
@@ -50,7 +50,7 @@ export class JobEntity {
   @Column('bigint', { transformer: bigintToNumberTransformer })
   total!: number;
 
-  /** Entries per second, smoothed. */
+  /** The job's speed in log entries per second, as a moving average. */
   @Column('double precision')
   rate!: number;
 
@@ -70,7 +70,10 @@ export class JobEntity {
   @Column({ type: 'timestamptz', name: 'created_at', insert: false, transformer: asIsoString })
   readonly createdAt!: string;
 
-  /** The time of the last save. It shows whether the job's node is still alive. */
+  /**
+   * The time at which the job's progress was last saved. Other nodes use it to detect that the node
+   * running the job has died.
+   */
   @Column('timestamptz', { name: 'updated_at', select: false })
   readonly updatedAt?: Date;
 

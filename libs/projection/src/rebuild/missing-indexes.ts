@@ -4,7 +4,10 @@ import { quoteIdentifier } from '../table/statements.js';
 import { createTableStatements } from '../table/table-definition.js';
 import { tableName } from '../table/table-shape.js';
 
-/** The version number of the temporary reference tables. No real version has this number. */
+/**
+ * The table version number used for the temporary, empty table copies that show which indexes
+ * should exist. Real table versions start at 1.
+ */
 const REFERENCE_VERSION = 0;
 
 /** Makes new tables temporary, so that creating them needs no CREATE privilege in the schema. */
@@ -21,9 +24,9 @@ const SELECT_MISSING_INDEXES = `
   ORDER BY definition`;
 
 /**
- * Returns the statements that recreate the indexes missing from a version's tables, because they
- * were dropped or their creation failed. To learn which indexes should exist, it creates empty
- * copies of the tables and drops them in the same transaction.
+ * Returns CREATE INDEX statements for the indexes that a projection's tables should have but lack.
+ * An index may have been dropped, or its creation may have failed. To learn which indexes should
+ * exist, this function creates temporary empty copies of the tables.
  */
 export function missingIndexes(
   database: SqlDatabase,

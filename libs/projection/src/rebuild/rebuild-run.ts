@@ -60,7 +60,10 @@ export interface RebuildOptions {
    */
   readonly source: 'log' | 'snapshot';
   readonly changesMax?: number;
-  /** False if the live version is unreliable, so that the new version is not compared with it. */
+  /**
+   * Set to false to skip comparing the rebuilt tables with the live tables, when the live tables
+   * are known to be unreliable.
+   */
   readonly compareWithLive?: boolean;
 }
 
@@ -73,7 +76,8 @@ interface RebuildProgress {
 }
 
 /**
- * Thrown when a rebuilt version fails verification. It is kept for inspection, but not activated.
+ * Thrown when rebuilt tables fail verification. The tables are kept for inspection, but queries are
+ * not switched to them.
  */
 export class VerificationFailed extends Error {
   override readonly name = 'VerificationFailed';
@@ -84,8 +88,9 @@ export class VerificationFailed extends Error {
 }
 
 /**
- * Aborts an activation because this node lags behind the live tables. The node may be cut off, so
- * the other writers must not stay blocked while it catches up.
+ * Aborts the switch to rebuilt tables because this node has applied fewer log entries than the live
+ * tables contain. The switch blocks all writers of those tables, so it cannot wait for this node,
+ * which may be disconnected.
  */
 class NodeBehindError extends Error {
   constructor(what: string) {
@@ -94,35 +99,49 @@ class NodeBehindError extends Error {
 }
 
 /**
- * A rebuild is close enough to activate once a catch-up round applies at most this many entries.
+ * A rebuild repeats catch-up passes over the log until one pass applies at most this many entries.
+ * The new tables are then nearly up to date and can be activated.
  */
 const nearEntries = 1_000;
 /** Interval between checks of how far this node has applied the log. */
 const pollIntervalMs = 20;
 /**
- * Maximum polls for the live version to reach an index. After that, verification replays the log.
+ * Maximum number of polls while a rebuild waits to reach the log index at which it will be
+ * verified. If the rebuild does not get there, verification replays the log instead.
  */
 const maxPolls = 500;
-/** Maximum polls for this node to catch up while all writers of the live tables are blocked. */
+/**
+ * Maximum number of polls for this node to apply missing log entries during the switch to rebuilt
+ * tables. The limit is low because the switch blocks all writers of the live tables.
+ */
 const maxPollsWhileBlocking = 25;
 /** Maximum number of times that a rebuild reloads its checkpoints after a write conflict. */
 const fencedMax = 10;
 
 /**
- * Builds a new version of a projection beside the live one until both are at the same index, and
- * then makes it live. Every batch moves the new version's own checkpoints, so an interrupted
- * rebuild resumes where it stopped. Partitions are processed one at a time, so a replay holds the
- * state of only one partition in memory.
+ * Rebuilds a projection into a new set of tables (a new version) while the live tables stay in use.
+ * When both sets have reached the same log index, queries are switched to the new tables. The new
+ * tables have their own checkpoints, so an interrupted rebuild resumes where it stopped. Partitions
+ * are processed one at a time to limit memory use.
  */
 export class RebuildRun {
   private rows = 0;
   private waiting: string | null = null;
   private fenced = 0;
-  /** The index at which to stop in the current partition. Null means the live version's index. */
+  /**
+   * The log index at which the rebuild stops in the current partition. If null, it stops at the
+   * checkpoint of the live tables.
+   */
   private end: LogIndex | null = null;
-  /** The live version's checkpoints while its writers are blocked for the activation. */
+  /**
+   * The checkpoints of the live tables, saved while their writers are blocked for the switch to the
+   * new tables. Null at other times.
+   */
   private held: ReadonlyMap<PartitionId, Checkpoint> | null = null;
-  /** The open activation transaction, if the database (PGlite) cannot run another one beside it. */
+  /**
+   * The open transaction that switches to the new tables. Set only on PGlite, which cannot run two
+   * transactions at once, so the rebuild's writes must join this one.
+   */
   private joined: SqlDatabase | null = null;
 
   constructor(
@@ -140,7 +159,10 @@ export class RebuildRun {
     return { done: Math.min(done, total), total, rows: this.rows, reason };
   }
 
-  /** Loads the new version's checkpoints and applies entries until it is close to the live one. */
+  /**
+   * Loads the checkpoints of the new tables, and applies log entries until the new tables have
+   * nearly caught up with the live tables.
+   */
   async build(): Promise<void> {
     await this.withRetry(async () => {
       await this.load();
@@ -168,8 +190,8 @@ export class RebuildRun {
   }
 
   /**
-   * Verifies the new version. Throws `VerificationFailed` unless its rows, its stored digest and
-   * the state machine all match.
+   * Verifies the rebuilt tables. Throws `VerificationFailed` unless the stored rows match both the
+   * checksum in their checkpoint and the records in the state machine.
    */
   async verify(): Promise<VerificationReport> {
     const { source, database, clock } = this.ports;
@@ -183,8 +205,9 @@ export class RebuildRun {
   }
 
   /**
-   * Computes the expected digests from this node's current state, and advances the new version to
-   * exactly the same indexes. Otherwise verification would have to replay the log a second time.
+   * Computes the expected row digests from this node's current records, and then advances the
+   * rebuilt tables to exactly the log indexes of those records. This saves verification from
+   * replaying the log a second time.
    */
   private async machineDigests(ports: VerificationPorts): Promise<StateMachineDigests> {
     const { handler } = this.version.definition;
@@ -211,17 +234,19 @@ export class RebuildRun {
   }
 
   /**
-   * Makes the new version live between two batches of the live processor: it catches up to exactly
-   * the live checkpoints, compares digests, and switches the views. Writers of the live tables are
-   * blocked during this short step; queries are not. If a long query holds the views, the processor
-   * resumes and the activation is retried. Returns whether the two versions were equal, or null if
-   * they were not compared.
+   * Switches queries to the rebuilt tables. With the writers of the live tables blocked, it
+   * advances the new tables to exactly the live checkpoints, compares the row digests, and
+   * redirects the SQL views. Queries are not blocked. If a long query holds a lock on the views,
+   * the writers resume and the switch is retried.
+   *
+   * Returns whether the old and new tables were equal, or null if they were not compared.
    */
   activate(): Promise<boolean | null> {
     const { processor, database } = this.ports;
     let wasJoined = false;
     return this.withRetry(async () => {
-      // Batches that were part of a failed attempt have been rolled back with it.
+      // On PGlite, the rows written during the failed attempt were rolled back with its
+      // transaction, so reload the checkpoints.
       if (wasJoined) await this.load();
       for (const partition of this.ports.partitions()) await this.catchUp(partition);
       return processor.exclusive(async () => {
@@ -237,8 +262,8 @@ export class RebuildRun {
   }
 
   /**
-   * Catches up with the live tables while their writers are blocked. Returns whether the two
-   * versions are equal, or null if they were not compared.
+   * Advances the rebuilt tables to the checkpoints of the live tables, whose writers are blocked.
+   * Returns whether the two sets of tables are equal, or null if they were not compared.
    */
   private async catchUpWithLive(
     session: SqlSession,
@@ -264,7 +289,8 @@ export class RebuildRun {
   }
 
   /**
-   * Loads the version's checkpoints, and its parked records in case it already has dead letters.
+   * Loads the checkpoints of the tables being rebuilt. Also loads the records that have dead
+   * letters, because a resumed rebuild may already have stored some.
    */
   private async load(): Promise<void> {
     const read = async (database: SqlDatabase): Promise<void> => {
@@ -281,9 +307,12 @@ export class RebuildRun {
   }
 
   /**
-   * Returns the function that supplies each partition's initial state. Current-state tables start
-   * from this node's current records, unless they must be compared with live tables, which may not
-   * contain those records yet. All other tables start from the newest snapshot, which is older.
+   * Returns a function that supplies the records from which each partition's rebuild starts.
+   *
+   * Normally these are the records in the newest snapshot. This node's current records are used
+   * instead if the tables hold only current state and will not be compared with the live tables. A
+   * comparison needs the older snapshot, because the live tables may not contain the current
+   * records yet.
    */
   private async states(): Promise<(partition: PartitionId) => Promise<RecordsAtIndex | null>> {
     const { ports } = this;
@@ -310,8 +339,9 @@ export class RebuildRun {
   }
 
   /**
-   * Returns the index up to which the rebuild applies a partition. The new version must not pass
-   * live tables that it will be compared with, and must reach the tables that it replaces.
+   * Returns the log index up to which the rebuild applies a partition's entries. The new tables
+   * must reach at least the checkpoint of the live tables. If the two will be compared, the new
+   * tables must not go beyond that checkpoint either.
    */
   private limit(partition: PartitionId): LogIndex {
     const live = this.live();
@@ -332,7 +362,8 @@ export class RebuildRun {
    */
   private async catchUp(partition: PartitionId, paced = true): Promise<void> {
     let writing: Promise<void> = Promise.resolve();
-    // Rows that another node wrote may be ahead of what this one has applied.
+    // Another node may have written the live tables beyond the entries that this node has applied,
+    // so wait for this node to catch up.
     for (let looks = 0; this.ports.source.head(partition) < this.limit(partition); looks += 1) {
       if (!paced && looks === maxPollsWhileBlocking)
         throw new NodeBehindError(`partition ${partition}`);
@@ -355,7 +386,8 @@ export class RebuildRun {
   }
 
   /**
-   * Collects the next batch. The previous one, `writing`, must commit before any checkpoint reload.
+   * Reads log entries into the next write batch. `writing` is the write of the previous batch; it
+   * is awaited before checkpoints are reloaded after a handler failure.
    */
   private async gather(partition: PartitionId, writing: Promise<void>): Promise<Batch> {
     const changesMax = this.options.changesMax ?? 2_000;
@@ -383,7 +415,8 @@ export class RebuildRun {
   }
 
   private async write(batch: Batch): Promise<void> {
-    // A statement of the activating transaction cannot be retried; `activate` repeats all of it.
+    // Inside the transaction that switches tables, a failed write cannot be retried on its own.
+    // `activate` retries the whole transaction instead.
     if (this.joined) await writeBatch({ ...this.ports, database: this.joined }, sealBatch(batch));
     else await this.deliver(batch);
     this.rows += batch.changes;
@@ -413,9 +446,10 @@ export class RebuildRun {
   }
 
   /**
-   * Runs `work`, and retries while the database is unreachable or a lock is held. After a write
-   * conflict, such as when the database has lost commits, it first reloads the version's
-   * checkpoints. Pausing or cancelling the job interrupts the retries.
+   * Runs `work`, and retries it while the database is unreachable or a lock is unavailable. After a
+   * write conflict, which can also mean that the database has lost commits, the rebuild's
+   * checkpoints are reloaded before the retry. Pausing or cancelling the job interrupts the
+   * retries.
    */
   async withRetry<T>(work: () => Promise<T>): Promise<T> {
     for (let attempt = 0; ; attempt += 1) {
@@ -440,8 +474,9 @@ export class RebuildRun {
 }
 
 /**
- * True for database errors and for `NodeBehindError`. Other errors from this code have no error
- * code and must not be mistaken for a lost connection.
+ * Returns true for errors from the database or its connection, and for `NodeBehindError`. This
+ * check keeps the rebuild's own errors, which have no error code, from being retried as if the
+ * connection had been lost.
  */
 const isRetryableError = (error: unknown): boolean =>
   error instanceof NodeBehindError ||

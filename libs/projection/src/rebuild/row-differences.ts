@@ -78,8 +78,9 @@ interface RecordSource {
 }
 
 /**
- * Finds the stored rows that differ from the state machine's records. It makes one pass over the
- * records, one over the rows, and a third to name the columns of changed rows.
+ * Finds the stored rows that differ from the state machine's records. First hashes the expected
+ * rows, and then compares the stored rows with those hashes. If any rows differ, reads the records
+ * again to find out which columns differ.
  */
 export async function findRowDifferences(
   scan: PartitionScan,

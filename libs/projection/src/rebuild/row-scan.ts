@@ -13,15 +13,19 @@ interface ScannedRow {
   readonly row: Row;
 }
 
-/** A range of log indexes. It filters on the first column of an append-only table. */
+/**
+ * A range of log indexes, used to select rows of an append-only table, whose first column is the
+ * log index.
+ */
 interface LogSpan {
   readonly after: LogIndex;
   readonly to: LogIndex;
 }
 
 /**
- * Reads a table in chunks and converts the rows to the form in which they were written. In a
- * snapshot transaction they match the checkpoints read there. A null `partition` means all.
+ * Reads a projection table in chunks, and converts each row back to the in-memory form that the
+ * projection produced. In a REPEATABLE READ transaction, the rows are consistent with the
+ * checkpoints read in that transaction. If `partition` is null, all partitions are read.
  */
 export async function* scanRows(
   session: SqlSession,
@@ -54,7 +58,10 @@ export async function* scanRows(
   await session.run({ text: `CLOSE ${cursor}` });
 }
 
-/** Converts a value that PostgreSQL returned to the cell that was originally written. */
+/**
+ * Converts a column value returned by PostgreSQL back to the JavaScript value that the projection
+ * wrote, such as a number for a `bigint` string.
+ */
 function cellOf(column: Column, found: unknown): Cell {
   if (found === null || found === undefined) return null;
   switch (column.type) {

@@ -17,9 +17,9 @@ interface SnapshotLoadPorts {
 }
 
 /**
- * Fills a version's empty partitions from a snapshot of their records instead of from the log. A
- * checkpoint stays at 0 until the partition's last row is written, so an interrupted load deletes
- * the partition's rows and starts again.
+ * Fills new projection tables from a snapshot of each partition's records, instead of replaying the
+ * log. A partition's checkpoint stays at 0 until its last row is written. If the load is
+ * interrupted, the next attempt deletes that partition's rows and starts the partition again.
  */
 export async function loadRowsFromSnapshots(
   database: SqlDatabase,

@@ -32,7 +32,10 @@ export interface RecordSource extends HistoryLogSource {
   recordsAt(partition: PartitionId, index: LogIndex): Promise<RecordsAtIndex>;
 }
 
-/** The verification result of one partition: three digests at the same index, which must match. */
+/**
+ * The verification result for one partition. It compares three checksums (digests) of the rows at
+ * the same log index: from the checkpoint, from the tables, and from the state machine.
+ */
 interface PartitionFinding {
   readonly partition: PartitionId;
   readonly index: LogIndex;
@@ -51,7 +54,10 @@ export interface VerificationReport {
   readonly version: number;
   readonly equal: boolean;
   readonly partitions: readonly PartitionFinding[];
-  /** The first `maxReportedDifferences` keys that differ from the state machine, or from the log. */
+  /**
+   * The keys of rows that differ from the state machine, or from the log in the case of history
+   * tables. At most `maxReportedDifferences` are listed.
+   */
   readonly differences: readonly KeyDifference[];
   /** The statements that recreate indexes which are missing from the tables. */
   readonly missingIndexes: readonly string[];
@@ -75,12 +81,14 @@ export type StateMachineDigests = ReadonlyMap<
 const queues = new WeakMap<SqlDatabase, Promise<unknown>>();
 
 /**
- * Verifies a projection version. It digests the rows in one database snapshot and compares the
- * result with the checkpoint's digest and with the state machine at the same index. Differing keys
- * are found in a second pass, so a correct version needs no memory per key.
+ * Verifies a projection's tables. Computes a checksum (digest) of the rows in one database
+ * snapshot, and compares it with the digest in the checkpoint and with the state machine at the
+ * same log index. Individual rows are compared only after a mismatch, so correct tables need no
+ * memory per row.
  *
- * Verifications run one at a time, because each holds a connection throughout and the writers need
- * the others. `known` has precomputed digests, which are used where their index matches.
+ * Verifications run one at a time, because each occupies a connection from the pool that the
+ * writers also use. `known` holds precomputed state machine digests, which are used if their log
+ * index matches.
  */
 export function verifyVersion(
   ports: VerificationPorts,
@@ -96,7 +104,10 @@ export function verifyVersion(
   return verified;
 }
 
-/** A time slicer that also pauses or aborts together with its job. */
+/**
+ * A `TimeSlicer` that checks the job's state whenever it yields. It waits while the job is paused,
+ * and throws if the job was cancelled.
+ */
 class ThrottledTimeSlicer extends TimeSlicer {
   constructor(private readonly ports: Pick<VerificationPorts, 'clock' | 'turn'>) {
     super(ports.clock);
@@ -151,7 +162,10 @@ async function verify(
   );
 }
 
-/** Reads the checkpoints in the snapshot transaction without changing the version's own cursors. */
+/**
+ * Reads the stored checkpoints within the verification's transaction. Returns new cursor objects,
+ * so that the cursors used for writing stay unchanged.
+ */
 async function frozenCursors(
   session: SqlSession,
   version: ProjectionVersion,

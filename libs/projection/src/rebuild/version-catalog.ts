@@ -21,7 +21,10 @@ const NOT_LIVE = Not<VersionState>('live');
 
 type CataloguedVersion = Pick<VersionEntity, 'projection' | 'version' | 'state' | 'source'>;
 
-/** Returns the versions of all projections, oldest first. */
+/**
+ * Returns the table versions of all projections, ordered by projection name and then by version
+ * number.
+ */
 export async function listProjectionVersions(
   session: SqlSession,
 ): Promise<readonly CataloguedVersion[]> {
@@ -32,7 +35,10 @@ export async function listProjectionVersions(
   });
 }
 
-/** Serializes the parts of a declaration that rows depend on. Comments are not among them. */
+/**
+ * Serializes a projection's table declarations, so that a change which requires a rebuild can be
+ * detected. Descriptions of tables and columns are left out, because they do not affect the rows.
+ */
 export const serializeTableShapes = ({ tables }: Pick<ProjectionDefinition, 'tables'>): string =>
   JSON.stringify(tables, (name, value: unknown) => {
     if (name === 'about' || name === 'missing') return undefined;
@@ -40,16 +46,25 @@ export const serializeTableShapes = ({ tables }: Pick<ProjectionDefinition, 'tab
     return name === 'view' ? (value as NonNullable<TableShape['view']>).select('') : value;
   });
 
-/** Limits the wait for a view's lock, because new queries queue behind it. The caller retries. */
+/**
+ * Limits how long a schema change waits for the lock on a view, because new queries on the view are
+ * blocked during that wait. After a timeout the caller retries.
+ */
 const LOCK_TIMEOUT = `SET LOCAL lock_timeout = '250ms'`;
-/** Limits the wait for writers, which lock their checkpoints for the duration of a batch. */
+/**
+ * Limits how long the switch to rebuilt tables waits for running write transactions, which hold
+ * locks on the checkpoint rows.
+ */
 const WRITERS_TIMEOUT = `SET LOCAL lock_timeout = '2s'`;
 
 /**
- * Returns the live version of every projection. A projection that has none gets empty tables, which
- * are then filled from the log. Projections that an application declares are left out instead,
- * because they are built before they go live, unless `createAll` is set. If a declaration has
- * changed, the old tables stay live, marked with a fault, until new ones are built.
+ * Returns the live tables of every projection. If a projection has no tables yet, empty ones are
+ * created, to be filled from the log.
+ *
+ * A projection that the application declares is omitted if it has no tables, because a rebuild must
+ * fill them before queries use them. `createAll` creates those tables too. If a projection's
+ * declaration has changed, its old tables are returned with a fault set, and stay live until new
+ * ones are built.
  */
 export function openLiveVersions(
   database: SqlDatabase,
@@ -96,7 +111,8 @@ async function openLive(
 ): Promise<ProjectionVersion> {
   const isSame = shape === serializeTableShapes(definition);
   if (!isSame) await outdate(session, definition);
-  // A custom projection may have changed completely, so its views stay as they are until a rebuild.
+  // A custom projection's new declaration may have nothing in common with its old tables, so leave
+  // its views unchanged until the tables are rebuilt.
   const isCustom = definition.applied?.since === null;
   for (const table of isSame || isCustom ? [] : definition.tables) {
     if (table.view || (await viewHasAllColumns(session, table))) continue;
@@ -108,7 +124,10 @@ async function openLive(
   return isSame ? new ProjectionVersion(definition, version) : faulty(definition, version, CHANGED);
 }
 
-/** Ignores a lack of privileges: a view that another role owns stays as it is until a rebuild. */
+/**
+ * Ignores PostgreSQL's "insufficient privilege" error and rethrows any other. A view that is owned
+ * by another role then stays unchanged until the next rebuild.
+ */
 function ignoreInsufficientPrivilege(error: unknown): void {
   if (sqlStateOf(error) !== '42501') throw error;
 }
@@ -126,7 +145,10 @@ const AHEAD: ProjectionFault = {
   reason: 'the tables were built from a newer declaration that this node has not applied yet',
 };
 
-/** Marks the versions of earlier declarations as outdated and fails the jobs that use them. */
+/**
+ * Marks a projection's non-live table versions as outdated if they were built from an earlier
+ * declaration. Unfinished jobs on those versions are marked as failed.
+ */
 async function outdate(session: SqlSession, definition: ProjectionDefinition): Promise<void> {
   const { name: projection } = definition;
   const catalog = await repositoryOf(session, VersionEntity);
@@ -146,8 +168,9 @@ async function outdate(session: SqlSession, definition: ProjectionDefinition): P
 }
 
 /**
- * Drops the projections that are not in `known`: those of kinds that were removed up to
- * `generation`, and those that the application no longer declares.
+ * Drops the tables of projections that are not listed in `known`, because their record kind was
+ * removed or the application no longer declares them. Keeps tables that were created for a newer
+ * revision of the kinds than `generation`.
  */
 export async function dropUnknownProjections(
   database: SqlDatabase,
@@ -169,7 +192,7 @@ export async function dropUnknownProjections(
   }
 }
 
-/** The tables in which the processor records how far each version has come. */
+/** The bookkeeping tables that record how up to date each version of a projection's tables is. */
 const PROGRESS_TABLES = ['projection_checkpoint', 'projection_freshness'] as const;
 
 /** Drops all versions of a projection, including any objects that depend on its views. */
@@ -185,7 +208,7 @@ async function forgetProjection(session: SqlSession, projection: string): Promis
   await (await repositoryOf(session, JobEntity)).delete({ projection });
 }
 
-/** Deletes rows from the catalog and returns them. */
+/** Deletes the matching rows from `projection_version` and returns them. */
 async function deleteVersions(
   session: SqlSession,
   where: FindOptionsWhere<VersionEntity>,
@@ -207,7 +230,10 @@ async function dropTables(
   }
 }
 
-/** Returns false if one of the version's tables is locked or this role may not write to it. */
+/**
+ * Returns false if any of the projection's tables is locked, or if the current database role may
+ * not write to it.
+ */
 export async function isWritable(
   database: SqlDatabase,
   { tables }: ProjectionVersion,
@@ -218,12 +244,15 @@ export async function isWritable(
     await database.transaction((session) => session.run({ text }));
     return true;
   } catch (error) {
-    // A dropped table is not locked. The next batch or query reports that it is missing.
+    // A table that does not exist counts as writable here. The next write or query reports that the
+    // table is missing.
     return sqlStateOf(error) === '42P01';
   }
 }
 
-/** Adds a version with empty tables, as the projection declares them. */
+/**
+ * Creates a new version of a projection's tables, initially empty, and returns its version number.
+ */
 export async function createVersion(
   session: SqlSession,
   definition: ProjectionDefinition,
@@ -250,8 +279,8 @@ export async function createVersion(
 }
 
 /**
- * Drops a version unless it is live. Its checkpoints and dead letters are deleted with its tables,
- * because a later version may reuse its number.
+ * Drops one version of a projection's tables, unless it is the live version. Also deletes its
+ * checkpoints and dead letters, because a later rebuild may reuse the version number.
  */
 export async function dropVersion(
   session: SqlSession,

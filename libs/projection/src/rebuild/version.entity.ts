@@ -21,15 +21,21 @@ export class VersionEntity {
   @Column('text')
   readonly source!: string;
 
-  /** The declaration of the tables, as `shapeOf` returns it. */
+  /** The declaration of the tables, as JSON produced by `serializeTableShapes`. */
   @Column('text')
   readonly shape!: string;
 
-  /** The generation of kinds in which the kind was first applied; null if it is compiled in. */
+  /**
+   * The generation (revision number of the cluster's set of record kinds) in which the projection's
+   * kind was created. Null if the projection is compiled into the binary.
+   */
   @Column('bigint', { nullable: true, transformer: bigintToNumberTransformer })
   readonly since!: number | null;
 
-  /** The generation of kinds in which the kind last changed; 0 for an application's projection. */
+  /**
+   * The generation (revision number of the cluster's set of record kinds) in which the projection's
+   * kind last changed. It is 0 for an application's custom projection.
+   */
   @Column('bigint', { nullable: true, transformer: bigintToNumberTransformer })
   readonly generation!: number | null;
 

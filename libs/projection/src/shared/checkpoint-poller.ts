@@ -5,11 +5,20 @@ import { InterruptibleSleep } from '../processor/sleep.js';
 
 /** Minimum intervals, in milliseconds, between polls of the checkpoints that other nodes write. */
 const POLL_INTERVAL_MS = {
-  /** Poll interval when a reader has just started to wait, or is waiting and a hint has arrived. */
+  /**
+   * Poll interval right after a query starts to wait for rows, or when a query is waiting and
+   * another node has announced a write.
+   */
   awaitedAndHinted: 5,
-  /** Poll interval when a reader is waiting and no hint has arrived, because hints may be lost. */
+  /**
+   * Poll interval while a query is waiting for rows and no node has announced a write. Polling is
+   * still needed because announcements can be lost.
+   */
   awaited: 50,
-  /** Poll intervals when no reader is waiting: after a hint, and without one. */
+  /**
+   * Poll intervals while no query is waiting: `hinted` after another node has announced a write,
+   * and `behind` otherwise.
+   */
   hinted: 100,
   behind: 250,
 } as const;
@@ -28,9 +37,9 @@ export interface CheckpointPollerPorts extends Pick<ProcessorPorts, 'clock' | 'h
 }
 
 /**
- * Polls the checkpoints that other nodes write, independently of this node's own writes. It polls
- * periodically, and sooner after a hint that rows were written. Polls never overlap and keep a
- * minimum interval, however many hints arrive.
+ * Polls the database for the checkpoints that other nodes write. Polls run periodically, and sooner
+ * after another node announces that it has written rows. Polls never overlap and keep a minimum
+ * interval, however many announcements arrive.
  */
 export class CheckpointPoller {
   private readonly pause: InterruptibleSleep;
@@ -72,7 +81,8 @@ export class CheckpointPoller {
         await this.look(awaited);
         failures = 0;
       } catch {
-        // The processor uses the same database and reports its errors, so only back off here.
+        // The projection processor uses the same database and already reports its errors, so the
+        // poller only waits before it retries.
         this.lookedAt = this.ports.clock.monotonic() + backOffMs(defaultBackOff, failures);
         failures += 1;
       }

@@ -9,7 +9,11 @@ import type { CheckpointCache } from '../processor/checkpoint-cache.js';
 import { CheckpointPoller } from './checkpoint-poller.js';
 import type { TableHint } from './table-hints.js';
 
-/** How long an `awaited` hint suspends batching. The sender repeats it while its reader waits. */
+/**
+ * How long this node writes rows without the usual batching delay, after another node announces
+ * that a query is waiting for them. The other node repeats the announcement for as long as the
+ * query waits.
+ */
 const hurriedMs = 100;
 
 /** The parts of the local processor that `SharedCursors` uses. */
@@ -20,12 +24,14 @@ interface SharedPorts extends ProcessorPorts {
 }
 
 /**
- * Tracks the cursors of tables that several nodes write, each for the partitions that it leads.
- * `writes` says which node should write, but the compare-and-set on the checkpoints decides.
+ * Keeps this node's log positions (cursors) correct when several nodes write to the same tables.
+ * Normally each partition's leader writes its rows. If two nodes try, the compare-and-set on the
+ * stored checkpoint lets only one succeed.
  *
- * A node continues from a cursor only if it was the last to move that cursor:
- * - When it becomes leader or loses a write conflict, it first reloads the partition's cursors.
- * - While another node leads, it polls the partition's checkpoints for its own waiting readers.
+ * - When this node becomes a partition's writer, or loses a write conflict, it reloads the
+ *   partition's cursors from the database before it writes.
+ * - While another node is the writer, this node polls the partition's checkpoints, so that local
+ *   queries learn when the rows that they wait for have arrived.
  */
 export class SharedCursors {
   /** The partitions that this node writes and whose cursors are known to be current. */
@@ -86,8 +92,9 @@ export class SharedCursors {
   }
 
   /**
-   * Suspends polling before all cursors are loaded, and waits for any poll in progress. A result
-   * from before a checkpoint was created would remove the checkpoint's cursor again.
+   * Suspends checkpoint polling, and waits for any poll in progress. Called before the processor
+   * loads all checkpoints. Otherwise a poll that started before a checkpoint row was created could
+   * finish later and discard the newly loaded position.
    */
   async loading(): Promise<void> {
     this.isLoading = true;
@@ -117,7 +124,8 @@ export class SharedCursors {
   }
 
   /**
-   * Gives up a partition after another node has moved its checkpoint or activated a new version.
+   * Stops treating this node as a partition's writer, after another node has advanced the
+   * partition's checkpoint or switched to new tables.
    */
   lost(partition: PartitionId): void {
     this.mine.delete(partition);
@@ -131,8 +139,9 @@ export class SharedCursors {
   }
 
   /**
-   * Removes the partitions of other nodes from `dirty`, and reloads the cursors of partitions that
-   * this node has taken over. Waits for the previous batch, `writing`, before it reads checkpoints.
+   * Adjusts to changes in which node writes each partition. Removes the partitions that other nodes
+   * write from `dirty`, the set with unprocessed entries. For partitions that this node has newly
+   * taken over, waits for the write in progress (`writing`) and then reloads their checkpoints.
    */
   async takeOver(dirty: Set<PartitionId>, writing: Promise<void>): Promise<void> {
     if (this.loss) throw this.loss;
@@ -196,12 +205,14 @@ export class SharedCursors {
       partitions.map((one) => this.written.indexOf(name, one)),
     );
     const from = partitions.map((partition) => lowestCursorIndex(partition, live));
-    // Skip partitions that this node takes over during the read: only it may move their cursors.
+    // If this node becomes a partition's writer while the query runs, ignore the result for that
+    // partition: it could overwrite a newer in-memory position.
     const isOthers = (partition: PartitionId): boolean => !this.mine.has(partition);
     await reloadCursors(this.ports.database, live, partitions, isOthers);
     for (const [place, partition] of partitions.entries()) {
       if (!isOthers(partition)) continue;
-      // Keep the entries after the new checkpoint in memory, in case this node takes over.
+      // Keep the log entries after the new checkpoint in memory, in case this node becomes the
+      // partition's writer.
       const to = lowestCursorIndex(partition, live);
       if (to !== null) this.ports.source.moved?.(partition, from[place] ?? to, to);
       for (const [at, { name, cursors }] of live.entries()) {

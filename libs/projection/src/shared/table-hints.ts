@@ -6,7 +6,8 @@ export interface TableHint {
     /** The sender has written rows of the listed partitions. */
     | 'written'
     /**
-     * A reader is waiting for the listed partitions, so their writer should not delay its batch.
+     * A query on the sending node is waiting for rows of the listed partitions. The node that
+     * writes those partitions should write without the usual batching delay.
      */
     | 'awaited'
     /** The sender has activated a new version of a projection. */
@@ -15,8 +16,9 @@ export interface TableHint {
 }
 
 /**
- * Broadcasts hints to all other nodes, without acknowledgement. A hint only makes a node poll the
- * database sooner: a lost hint costs one poll interval, and a forged hint costs one poll.
+ * Broadcasts best-effort notifications (hints) to the other nodes that share the tables. A hint
+ * only makes a node poll the database sooner. A lost hint therefore delays a node by at most one
+ * poll interval, and a false hint causes only an extra poll.
  */
 export interface TableHints {
   publish(hint: TableHint): void;

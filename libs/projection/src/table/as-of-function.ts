@@ -7,9 +7,10 @@ import type { TableShape } from './table-shape.js';
 export const asOfFunctionName = ({ name }: TableShape): string => quoteIdentifier(`${name}_as_of`);
 
 /**
- * Returns the statement that creates a view's `_as_of` function. The function has no SET clause, so
- * that PostgreSQL inlines it and a condition on the namespace can use the index. Table names must
- * therefore include their schema. `columns` lists the view's columns in order.
+ * Returns the statement that creates a view's `_as_of` function, which returns the view's rows at a
+ * past time. The function does not set `search_path`, because a SET clause would keep PostgreSQL
+ * from inlining it and using indexes. Its body therefore uses schema-qualified names. `columns`
+ * lists the view's columns in order.
  */
 export function createAsOfFunctionSql(
   shape: TableShape,
@@ -24,7 +25,8 @@ export function createAsOfFunctionSql(
     return type === 'text' ? `(${past}) COLLATE "C"` : `(${past})`;
   };
   const key = shape.columns.slice(0, shape.keyColumns);
-  // A record that lacks a key column belongs to an earlier kind with the same name.
+  // Exclude historical records without a value for a key column. They belong to an earlier, removed
+  // record kind that had the same name.
   const whole = key.map(({ name }) => `${cell(name)} IS NOT NULL`);
   return `CREATE OR REPLACE FUNCTION ${asOfFunctionName(shape)}(at timestamptz)
     RETURNS SETOF ${quoteIdentifier(shape.name)} LANGUAGE sql STABLE PARALLEL SAFE AS $as_of$

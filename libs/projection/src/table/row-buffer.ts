@@ -42,14 +42,20 @@ export class RowBuffer {
     this.lines.set(cursor, `${before}${text}\t${cursor.partition}\n`);
   }
 
-  /** Adds a row to the totals for its key in a table of sums, or subtracts it if `times` is -1. */
+  /**
+   * Adds a row's values to the buffered totals for its key in an aggregate table. Subtracts the
+   * values if `times` is -1.
+   */
   add(cursor: Cursor, row: Row, times: bigint): void {
     let sums = this.sums.get(cursor);
     if (!sums) this.sums.set(cursor, (sums = new RowSums(this.table.shape)));
     sums.add(row, times);
   }
 
-  /** Returns the amounts to add to the stored sums, except for the cursors in `lost`. */
+  /**
+   * Returns the amounts to add to the totals stored in an aggregate table. Omits the partitions
+   * that another node wrote first, whose cursors are in `lost`.
+   */
   added(lost: ReadonlySet<Cursor>): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const [cursor, sums] of this.sums) {
@@ -60,8 +66,8 @@ export class RowBuffer {
   }
 
   /**
-   * Returns the appended rows as COPY text, one line per row with its partition, or an empty
-   * string. Omits the rows of the cursors in `lost`.
+   * Returns the buffered rows of an append-only table as input for `COPY`, one line per row. Omits
+   * the partitions that another node wrote first, whose cursors are in `lost`.
    */
   appended(lost: ReadonlySet<Cursor>): string {
     let all = '';
@@ -69,7 +75,10 @@ export class RowBuffer {
     return all;
   }
 
-  /** Returns the rows to insert or overwrite, except for the cursors in `lost`. */
+  /**
+   * Returns the buffered rows to insert or overwrite. Omits the partitions that another node wrote
+   * first, whose cursors are in `lost`.
+   */
   upserts(lost: ReadonlySet<Cursor>): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const { cursor, row } of this.writes.values()) {
@@ -78,7 +87,10 @@ export class RowBuffer {
     return rows;
   }
 
-  /** Returns the rows whose keys must be deleted, except for the cursors in `lost`. */
+  /**
+   * Returns the buffered rows to delete. Omits the partitions that another node wrote first, whose
+   * cursors are in `lost`.
+   */
   deletes(lost: ReadonlySet<Cursor>): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const { cursor, key, row } of this.writes.values()) {

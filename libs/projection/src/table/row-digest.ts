@@ -9,27 +9,34 @@ export class RowDigest {
   constructor(
     public high = 0,
     public low = 0,
-    /** Number of rows in the digest. For a table of sums, the number of rows that were summed. */
+    /**
+     * Number of rows that the digest covers. For an aggregate table, this counts the input rows
+     * rather than the stored totals.
+     */
     public rows = 0,
   ) {}
 
-  /** Adds a row to the digest, using the method that suits the table's write mode. */
+  /**
+   * Adds a row to the digest. A row of an aggregate table is added with `addSums`, and any other
+   * row with `add`.
+   */
   include({ seed, shape }: { readonly seed: number; readonly shape: TableShape }, row: Row): void {
     if (shape.writes === 'sum') this.addSums(seed, shape, row, 1n);
     else this.add(seed, row);
   }
 
   /**
-   * Adds each sum in a row to the digest, weighted by a hash of its key and column, or subtracts it
-   * if `times` is -1. The digest is linear: a stored total counts the same as its contributions, so
-   * the writer never has to read the total.
+   * Adds a row of an aggregate table to the digest, or subtracts it if `times` is -1. Each numeric
+   * value is multiplied by a hash of its key and column. Adding values one by one thus gives the
+   * same digest as adding their total, so the writer never has to read the stored total.
    */
   addSums(seed: number, shape: TableShape, row: Row, times: bigint): void {
     const key = rowKeyOf(shape, row);
     let total = 0n;
     for (let at = shape.keyColumns; at < row.length; at += 1) {
       mix(seed + at, key);
-      // The weight is odd, so any change of a sum by less than 2⁶⁴ changes the digest.
+      // Make the multiplier odd, so that it is invertible modulo 2⁶⁴ and different totals give
+      // different digests.
       const weight = (BigInt(lane.high) << 32n) | BigInt(lane.low) | 1n;
       total += weight * BigInt(row[at] ?? 0);
     }

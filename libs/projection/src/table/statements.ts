@@ -10,7 +10,10 @@ import { parseRowText, type Cell, type Column, type ColumnType } from './table-s
  * from request input.
  */
 
-/** The PostgreSQL array element type in which the cells of each column type are sent. */
+/**
+ * For each column type, the PostgreSQL element type of the array parameter in which the column's
+ * values are sent.
+ */
 const ELEMENT: Readonly<Record<ColumnType, PgArrayElementType>> = {
   text: 'text',
   integer: 'integer',
@@ -44,7 +47,10 @@ function stored(column: Column): string {
   }
 }
 
-/** Returns the SELECT expression with which verification reads a column's original cell value. */
+/**
+ * Returns the SELECT expression that reads a column in the form in which the projection wrote it,
+ * so that verification can hash the value.
+ */
 export function selectCellSql(column: Column): string {
   const name = quoteIdentifier(column.name);
   switch (column.type) {
@@ -92,7 +98,10 @@ function upsertText(table: VersionedTable): string {
     ON CONFLICT (${key}) DO UPDATE SET ${sets.join(', ')}`;
 }
 
-/** Builds the COPY statement. Rejects column types whose `rowText` the server cannot parse. */
+/**
+ * Builds the COPY statement for an append-only table. Throws TypeError for timestamp and text array
+ * columns, because COPY cannot parse their in-memory form.
+ */
 function copyText({ name, shape: { columns } }: VersionedTable): string {
   const strange = columns.find(({ type }) => type === 'timestamp' || type === 'textArray');
   if (strange)
@@ -108,7 +117,8 @@ function deleteText(table: VersionedTable): string {
   const equal = keys.map((c) => `t.${quoteIdentifier(c.name)} = n.${quoteIdentifier(c.name)}`);
   const records = columns[keyColumns];
   if (writes === 'sum' && records) equal.push(`t.${quoteIdentifier(records.name)} = 0`);
-  // Match the partition too: if the key has moved, its row now belongs to another partition.
+  // Delete only rows of the same partition. If the key has moved to another partition, the row that
+  // was written from there must stay.
   return `DELETE FROM ${quoteIdentifier(table.name)} t USING ${unnested(keys)}
     WHERE ${equal.join(' AND ')} AND t.partition = n.partition`;
 }
@@ -163,7 +173,10 @@ export function appendStatement(table: VersionedTable, lines: string): Statement
   };
 }
 
-/** The cells are sent as strings, so the server parses them as it does for COPY. */
+/**
+ * Builds an INSERT of the rows in `lines`, for databases that lack COPY. Column values are sent as
+ * strings, so that the server parses them as it would for COPY.
+ */
 function insertStatement(table: VersionedTable, lines: string): Statement {
   const { columns } = table.shape;
   const rows = lines.split('\n').slice(0, -1).map(parseRowText);

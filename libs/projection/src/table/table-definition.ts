@@ -12,7 +12,8 @@ const SQL_TYPE = {
   timestamp: 'timestamptz',
   json: 'jsonb',
   textArray: 'text',
-  // Sums have 38 digits, which no number of records can overflow.
+  // Totals are stored with 38 digits, which is too many for any realistic number of records to
+  // overflow.
   sum: 'numeric',
 } as const satisfies Readonly<Record<ColumnType, string>>;
 

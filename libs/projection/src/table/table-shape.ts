@@ -1,4 +1,7 @@
-/** The type of a column, which determines its SQL type and the form of its cells in memory. */
+/**
+ * The type of a projection column. It determines both the SQL type and the JavaScript
+ * representation of the column's values.
+ */
 export type ColumnType =
   | 'text'
   | 'integer'
@@ -12,14 +15,18 @@ export type ColumnType =
   /** An array of strings: canonical JSON text in memory, `text[]` in SQL. */
   | 'textArray'
   /**
-   * An integer that is summed: a number in memory (a digit string once summed), `numeric` in SQL.
+   * An integer column of an aggregate table, stored as `numeric`. In memory, one record's value is
+   * a number and a total is a string of digits.
    */
   | 'sum';
 
-/** One value of a row. Cells are primitives, because rows are built and hashed in large numbers. */
+/**
+ * One column value of a row. Only primitives are allowed, because rows are built and hashed in
+ * large numbers.
+ */
 export type Cell = string | number | boolean | null;
 
-/** The cells of a row, in the order of the table's columns. Rows are immutable, like records. */
+/** The column values of one row, in the order of the table's columns. A row is never modified. */
 export type Row = readonly Cell[];
 
 export interface Column {
@@ -32,8 +39,9 @@ export interface Column {
   /** The column's value for records that predate the column. Defaults to null. */
   readonly missing?: string;
   /**
-   * The SQL expression that computes the column in the `_as_of` function from `c`, the record's
-   * last row in the `change` view. Omit it if `change` has a column with the same name.
+   * The SQL expression with which the table's `_as_of` function computes this column's value at a
+   * past time. The expression can refer to `c`, the record's last row in the `change` view at that
+   * time. Omit it if `change` has a column with the same name.
    */
   readonly past?: string;
 }
@@ -53,8 +61,8 @@ export interface TableShape {
   /** The columns that queries can filter by. Each one gets an index. */
   readonly filters: readonly string[];
   /**
-   * The table's multi-column indexes. An append-only table has only these and its primary key, and
-   * their parts may be SQL expressions.
+   * The table's multi-column indexes. For an append-only table, an index may also contain SQL
+   * expressions, and no other indexes are created apart from the primary key.
    */
   readonly indexes?: readonly (readonly string[])[];
   /**
@@ -109,7 +117,7 @@ function cellText(cell: Cell): string {
     : cell;
 }
 
-/** Splits the result of `rowText` into its cells, each as a string or null. */
+/** Splits a line in COPY's text format into its column values, each a string or null. */
 export function parseRowText(text: string): (string | null)[] {
   const unescape = (cell: string): string =>
     cell.replace(/\\./g, (found) => UNESCAPED[found] ?? found);

@@ -8,9 +8,10 @@ import { tableName, type Column, type TableShape } from './table-shape.js';
 const COLUMNS_DIFFER = '42P16';
 
 /**
- * Points a table's view at the given version, in the caller's transaction. Existing columns keep
- * their positions and new ones are appended, so the view can usually be replaced in place and keeps
- * its grants. `held` lists the table's actual columns if it is older than `shape`.
+ * Creates or redirects the SQL view that clients query, so that it shows the given version of the
+ * table. Runs in the caller's transaction. Existing columns keep their positions and new ones are
+ * appended, so the view can usually be replaced in place and keeps its grants. If the table was
+ * built from an older declaration than `shape`, `held` lists the columns that it really has.
  */
 export async function createOrReplaceView(
   session: SqlSession,
@@ -76,7 +77,10 @@ async function readViewColumns(session: SqlSession, { name }: TableShape): Promi
   return rows.map((row) => row.name);
 }
 
-/** Returns the view's columns. A view of sums adds up all partitions, so it has no `partition`. */
+/**
+ * Returns the columns of a table's view. The view of an aggregate table adds up all partitions, so
+ * it has no `partition` column.
+ */
 const viewedColumns = ({ columns, writes }: TableShape): readonly Column[] =>
   writes === 'sum' ? columns : [...columns, PARTITION_COLUMN];
 
