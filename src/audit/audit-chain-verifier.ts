@@ -5,7 +5,8 @@ export interface AuditChainVerification {
   readonly kind: AuditKind;
   readonly rows: number;
   /**
-   * The newest row's `place` and `hash`. A copy kept elsewhere can later reveal a rewritten chain.
+   * The sequence number (`place`) and hash of the newest audit row. An operator who stores them
+   * elsewhere can later detect that the hash chain was rewritten.
    */
   readonly place: number;
   readonly hash: string;
@@ -21,13 +22,22 @@ export interface AuditChainVerification {
 export class AuditChainVerifier {
   private rows = 0;
   private newest: AuditChainLink | null = null;
-  /** The next newer row, whose hash covers the hash of the row about to be read. */
+  /**
+   * The audit row that was checked last. Rows are read newest first, so its hash depends on the
+   * hash of the next row to be read.
+   */
   private above: (StoredAuditEvent & AuditChainLink) | null = null;
   /** The most recently read row, if it has no hash. */
   private bare: StoredAuditEvent | null = null;
-  /** The hash of the last deleted row of each trim, by sequence number. */
+  /**
+   * For each deletion of old audit rows, the hash of the newest deleted row, keyed by that row's
+   * sequence number.
+   */
   private readonly gone = new Map<number, string>([[0, '']]);
-  /** The latest error found. Rows are read backward, so it is the oldest one in the chain. */
+  /**
+   * The most recently found tampering error. Rows are read newest first, so this error concerns the
+   * oldest affected row.
+   */
   private fault: string | null = null;
 
   constructor(
@@ -54,14 +64,18 @@ export class AuditChainVerifier {
       this.fault = `${describeRow(row)} does not match its known hash`;
   }
 
-  /** Checks a row without a hash. Only older releases wrote these, so it must precede the chain. */
+  /**
+   * Checks an audit row that has no hash. Only older releases wrote such rows, so the row is valid
+   * only if it is older than every hashed row.
+   */
   private takeBare(row: StoredAuditEvent): void {
     if ((this.above?.place ?? 1) > 1) this.fault = `row ${row.id} ${MISSING_HASH}`;
     else this.bare = row;
   }
 
   /**
-   * Checks that `row` directly follows `before`, which is the previous row or the last trimmed one.
+   * Checks that `row` directly follows `before` in the hash chain, and records an error if not.
+   * `before` is the previous stored row, or the newest row that retention deleted.
    */
   private compare(row: StoredAuditEvent & AuditChainLink, before: AuditChainLink): void {
     const missing = row.place - before.place - 1;

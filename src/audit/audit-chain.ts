@@ -29,15 +29,16 @@ export function hashAuditEvent(
 }
 
 /**
- * Links one node's audit events into hash chains, one per kind of event. Each kind can therefore be
- * trimmed without leaving gaps in another, and nodes that share a table never wait for each other.
+ * Links one node's audit events into hash chains. Each kind of event has its own chain, so old rows
+ * of one kind can be deleted without breaking the other chains. Each node has its own chains, so
+ * nodes that share the audit table never wait for each other.
  */
 export class AuditChain {
   private readonly newest: Map<AuditKind, AuditChainLink>;
 
   constructor(
     private readonly node: string,
-    /** The last stored link of each kind's chain. */
+    /** The sequence number and hash of the newest stored row, for each kind of audit event. */
     newest: Iterable<readonly [AuditKind, AuditChainLink]>,
   ) {
     this.newest = new Map(newest);
@@ -54,7 +55,10 @@ export class AuditChain {
 
 const TRIMMED = 'audit.trim';
 
-/** Creates the marker event that records the last link deleted when a chain is trimmed. */
+/**
+ * Creates the audit event that records a deletion of old audit rows (a trim). It holds the sequence
+ * number and hash of the newest deleted row, so that the remaining chain can be verified.
+ */
 export const createTrimMarker = (
   kind: AuditKind,
   { place, hash }: AuditChainLink,
@@ -73,8 +77,9 @@ export const createTrimMarker = (
 });
 
 /**
- * Returns the last deleted link if `event` is a trim marker, and otherwise null. A client cannot
- * forge a marker, because its request would be recorded as a rejection.
+ * If `event` records a deletion of old audit rows, returns the sequence number and hash of the
+ * newest deleted row. Otherwise returns null. A client cannot forge such an event, because a client
+ * request with that action name would be recorded with an error code.
  */
 export function parseTrimMarker({ action, outcome, details }: AuditEvent): AuditChainLink | null {
   if (action !== TRIMMED || outcome !== 'done') return null;

@@ -31,8 +31,8 @@ export function adminOperationToAuditEvent({
 }
 
 /**
- * Builds the audit event for a rejected command. It omits the command's data, which may be the very
- * content that the rules keep out.
+ * Builds the audit event for a rejected command. The command's payload is left out, because it may
+ * have been rejected for containing data that must not be stored.
  */
 export function commandRejectionToAuditEvent(rejection: CommandRejection): NewAuditEvent {
   const { namespace, command, body, error, via, provedBy } = rejection;

@@ -6,10 +6,10 @@ import { NatsHealth } from '../transport/nats/nats-connection.js';
 import { formatAuditEvent, type StoredAuditEvent } from './audit-event.js';
 
 /**
- * Publishes each audit row to NATS as JSON once it is stored. Only one batch is in flight, so a
- * slow broker costs no memory. Rows stored meanwhile, or while the broker is unreachable, are
- * skipped and counted. The gap in their `place` numbers tells a subscriber which rows to read from
- * the node.
+ * Publishes each stored audit row to NATS as JSON. Only one batch is in flight, so a slow broker
+ * cannot cause a backlog in memory. Rows that are stored while a batch is in flight, or while the
+ * broker is unreachable, are counted but not published. A subscriber sees the gap in the sequence
+ * numbers (`place`) and can fetch those rows from the node.
  */
 @Injectable()
 export class AuditFeed {

@@ -16,7 +16,10 @@ const defaultQueueMax = 4_096;
 const batchMax = 500;
 const pauseMs = 500;
 const pauseMsMax = 10_000;
-/** Consecutive store failures that are not logged, since the tables do not exist at first start. */
+/**
+ * Number of consecutive failures to store audit events before a warning is logged. A few failures
+ * are normal at the first start, when the audit table does not exist yet.
+ */
 const quietFailures = 2;
 
 /**
@@ -60,7 +63,10 @@ export class AuditLog {
     this.storeLater(pauseMs);
   }
 
-  /** Stores a batch of queued events and then lists events. Rejects if the store is unavailable. */
+  /**
+   * Returns the audit events that match the query. First stores one batch of queued events, so that
+   * recent events are included. Rejects if the store is unavailable.
+   */
   async list(query: AuditQuery): Promise<readonly StoredAuditEvent[]> {
     await this.storeOnce();
     return this.store.list(query);
@@ -78,7 +84,10 @@ export class AuditLog {
     return this.queue.size;
   }
 
-  /** Stores the queued events for as long as the store accepts them, and then closes it. */
+  /**
+   * Writes the queued audit events to the store, and then closes the store. Gives up on the
+   * remaining events if a write fails.
+   */
   async stop(): Promise<void> {
     this.stopped = true;
     let before = Number.POSITIVE_INFINITY;

@@ -12,8 +12,8 @@ export interface AuditQuery {
 /** Persistent storage of limited size for audit events. */
 export interface AuditStore {
   /**
-   * Appends events to their hash chains, all or none. Returns all rows written, including the
-   * marker rows added when old rows were deleted. Rejects if the events cannot be stored now.
+   * Appends events to the audit log atomically. Returns all rows written, including any rows that
+   * record the deletion of old audit rows. Rejects if the events cannot be stored now.
    */
   append(events: readonly AuditEvent[]): Promise<readonly StoredAuditEvent[]>;
   /** Returns the audit events that match the query, newest first. */

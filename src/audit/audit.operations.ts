@@ -27,7 +27,7 @@ export class AuditOperations {
   @ReadOperation('audit.list', listBody, { isPrivate: true })
   async list({ kind, actor, cursor, limit }: z.infer<typeof listBody>): Promise<object> {
     const before = cursor === undefined ? null : Number(cursor);
-    // The extra row shows whether there is a next page.
+    // Fetch one row more than requested, to find out whether there is a next page.
     const wanted = { before, limit: limit + 1, kind: kind ?? null, actor: actor ?? null };
     return pageOf(await read(() => this.audit.list(wanted)), limit);
   }

@@ -5,7 +5,10 @@ import { AUDIT_KINDS, type AuditEvent, type AuditKind } from './audit-event.js';
 import type { StoredAuditEvent } from './audit-event.js';
 import type { AuditQuery, AuditStore } from './audit-store.js';
 
-/** The end of the audit log: its hash chains and the last row ID. */
+/**
+ * The state needed to append to the audit log: the newest hash of each hash chain, and the last row
+ * ID.
+ */
 interface AuditLogTail {
   readonly chain: AuditChain;
   id: number;
@@ -16,7 +19,10 @@ interface AuditLogTail {
  * size limit, it is rotated to `audit.jsonl.1` and so on, and the oldest file is deleted.
  */
 export class FileAuditStore implements AuditStore {
-  /** The end of the log. Null until loaded, and after a failed write, whose outcome is unknown. */
+  /**
+   * The cached last row ID and hashes of the audit file. Null until the file has been read. Reset
+   * to null after a failed write, because part of that write may have reached the file.
+   */
   private end: AuditLogTail | null = null;
 
   constructor(
@@ -60,7 +66,8 @@ export class FileAuditStore implements AuditStore {
   }
 
   /**
-   * Rotates the files if the current one is full. First writes trim markers for the deleted rows.
+   * Rotates the audit files if the current file is full. Before the oldest file is deleted, appends
+   * events that record its last hashes, so that the remaining rows can still be verified.
    */
   private async rotateIfFull(at: number): Promise<StoredAuditEvent[]> {
     const size = await stat(this.file).then(
@@ -104,7 +111,10 @@ export class FileAuditStore implements AuditStore {
   }
 }
 
-/** Returns the highest row ID and the last link of each kind's chain. */
+/**
+ * Returns the highest audit row ID and, for each kind of event, the sequence number and hash of the
+ * newest row.
+ */
 async function endsOf(newestFirst: AsyncIterable<StoredAuditEvent>) {
   const ends = new Map<AuditKind, AuditChainLink>();
   let newest = 0;

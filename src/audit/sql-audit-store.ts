@@ -11,8 +11,9 @@ import { Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
 import { AuditEntity } from './audit.entity.js';
 
 /**
- * Inserts a batch, provided that this cluster owns the schema. This is a bulk write: building the
- * statement with a repository would block the event loop while many commands are being rejected.
+ * The statement that inserts a batch of audit events, provided that this cluster owns the schema.
+ * It is raw SQL, because building a large INSERT with TypeORM would block the event loop when many
+ * commands are rejected.
  */
 const INSERT = `
 INSERT INTO audit (node, at, kind, via, actor, proved_by, action, namespace, command_id, outcome,
@@ -25,23 +26,35 @@ FROM jsonb_to_recordset($1::jsonb) AS e(at double precision, kind text, via text
 WHERE EXISTS (SELECT FROM schema_owner WHERE incarnation = $3)
 RETURNING id::float8 AS id`;
 
-/** Raised when two processes of one node append to the same end of a chain. A retry succeeds. */
+/**
+ * The SQLSTATE that PostgreSQL raises when two processes with the same node name insert the same
+ * audit sequence number. A retry succeeds, because it reloads the newest number first.
+ */
 const UNIQUE_VIOLATION = '23505';
 
 /**
- * Stores the audit events of one node in the table `audit`. It keeps `rowsMax` rows of each kind,
- * and up to 10% more between two trims.
+ * Stores the audit events of one node in the table `audit`. Keeps the newest `rowsMax` rows of each
+ * kind of event. Older rows are deleted periodically, so the table can exceed that limit by 10%.
  */
 export class SqlAuditStore implements AuditStore {
-  /** The number of rows appended since the last trim. The first append always trims. */
+  /**
+   * Number of audit rows appended since old rows were last deleted. It starts at infinity, so that
+   * the first append triggers a deletion.
+   */
   private untrimmed = Number.POSITIVE_INFINITY;
-  /** Null until it is loaded, and after a failed write, which may or may not have committed. */
+  /**
+   * The cached newest hashes of the audit log. Null until they are loaded, and again after a failed
+   * write, which may or may not have committed.
+   */
   private chain: AuditChain | null = null;
 
   constructor(
     private readonly database: SqlDatabase,
     private readonly node: string,
-    /** Returns the cluster's incarnation. Nothing is stored while it returns null. */
+    /**
+     * Returns the cluster's incarnation ID, or null while it is unknown. No audit events are stored
+     * until it is known.
+     */
     private readonly incarnation: () => string | null,
     private readonly rowsMax: number,
   ) {}
@@ -55,7 +68,8 @@ export class SqlAuditStore implements AuditStore {
       this.untrimmed = 0;
       return [...stored, ...markers];
     } catch {
-      // The events are stored, so the append has succeeded. The next append trims again.
+      // Only the deletion of old rows failed, so the append still succeeds. The next append retries
+      // the deletion.
       return stored;
     }
   }
@@ -81,7 +95,10 @@ export class SqlAuditStore implements AuditStore {
     return this.database.close();
   }
 
-  /** Commits durably, because audit events cannot be recovered from the log. */
+  /**
+   * Runs `work` in a transaction whose commit is flushed to disk, because lost audit events cannot
+   * be recomputed from the Raft log.
+   */
   private async write<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
     try {
       return await this.database.transaction(work, { durable: true });
@@ -118,7 +135,10 @@ export class SqlAuditStore implements AuditStore {
     return new AuditChain(this.node, ends);
   }
 
-  /** Returns the end of a chain, or its last link up to the row `maxId`. */
+  /**
+   * Returns the sequence number and hash of the newest audit row of a kind, among the rows with IDs
+   * up to `maxId`.
+   */
   private async lastLink(
     session: SqlSession,
     kind: AuditKind,
@@ -133,8 +153,9 @@ export class SqlAuditStore implements AuditStore {
   }
 
   /**
-   * Deletes all but the newest `rowsMax` rows of each kind. Appends a marker that names the last
-   * deleted link of each chain, so that the rest can still be verified, and returns the markers.
+   * Deletes all but the newest `rowsMax` audit rows of each kind. For each kind with deletions,
+   * appends a marker row with the hash of the newest deleted row, so that the remaining hash chain
+   * can still be verified. Returns the marker rows.
    */
   private async trim(session: SqlSession, at: number): Promise<StoredAuditEvent[]> {
     const { node, rowsMax } = this;

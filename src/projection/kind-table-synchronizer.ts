@@ -14,7 +14,10 @@ import type { ProjectionJobs } from './jobs/projection-jobs.js';
 import type { ProjectionSet, ProjectionPorts } from './projection-ports.js';
 import type { ProjectionSupervisor } from './supervisor.js';
 
-/** Interval between checks of whether tables that only other nodes need can be dropped. */
+/**
+ * Tables that this node does not use are kept while other nodes still need them. This is the
+ * interval between checks of whether they can be dropped.
+ */
 const dropCheckIntervalMs = 1_000;
 
 export interface KindTableSynchronizerPorts extends Pick<ProjectionPorts, 'clock' | 'onTrouble'> {
@@ -43,7 +46,10 @@ export interface KindTableSynchronizerPorts extends Pick<ProjectionPorts, 'clock
 export class KindTableSynchronizer {
   private pendingSync: Promise<void> = Promise.resolve();
   private isStopped = false;
-  /** The generation of kinds that has been fully processed, except for building tables. */
+  /**
+   * The latest revision of the cluster's record kinds that has been synchronized. New tables for
+   * that revision may still be being built.
+   */
   private generation = 0;
   /** The definitions for which tables have been opened, by projection name. */
   private readonly opened: Map<string, ProjectionDefinition>;
@@ -73,8 +79,9 @@ export class KindTableSynchronizer {
   }
 
   /**
-   * Returns true if every kind has a live table, and the kinds that changed in `generation` or
-   * later match their declarations.
+   * Returns true if the tables reflect revision `generation` of the cluster's record kinds. Every
+   * kind must have a live table. A kind that changed in that revision or later must also have a
+   * table that matches its declaration.
    */
   shows(generation: number): boolean {
     const { processor, projected } = this.ports;

@@ -32,10 +32,16 @@ import { HintBroadcaster } from '../transport/nats/node-hints.js';
 import type { ProjectionPorts } from './projection-ports.js';
 
 const readIndexMs = 2_000;
-/** The name under which the projections keep the log from being compacted. */
+/**
+ * The name under which the projections ask the Raft log not to compact entries that they still
+ * need.
+ */
 const LOG_HOLDER = 'projection';
 
-/** A hint may name every partition of the largest possible cluster. */
+/**
+ * Maximum number of partitions in a notification between nodes that share tables. It allows for all
+ * partitions of the largest possible cluster.
+ */
 const hintedPartitionsMax = 4_096;
 const hintSchema = z.object({
   what: z.enum(['written', 'awaited', 'switched']),
@@ -60,7 +66,10 @@ export class NodeProjectionPorts {
     @Inject(TRACING) private readonly tracing: Tracing | null,
   ) {}
 
-  /** Returns the ports for the tables in a schema. */
+  /**
+   * Returns the node services that the projection engine needs to maintain the tables in a
+   * PostgreSQL schema.
+   */
   forSchema(schema: string): ProjectionPorts {
     const { consensus, directory, tracing } = this;
     const { node, cluster } = this.configuration;
@@ -87,7 +96,7 @@ export class NodeProjectionPorts {
     };
   }
 
-  /** Returns null if the partition has no leader to ask. */
+  /** Asks a partition's leader for the commit index. Returns null if no leader answers. */
   private commitIndex(partition: PartitionId): Promise<LogIndex | null> {
     return this.consensus.readIndex(partition, readIndexMs).catch(() => null);
   }

@@ -15,7 +15,8 @@ import type { ProjectionSet } from './projection-ports.js';
 export const BUILT_IN_PROJECTIONS = [...KIND_PROJECTIONS, HistoryProjection] as const;
 
 /**
- * Returns the built-in projections plus those for the given kinds and `projections`, without Nest.
+ * Returns all projection definitions without starting a Nest application: the built-in projections,
+ * one for each record kind in `kinds`, and the additional `projections`.
  */
 export function listProjectionDefinitions(
   kinds: KnownKinds,
@@ -25,7 +26,10 @@ export function listProjectionDefinitions(
   return new ProjectedKinds(() => [...own, ...projections], kinds).now().definitions;
 }
 
-/** Lists the current projections: the compiled-in ones, and one for each dynamic kind. */
+/**
+ * Lists the current projections: those compiled into the binary, and one for each record kind that
+ * was declared at runtime.
+ */
 export class ProjectedKinds {
   private readonly made = new WeakMap<DynamicKind, ProjectionDefinition>();
   /** Caches the compiled-in projections, which never change. */
@@ -33,7 +37,10 @@ export class ProjectedKinds {
   private last: { readonly kinds: ActiveKinds; readonly projected: ProjectionSet } | null = null;
 
   constructor(
-    /** Returns the projections that Nest discovers. Called lazily, as discovery finishes later. */
+    /**
+     * Returns the projections that Nest has discovered. It is called on first use, because
+     * discovery has not finished when this object is constructed.
+     */
     private readonly brought: () => readonly ProjectionDefinition[],
     private readonly known: Pick<KnownKinds, 'now'>,
   ) {}
@@ -43,7 +50,8 @@ export class ProjectedKinds {
     if (this.last?.kinds === kinds) return this.last.projected;
     const applied = kinds.applied.map((one) => this.definitionOf(one, kinds));
     const brought = (this.program ??= [...this.brought(), ...customKindProjections(kinds)]);
-    // A dynamic kind replaces a custom projection that has the same name.
+    // If a record kind declared at runtime has the same name as a custom projection, the kind's
+    // projection takes precedence.
     const taken = new Set(applied.map(({ name }) => name));
     const left = brought.filter((one) => one.applied === undefined || !taken.has(one.name));
     const definitions = sortAndValidateProjections([...left, ...applied]);

@@ -14,7 +14,10 @@ import type { LogIdentity } from './schema/schema-membership.js';
 /** The current set of projections. The same object is returned until the set changes. */
 export interface ProjectionSet {
   readonly definitions: readonly ProjectionDefinition[];
-  /** The generation of the declared kinds. It is 0 until the first dynamic kind is applied. */
+  /**
+   * The revision number of the cluster's set of record kinds. It is 0 until the first kind is
+   * declared at runtime.
+   */
   readonly generation: number;
 }
 
@@ -23,7 +26,8 @@ export interface ProjectionPorts {
   readonly source: EntrySource & RebuildSource;
   readonly clock: Clock;
   /**
-   * Returns the identity of the cluster's log, or null until this node has applied the bootstrap.
+   * Returns the cluster ID and incarnation that identify the Raft log, or null until this node has
+   * applied the cluster's bootstrap entry.
    */
   history(): LogIdentity | null;
   /** Returns this node's user partitions in ascending order. */

@@ -5,7 +5,9 @@ import type { ProjectionPorts } from './projection-ports.js';
 /** The status of one projection on this node, as reported to operators. */
 export interface ProjectionStatus {
   readonly name: string;
-  /** The number of the live version, or 0 before the database has been reached. */
+  /**
+   * The version number of the projection's live tables, or 0 before the database has been reached.
+   */
   readonly version: number;
   readonly state:
     /** The database has not been reached yet. */
@@ -19,7 +21,10 @@ export interface ProjectionStatus {
      * The tables are too far behind the log or come from an older release, and are being rebuilt.
      */
     | 'detached'
-    /** The rows come from a different log. They are not served and are being rebuilt. */
+    /**
+     * The rows were built from a different Raft log than this cluster's. Queries cannot read them,
+     * and the tables are being rebuilt.
+     */
     | 'foreign'
     /** An operator has paused the projection. */
     | 'paused';

@@ -82,7 +82,8 @@ export class ProjectionTableReader {
       throw restoring(reason);
     });
     const { at, inUse } = parseCheckpoints(found[0]?.[AT], incarnation);
-    // The checkpoints of the old version cannot be compared with those of the new one.
+    // If another node has switched to new tables, the query returned their checkpoints. These
+    // cannot be compared with the checkpoints cached for the old tables.
     const isSwitched = inUse !== null && inUse !== version.version;
     if (isSwitched) onSwitch();
     for (const { partition, checkpoint } of isSwitched ? [] : written) {
@@ -121,7 +122,10 @@ export class ProjectionTableReader {
   }
 }
 
-/** The faults that prevent reading a projection version as well as writing it. */
+/**
+ * The projection faults that make the tables unreadable for queries. All other faults only stop
+ * writes.
+ */
 const UNREADABLE: ReadonlySet<ProjectionFault['kind']> = new Set(['foreign', 'locked', 'missing']);
 
 /** Returns a projection's live version. Throws RESTORING if its tables cannot be read. */
@@ -148,7 +152,10 @@ const withCheckpoints = (text: string, parameter: number): string =>
     FROM standing($${parameter}) AS s(at)
     LEFT JOIN (SELECT true AS "${ROW}", rows.* FROM (${text}) rows) page ON true`;
 
-/** Parses the live version and checkpoints from a query. Ignores those of other incarnations. */
+/**
+ * Parses the live table version and the checkpoints that were returned with a query's result.
+ * Ignores checkpoints that belong to a different incarnation of the cluster.
+ */
 function parseCheckpoints(text: unknown, incarnation: string) {
   const at = new Map<PartitionId, LogIndex>();
   const [inUse, checkpoints] = typeof text === 'string' ? text.split(':') : [];

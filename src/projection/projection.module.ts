@@ -33,7 +33,8 @@ function createProjectionService(
 
 /**
  * Projects committed events into PostgreSQL tables through the `@EventsHandler` classes in
- * `BUILT_IN_PROJECTIONS`. Both exports are null on a node that runs without a database.
+ * `BUILT_IN_PROJECTIONS`. On a node without a database, the exported providers `ProjectionService`
+ * and `ProjectionTableReader` are null.
  */
 @Module({
   imports: [DiscoveryModule, EventBusModule],

@@ -53,7 +53,7 @@ const pollIntervalMs = 20;
 export class ProjectionService {
   /** The tables that queries read. Queries fail with RESTORING until the database is reached. */
   readonly tables = new ProjectionTableReader();
-  /** Null while the database is not open. */
+  /** The open database and the state that belongs to it, or null while the database is not open. */
   session: ReadModelSession | null = null;
   private running: RunningProjections | null = null;
   private ended: Promise<void> = Promise.resolve();
@@ -79,9 +79,10 @@ export class ProjectionService {
   }
 
   /**
-   * Waits until this node's tables reflect a generation of kinds: every kind has its view, changed
-   * kinds have all their columns and indexes, and removed kinds have been dropped. Returns false
-   * after `timeoutMs`, or immediately if the open database has become unreachable.
+   * Waits until this node's tables reflect a given revision (`generation`) of the cluster's record
+   * kinds. By then every kind has its view, changed kinds have all their columns and indexes, and
+   * the tables of removed kinds have been dropped. Returns false after `timeoutMs`, or immediately
+   * if the database has become unreachable.
    */
   async shows(
     { generation }: Pick<ProjectionSet, 'generation'>,
@@ -196,7 +197,10 @@ export class ProjectionService {
     return schemaScript(this.projected().definitions, { schema: this.settings.schema, role });
   }
 
-  /** Takes over the schema for this cluster. Another cluster's tables in it are then rebuilt. */
+  /**
+   * Makes this cluster the owner of the PostgreSQL schema. Any tables that another cluster left in
+   * the schema are then rebuilt.
+   */
   async adopt(): Promise<void> {
     const history = this.ports.history();
     if (history === null) throw this.unreachable();

@@ -76,8 +76,8 @@ export class RunningProjections {
   }
 
   /**
-   * Starts projecting from the stored checkpoints. Rejects if the tables cannot be read, in which
-   * case the caller must still close `open`.
+   * Starts all projections from their stored checkpoints. Rejects if the tables cannot be read; the
+   * caller must then still close the connection pools in `open`.
    */
   static async begin(
     open: ReadModelPools,

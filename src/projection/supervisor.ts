@@ -18,7 +18,10 @@ import type { ProjectionPorts } from './projection-ports.js';
 import type { SchemaMembership } from './schema/schema-membership.js';
 
 const periodMs = 1_000;
-/** Delay before another automatic rebuild, after both rebuild sources have failed. */
+/**
+ * Delay before another automatic rebuild, after a rebuild from a snapshot and a rebuild from the
+ * log have both failed.
+ */
 const retryMs = 15_000;
 
 const FIXED_BY_REBUILD: ReadonlySet<ProjectionFault['kind']> = new Set([
@@ -72,7 +75,10 @@ export class ProjectionSupervisor {
   /** True if a check has been scheduled and has not started yet. */
   private isAsked = false;
   private leave: () => void = () => undefined;
-  /** The last automatic rebuild of each definition. A changed declaration starts without one. */
+  /**
+   * The last automatic rebuild attempt for each projection definition. A changed declaration is a
+   * new key, so its attempts are counted from zero.
+   */
   private readonly attempts = new WeakMap<ProjectionDefinition, Attempt>();
   /** The reason why a projection's tables could not be created, by projection name. */
   private readonly refusals = new Map<string, string>();
@@ -97,7 +103,10 @@ export class ProjectionSupervisor {
     return this.refusals.get(projection) ?? (job?.state === 'failed' ? job.reason : before);
   }
 
-  /** Marks a version as `foreign` if its rows come from another incarnation of the cluster. */
+  /**
+   * Stops a projection with the fault `foreign` if its rows were written by a different incarnation
+   * of the cluster, and so come from a different log.
+   */
   async inspect(version: ProjectionVersion, incarnations: ReadonlySet<string>): Promise<void> {
     const other = [...incarnations].find((found) => found !== this.incarnation);
     if (other === undefined) return;
@@ -165,7 +174,7 @@ export class ProjectionSupervisor {
     this.ports.onTrouble('the periodic check of the projection tables failed', error);
   }
 
-  /** Opens the projection versions that another node has activated. */
+  /** Switches this node to any new projection tables that another node has made live. */
   private async follow(
     { versions }: OrderedProcessor,
     definitions: readonly ProjectionDefinition[],
@@ -240,7 +249,10 @@ export class ProjectionSupervisor {
     });
   }
 
-  /** Keeps the entries that the slowest projection needs from compaction, up to the log's limit. */
+  /**
+   * Asks the Raft log not to compact the entries that the slowest projection has yet to process.
+   * The log honors the request only up to a size limit.
+   */
   private hold(processor: OrderedProcessor): void {
     for (const partition of this.ports.partitions()) {
       const reached = processor.versions.map(
@@ -250,14 +262,17 @@ export class ProjectionSupervisor {
     }
   }
 
-  /** Marks a version as `foreign` if its checkpoint is beyond the cluster's commit index. */
+  /**
+   * Stops a projection with the fault `foreign` if its checkpoint is beyond the cluster's commit
+   * index, because its rows must then come from a different log.
+   */
   private async findAhead(processor: OrderedProcessor): Promise<void> {
     for (const partition of this.ports.partitions()) {
       // A checkpoint that another node writes may be ahead of this node's log at any time.
       if (!this.register.writes(partition)) continue;
       const head = this.ports.source.head(partition);
-      // Use the version's own cursor: just after a switch, the watermark is still the old
-      // version's.
+      // Read the position from the table version itself. Just after a switch to new tables, the
+      // cached watermark still describes the old tables.
       const at = (version: ProjectionVersion) => version.cursors.get(partition)?.index ?? 0;
       const ahead = processor.versions.filter((v) => !v.fault && at(v) > head);
       if (ahead.length === 0) continue;

@@ -14,8 +14,8 @@ interface SentMessage {
 }
 
 /**
- * The JSON encoding of a change for clients. It is computed on first use and shared by all of them.
- * Encoding is lazy because on a follower most changes have no watcher.
+ * A record change with its JSON encoding, which is shared by all watchers that receive the change.
+ * The JSON is computed on first use, because on a follower most changes have no watcher.
  */
 export class EncodedChange {
   sent: SentMessage | null = null;
@@ -28,7 +28,10 @@ export class EncodedChange {
     private readonly records: Pick<WatchedRecords, 'bodyText'>,
   ) {}
 
-  /** The complete change message, without the chaining fields `previous` and `more`. */
+  /**
+   * The change encoded as a JSON message, without the fields `previous` and `more`, which depend on
+   * the watcher's filter.
+   */
   get bytes(): Buffer {
     this.encoded ??= Buffer.from(this.text(true));
     return this.encoded;
@@ -39,13 +42,17 @@ export class EncodedChange {
     return (this.encoded?.length ?? 0) + (this.sent?.bytes.length ?? 0);
   }
 
-  /** The message for the event feed. It omits `before`, which would double the encoding cost. */
+  /**
+   * The JSON message that is published on the NATS event feed. It omits the record's previous state
+   * (`before`), which would double the encoding cost.
+   */
   get plain(): string {
     return this.text(false);
   }
 
   /**
-   * Returns the message with extra fields. `chain` is ASCII, from a leading comma to the final `}`.
+   * Returns the JSON message with extra fields appended. `chain` is the ASCII text that replaces
+   * the closing brace, for example `,"more":true}`.
    */
   withChainFields(chain: string): Buffer {
     const { bytes } = this;
@@ -56,13 +63,17 @@ export class EncodedChange {
     return message;
   }
 
-  /** Encodes the change. Kinds, namespaces and types need no escaping; other client strings do. */
+  /**
+   * Encodes the change as JSON. Kind, namespace and event type are inserted without escaping,
+   * because they cannot contain special characters.
+   */
   private text(withBefore: boolean): string {
     const { entry, change, records } = this;
     const { type, data, kind, namespace, key, before, after } = change;
     const named = `"kind":"${kind}","namespace":"${namespace}","id":${JSON.stringify(key)}`;
     const what = `"type":"${type}","data":${stringifyCached(data)}`;
-    // Encode the new record right after the event, so that it reuses the event data's JSON text.
+    // Encode the record directly after the event data. The two are often the same object, and the
+    // cached JSON text is then reused.
     const record = after === null ? 'null' : records.bodyText(after);
     const was = withBefore && before !== null ? `,"before":${records.bodyText(before)}` : '';
     const actor = entry.actor === null ? 'null' : JSON.stringify(entry.actor);

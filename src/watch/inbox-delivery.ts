@@ -15,10 +15,10 @@ interface InboxWatch {
 }
 
 /**
- * Delivers watch messages to NATS inboxes. A message that needs an acknowledgement has a reply
- * subject under this node's inbox, whose last two tokens identify the watch and the mark. The
- * watch's token is random, so that only its consumer can acknowledge. If the inbox has no
- * subscriber, NATS replies with a 503 on that subject, which ends the watch immediately.
+ * Delivers watch messages to clients' NATS inboxes. A message that needs an acknowledgement has a
+ * reply subject that ends with the watch's token and the message's sequence number. The token is
+ * random, so that only the watch's client can acknowledge. If the inbox has no subscriber, NATS
+ * sends a 503 to the reply subject, which ends the watch immediately.
  *
  * Any node may receive the request to close a watch. If the watch is not on this node, the request
  * is broadcast to all nodes on an internal subject.

@@ -27,7 +27,10 @@ export class LocalRecords {
     @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
   ) {}
 
-  /** Returns the cluster's incarnation. Throws NO_LEADER until partition 0 is known. */
+  /**
+   * Returns the cluster's incarnation ID. Throws NO_LEADER until this node has loaded the cluster's
+   * metadata from partition 0.
+   */
   incarnation(): string {
     return this.directory.cluster().incarnation;
   }
@@ -43,8 +46,8 @@ export class LocalRecords {
   }
 
   /**
-   * Calls `listener` when the partitions or incarnation may have changed, and now if they are
-   * known.
+   * Calls `listener` whenever the set of partitions or the cluster's incarnation may have changed.
+   * Also calls it immediately if both are already known.
    */
   onChange(listener: () => void): void {
     this.directory.onChange(listener);

@@ -37,7 +37,8 @@ export class WatchMessages {
   }
 
   /**
-   * Returns a change's encoding for live watchers. It is not cached, as they all use it at once.
+   * Returns the JSON encoding of a change for watchers that are up to date. The encoding is not
+   * cached, because all of them receive the change at the same moment.
    */
   liveText(entry: AppliedEntry, change: RecordChange): EncodedChange {
     return new EncodedChange(
@@ -86,7 +87,8 @@ export class WatchMessages {
   }
 
   /**
-   * Encodes a progress message. `messages` counts those sent before it, so consumers detect loss.
+   * Encodes a watch's progress message. `messages` is the number of messages sent earlier on the
+   * watch, which lets the client detect lost messages.
    */
   progress(position: string, messages: number): Uint8Array {
     return encode({ event: 'progress', position, messages });

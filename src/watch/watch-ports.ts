@@ -10,8 +10,9 @@ export type WatchedRecords = Pick<LocalRecords, 'capture' | 'bodyText'>;
 /** The destination of one watcher's messages: a NATS inbox or an HTTP response. */
 export interface WatchSink {
   /**
-   * Sends one message. If `mark` is set, the sink must call the watcher's `answered(mark)` when the
-   * consumer acknowledges the message, which also acknowledges all earlier messages.
+   * Sends one message to the watch's client. A non-null `mark` is a sequence number that requests
+   * an acknowledgement. When the client acknowledges, the implementation must call
+   * `Watcher.answered(mark)`, which also acknowledges all earlier messages.
    */
   send(message: Uint8Array, mark: number | null): void;
   /** Closes the destination after the watch's last message has been sent. */

@@ -77,10 +77,13 @@ export function parseWatchStart(text: string, incarnation: string): WatchStart {
 }
 
 /**
- * Returns the index after which a watch starts in a partition, or null to start now. A position
- * with several partitions lists all that existed for its watch, so an unlisted partition is newer
- * and is read from the beginning. The position of a single write says nothing about the other
- * partitions, so they start now.
+ * Returns the log index after which a watch starts in a partition, or null to start at the current
+ * end of the log.
+ *
+ * If the start position does not list the partition, there are two cases. A position with several
+ * partitions came from an earlier watch, so the unlisted partition was added later and is read from
+ * the beginning. A position with one partition may come from a single write, so the other
+ * partitions start at their current end.
  */
 export function watchStartIndex(partition: PartitionId, from: WatchStart): number | null {
   if (typeof from === 'string') return null;

@@ -54,7 +54,10 @@ export class WatchService implements OnModuleInit {
     this.sweeps.start();
   }
 
-  /** Ends all watches and tells each where to resume. Call it before the NATS connection closes. */
+  /**
+   * Ends all watches and sends each client the position from which it can resume. Call this method
+   * before the NATS connection closes.
+   */
   stop(): void {
     void this.sweeps.stop();
     this.sessions.stop();

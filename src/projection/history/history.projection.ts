@@ -14,12 +14,16 @@ import { LEASE_COLUMN, OWNER_COLUMNS } from '@metad/kinds';
 import { HISTORY_START_EVENT, withMetadataCell } from '@metad/kinds/queries';
 import { isJsonEqual } from './equal-data.js';
 
-/** The SQL expression for a change's log time. Queries must repeat it exactly to use its index. */
+/**
+ * The SQL expression that converts the time of a change to a timestamp. It has an expression index,
+ * which PostgreSQL uses only if a query contains exactly this expression.
+ */
 const CHANGED_AT = 'to_timestamp(valid_from / 1000.0::float8)';
 
 /**
- * The columns that the `history` and `change` views share. Times are stored as milliseconds and
- * shown as timestamps. Event data that equals the resulting record is stored only once.
+ * The part of the SELECT list that the SQL views `history` and `change` have in common. It converts
+ * stored milliseconds to timestamps. To save space, the `data` column is stored as null when it
+ * equals `record`, so the views fall back to `record`.
  */
 const SHARED_VIEW_COLUMNS = `type, version, owner, fence, to_timestamp(owned_until / 1000.0) AS owned_until,
     to_timestamp(expires_at / 1000.0) AS expires_at,
@@ -27,7 +31,8 @@ const SHARED_VIEW_COLUMNS = `type, version, owner, fence, to_timestamp(owned_unt
     command, command_id, actor, proved_by, reason, partition`;
 
 /**
- * Returns the SELECT of the `history` view. It orders by log index, since log time may decrease.
+ * Returns the SELECT of the `history` view. A record's changes are ordered by log index rather than
+ * by time, because the timestamps of log entries can go backward.
  */
 const historyView = (table: string): string => `
   SELECT kind, namespace, record_id, valid_from_index, step, ${CHANGED_AT} AS valid_from, ${SHARED_VIEW_COLUMNS},
@@ -38,8 +43,9 @@ const historyView = (table: string): string => `
 
 /**
  * Returns the statements that create the `change` view and the `record_as_of` function. The view
- * shows the stored rows without a window function, so every condition can use an index. The
- * function returns each record's last change up to a time, for the `_as_of` functions of tables.
+ * lists all changes. Unlike the `history` view it uses no window function, so PostgreSQL can use
+ * indexes for any filter. The function returns each record's last change up to a given time; the
+ * `_as_of` functions of the other tables call it.
  */
 const changeView = (table: string, schema: string): readonly string[] => [
   `CREATE OR REPLACE VIEW change AS
@@ -79,7 +85,8 @@ const asNumber = (type: ColumnType): ColumnType => (type === 'timestamp' ? 'bigi
 const HISTORY_TABLE: TableShape = {
   name: 'history',
   about: 'Every change of every record, with its cause',
-  // The key includes the record, because rows loaded from a snapshot may share an index and step.
+  // The primary key includes the record's identity, because several rows loaded from a snapshot can
+  // have the same log index and step number.
   keyColumns: 5,
   filters: [],
   indexes: [
@@ -126,7 +133,10 @@ const HISTORY_TABLE: TableShape = {
   further: changeView,
 };
 
-/** Records every change with its cause. Only a replay of the archive can rebuild it completely. */
+/**
+ * The projection that stores every change of every record, with the command and actor that caused
+ * it. A complete rebuild needs the archived log, because snapshots contain no past changes.
+ */
 @Projection({ name: 'history', tables: [HISTORY_TABLE] })
 @EventsHandler(CommittedEvent)
 export class HistoryProjection implements ProjectionHandler {
@@ -134,7 +144,10 @@ export class HistoryProjection implements ProjectionHandler {
     rows.append(HISTORY_TABLE, rowOf(event));
   }
 
-  /** If the history begins with a snapshot, adds a row with the record's state at that point. */
+  /**
+   * Adds a record's first history row, holding its state in the snapshot, when the history table is
+   * rebuilt from a snapshot.
+   */
   beginWith(record: StoredRecord, rows: RowSink): void {
     const { kind, namespace, key: id, version, index, updatedAt: time } = record;
     const begins = { type: HISTORY_START_EVENT, data: {}, after: record, step: 0, ...NO_CAUSE };

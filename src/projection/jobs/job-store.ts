@@ -13,7 +13,10 @@ export type { JobOptions };
 const UNFINISHED: readonly JobState[] = ['running', 'paused'];
 const FINAL: readonly JobState[] = ['done', 'failed', 'cancelled'];
 
-/** Progress is saved every second, so a job that was not saved for this long has lost its node. */
+/**
+ * A running job saves its progress every second. If a job has not been saved for this long, the
+ * node that ran it is assumed to be dead.
+ */
 const ABANDONED_AFTER = "interval '15 seconds'";
 
 export interface JobStorePorts {
@@ -22,7 +25,10 @@ export interface JobStorePorts {
   onTrouble(reason: string, error: unknown): void;
 }
 
-/** Whether the job is running or paused. Its node resumes such a job after a restart. */
+/**
+ * Returns true if a job is running or paused. Such a job is resumed when the node that runs it
+ * restarts.
+ */
 export const isUnfinished = (job: Job): boolean => UNFINISHED.includes(job.state);
 
 export function newJob(
@@ -67,7 +73,10 @@ export async function saveJob(session: SqlSession, job: Job): Promise<Job> {
   return job;
 }
 
-/** Saves the outcome of a job, and retries for as long as the database is unreachable. */
+/**
+ * Saves the final state of a job that has ended, and retries for as long as the database is
+ * unreachable.
+ */
 export async function saveJobOutcome(
   ports: JobStorePorts,
   job: Job,
@@ -85,8 +94,9 @@ export async function saveJobOutcome(
 }
 
 /**
- * Saves the job's progress but not its state, because its outcome may be saved concurrently.
- * Returns false if the stored job is no longer running or paused.
+ * Saves a job's progress counters. Leaves the `state` column alone, so as not to overwrite a final
+ * state that is being saved concurrently. Returns false if the stored job is no longer running or
+ * paused.
  */
 export async function saveProgress(session: SqlSession, job: Job): Promise<boolean> {
   const jobs = await repositoryOf(session, JobEntity);
@@ -137,7 +147,10 @@ export async function acquireBuildLock(
   throw new MetadError('RULE_VIOLATED', message, { rule: 'one-job-per-projection' });
 }
 
-/** Returns the versions that an unfinished job uses or that are ready to be activated. */
+/**
+ * Returns the table version numbers of a projection that must not be dropped, because an unfinished
+ * job uses them or they are waiting to be activated.
+ */
 export async function versionsWithOpenJobs(
   session: SqlSession,
   projection: string,
@@ -147,7 +160,10 @@ export async function versionsWithOpenJobs(
   return new Set(open.flatMap(({ version }) => version ?? []));
 }
 
-/** Returns the ID of the latest rebuild of a version. Numbers of dropped versions are reused. */
+/**
+ * Returns the ID of the most recent rebuild job that created the given table version. There can be
+ * several such jobs, because the numbers of dropped versions are reused.
+ */
 export async function latestRebuildId(
   session: SqlSession,
   projection: string,

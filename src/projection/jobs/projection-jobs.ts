@@ -39,8 +39,9 @@ const measureMs = 1_000;
 const fromLog = { source: 'log', throttle: null, compareWithLive: true } as const;
 
 /**
- * Runs this node's rebuilds, rollbacks and verifications, at most one per projection. Jobs are
- * stored in the schema, and resume after a restart from their version's checkpoints.
+ * Runs this node's projection jobs (rebuilds, rollbacks and verifications), at most one per
+ * projection. Jobs are stored in the database. After a restart, a job resumes from the checkpoints
+ * of the tables that it was building.
  */
 export class ProjectionJobs {
   private readonly runs = new Map<string, JobRun>();
@@ -75,7 +76,8 @@ export class ProjectionJobs {
       const made = versions.find(
         (v) => v.projection === job.projection && v.version === job.version,
       );
-      // Only cleanup follows the activation, so a job whose version is live has finished.
+      // Switching to the new tables is a job's last step apart from cleanup. If the job's tables
+      // are already live, the job has therefore finished.
       const isOver = job.kind !== 'verify' && made?.state === 'live';
       if (isOver) await saveJob(this.ports.database, { ...job, state: 'done', reason: null });
       else this.begin(job);
@@ -105,7 +107,10 @@ export class ProjectionJobs {
     return job;
   }
 
-  /** Returns a client for the other node that is running the job, or null if there is none. */
+  /**
+   * If an unfinished job belongs to another node, returns an object that forwards requests about
+   * the job to that node. Otherwise returns null.
+   */
   async elsewhere(jobId: string): Promise<{ ask(verb: string): Promise<object> } | null> {
     const { node, peers } = this.ports;
     const job = (await this.list()).find((found) => found.jobId === jobId);
@@ -126,7 +131,10 @@ export class ProjectionJobs {
     return isAtWork || this.beginning.has(projection);
   }
 
-  /** Starts to build a new version beside the live one. Throws NOT_FOUND or RULE_VIOLATED. */
+  /**
+   * Starts a job that builds new tables for a projection while the live tables stay in use. Throws
+   * NOT_FOUND for an unknown projection, or RULE_VIOLATED if a job is already running for it.
+   */
   rebuild(projection: string, wanted: JobOptions): Promise<Job> {
     return this.startExclusiveJob(projection, async (definition) => {
       await this.versions.dropAbandoned(projection);
@@ -178,7 +186,11 @@ export class ProjectionJobs {
     });
   }
 
-  /** Updates the previous version and makes it live again. Throws NOT_FOUND or RULE_VIOLATED. */
+  /**
+   * Starts a job that brings a projection's previous tables up to date and switches queries back to
+   * them. Throws NOT_FOUND if no previous tables exist, or RULE_VIOLATED if a job is already
+   * running.
+   */
   rollback(projection: string): Promise<Job> {
     return this.startExclusiveJob(projection, async () => {
       const versions = await listProjectionVersions(this.ports.database);
@@ -196,7 +208,10 @@ export class ProjectionJobs {
     });
   }
 
-  /** Starts a job that compares the live rows with their stored digest and the state machine. */
+  /**
+   * Starts a job that checks a projection's live tables against their stored checksum and against
+   * the records in the state machine.
+   */
   verify(projection: string): Promise<Job> {
     return this.startExclusiveJob(projection, async () => {
       const options = { ...fromLog, activate: false };
@@ -229,8 +244,8 @@ export class ProjectionJobs {
   }
 
   /**
-   * Cancels a job and drops the version that it built. For a failed job, drops the version that it
-   * left behind. Resolves when the cleanup has finished.
+   * Cancels a job and drops the tables that it built. If the job has already failed, drops the
+   * tables that it left behind. Resolves when the cleanup has finished.
    */
   async cancel(jobId: string): Promise<Job> {
     const rollOut = this.rollOuts.get(jobId);
@@ -290,7 +305,8 @@ export class ProjectionJobs {
   }
 
   /**
-   * Stores a job under the build lock. Throws RULE_VIOLATED if another node builds the projection.
+   * Runs `write`, which stores a job, in a transaction that keeps other nodes from starting to
+   * build the same projection. Throws RULE_VIOLATED if another node is already building it.
    */
   private withBuildLock(
     projection: string,
@@ -333,7 +349,10 @@ export class ProjectionJobs {
     return new RebuildRun(this.ports, version, pace, { source, compareWithLive });
   }
 
-  /** Runs a job and saves its outcome. The job counts as running until the outcome is saved. */
+  /**
+   * Runs a job and saves its final state. The job is reported as running until that state has been
+   * saved.
+   */
   private async work(run: JobRun): Promise<void> {
     const { job } = run;
     const ended = await this.perform(run);
@@ -343,7 +362,10 @@ export class ProjectionJobs {
     Object.assign(job, ended);
   }
 
-  /** Runs a job and returns its outcome, or null if it will resume when the tables are reopened. */
+  /**
+   * Runs a job and returns its final state and report. Returns null if the job was only interrupted
+   * and will resume when the database is reopened.
+   */
   private async perform(run: JobRun): Promise<JobOutcome | null> {
     const { job } = run;
     try {
@@ -367,7 +389,8 @@ export class ProjectionJobs {
   private async build(job: Job, run: RebuildRun): Promise<JobOutcome> {
     await run.build();
     const live = this.find(job.projection);
-    // A projection's first version is built directly from the state, so it is not verified.
+    // Skip verification for a projection's first tables, because they were just built directly from
+    // the state machine's records.
     const verification = live ? await run.verify() : null;
     if (!job.options.activate) {
       return { state: 'ready', reason: null, report: { verification, activated: false } };
@@ -389,7 +412,10 @@ export class ProjectionJobs {
     return { state: 'done', reason, report: { verification } };
   }
 
-  /** Drops old versions, but keeps the replaced one for a rollback unless it was unreliable. */
+  /**
+   * Drops a projection's old table versions after a rebuild. The version that was just replaced is
+   * kept for a rollback, unless it was too unreliable to compare the new tables with.
+   */
   private dropOlder({ projection, options }: Job, replaced: number | null): Promise<void> {
     return this.versions.dropPrevious(projection, options.compareWithLive ? replaced : null);
   }

@@ -12,7 +12,10 @@ import {
 
 type RollOutPorts = JobStorePorts & { readonly peers: PeerNodes };
 
-/** One node's progress in a roll-out. It is stored in the job's report to survive a restart. */
+/**
+ * One node's progress in a rebuild that runs on all nodes in turn. The progress is stored in the
+ * job's report, so that it survives a restart.
+ */
 export interface NodeRebuildProgress {
   readonly node: string;
   jobId: string | null;
@@ -50,19 +53,28 @@ export class RollingRebuild {
     this.ended = this.run();
   }
 
-  /** Stops the roll-out for a shutdown. It resumes when this node restarts. */
+  /**
+   * Suspends the rolling rebuild because this node is shutting down. The rebuild resumes when this
+   * node restarts.
+   */
   suspend(): void {
     this.isSuspended = true;
   }
 
-  /** Cancels the rebuild that is currently running. Nodes that have finished keep their tables. */
+  /**
+   * Cancels the rolling rebuild, including the job on the node that is rebuilding now. Nodes that
+   * have already finished keep their new tables.
+   */
   async cancel(): Promise<void> {
     this.isCancelled = true;
     await this.sendToCurrentNode('cancel');
     await this.ended;
   }
 
-  /** Pauses, resumes or cancels the current node's rebuild. Throws any error from that node. */
+  /**
+   * Sends a pause, resume or cancel request to the node that is currently rebuilding its tables.
+   * The promise rejects if that request fails.
+   */
   async sendToCurrentNode(verb: 'pause' | 'resume' | 'cancel'): Promise<void> {
     const step = this.steps.find(({ jobId, state }) => jobId !== null && isPendingState(state));
     if (step) await this.ports.peers.ask(step.node, 'job', verb, { jobId: step.jobId });
@@ -88,7 +100,8 @@ export class RollingRebuild {
   }
 
   /**
-   * Starts or polls one node's rebuild, and then waits for the poll interval if it is unfinished.
+   * Starts the rebuild job on one node, or fetches its progress if it has already started. If the
+   * job is still unfinished, waits for one poll interval before returning.
    */
   private async advance(step: NodeRebuildProgress): Promise<void> {
     try {

@@ -16,9 +16,10 @@ const pollIntervalMs = 500;
 const longest = 6;
 
 /**
- * Verifies the live version after it has caught up with everything applied so far. Without the
- * wait, tables that lack the end of the log would pass. A stopped version is verified at its
- * current checkpoint. Throws `DatabaseWentBack` if the tables hold less than was written.
+ * Verifies a projection's live tables. First waits until they contain every log entry that this
+ * node has applied, because otherwise tables that lack the newest entries would pass. If the
+ * projection is stopped, its tables are verified at their current checkpoint. Throws
+ * `DatabaseWentBack` if the database has lost rows that were written.
  */
 export async function verifyLiveVersion(
   ports: Pick<JobsPorts, 'database' | 'source' | 'clock' | 'partitions' | 'processor' | 'present'>,
@@ -36,10 +37,12 @@ export async function verifyLiveVersion(
   const { database, clock } = ports;
   const turn = (): Promise<void> => pace.turn();
   const version = live();
-  // Rows that another node wrote may be ahead of what this one has applied.
+  // Another node may have written the tables beyond the entries that this node has applied, so wait
+  // for this node to catch up.
   const recordsAt = async (partition: PartitionId, index: LogIndex): Promise<RecordsAtIndex> => {
     while (source.head(partition) < index) {
-      // This log will never reach rows from a different log. They are rebuilt after this job ends.
+      // If the tables were built from a different log, this node may never reach their index, so
+      // stop waiting. The tables are rebuilt after this job ends.
       const { fault } = version;
       if (fault?.kind === 'foreign')
         throw new Error(`cannot verify the projection: ${fault.reason}`);
@@ -61,7 +64,8 @@ export async function verifyLiveVersion(
     report = await verifyVersion({ database, source: known, clock, turn }, version);
   } catch (error) {
     if (!isMissingSchemaObjectError(error)) throw error;
-    // Another node may have replaced and dropped this version. Wait for the new one to be opened.
+    // Another node may have replaced and dropped these tables. Wait for this node to open the new
+    // tables, and then verify those.
     await backOffDelay(clock, longest);
     if (live() === version) throw error;
     return verifyLiveVersion(ports, live, pace);

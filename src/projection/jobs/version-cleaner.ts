@@ -19,13 +19,20 @@ export class ProjectionVersionCleaner {
     },
   ) {}
 
-  /** Drops the version that a rebuild job created, whatever its outcome, unless it is live. */
+  /**
+   * Drops the tables that a rebuild job created, whether or not the job succeeded, unless they are
+   * the live tables.
+   */
   async drop({ kind, projection, version }: JobVersion): Promise<void> {
     if (version === null || kind !== 'rebuild') return;
     await this.durably((session) => dropVersion(session, projection, version));
   }
 
-  /** Like `drop`, but only reports a failure. The next rebuild drops a version still being read. */
+  /**
+   * Drops the tables that a rebuild job created, and logs a failure instead of throwing. If the
+   * drop fails, for example because a query is still reading the tables, the next rebuild drops
+   * them.
+   */
   async tryDrop(made: JobVersion): Promise<void> {
     try {
       await this.drop(made);
@@ -36,7 +43,9 @@ export class ProjectionVersionCleaner {
     }
   }
 
-  /** Drops the version of a failed rebuild, unless a later rebuild has reused its number. */
+  /**
+   * Drops the tables of a failed rebuild, unless a later rebuild has reused their version number.
+   */
   dropFailed({ jobId, projection, version }: Job): Promise<void> {
     return this.durably(async (session) => {
       if (version === null || !(await isBuilding(session, projection, version))) return;
@@ -46,11 +55,12 @@ export class ProjectionVersionCleaner {
   }
 
   /**
-   * Drops the versions that failed rebuilds left for inspection. It is called when a new rebuild
-   * starts, so at most one such version exists.
+   * Drops the tables that failed rebuilds have left behind for inspection. Called whenever a new
+   * rebuild starts, so a projection keeps the tables of at most one failed rebuild.
    */
   async dropAbandoned(of: string): Promise<void> {
-    // Read the versions before the jobs, because another node may start a rebuild in between.
+    // Read the table versions first and the jobs second. In the opposite order, a rebuild that
+    // another node starts in between would appear to have no job, and its tables would be dropped.
     const versions = await listProjectionVersions(this.ports.database);
     const open = await versionsWithOpenJobs(this.ports.database, of);
     for (const { projection, version, state } of versions) {
@@ -74,7 +84,10 @@ export class ProjectionVersionCleaner {
   }
 }
 
-/** Locks the version's row, so that its state cannot change until the transaction ends. */
+/**
+ * Returns true if a table version is in the state `building`. Locks the version's catalog row, so
+ * that the state cannot change until the transaction ends.
+ */
 async function isBuilding(
   session: SqlSession,
   projection: string,

@@ -10,7 +10,10 @@ import type { DataSource, QueryRunner, Repository } from 'typeorm';
 import { MIGRATIONS } from '../../../migrations/index.js';
 import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 
-/** A newer release has changed the schema incompatibly, so this one must not write to it. */
+/**
+ * Thrown when a newer release of metad has changed the database schema incompatibly, so that the
+ * running release must not write to it.
+ */
 export class SchemaTooNew extends Error {
   override readonly name = 'SchemaTooNew';
 
@@ -24,7 +27,10 @@ export class SchemaTooNew extends Error {
 
 const KNOWN_MIGRATIONS: string[] = MIGRATIONS.map((migration) => new migration().name);
 
-/** Returns the newer release of metad that the schema requires, or null if this one can use it. */
+/**
+ * Returns the newer release of metad that the database schema requires, or null if the running
+ * release can use the schema.
+ */
 export async function requiredRelease(
   requirements: Repository<SchemaRequirementEntity>,
 ): Promise<string | null> {
@@ -88,7 +94,11 @@ export async function migrateReadModel(options: ReadModelOptions): Promise<void>
   }
 }
 
-/** Creates the schema if needed. Checks first, as `IF NOT EXISTS` always needs the CREATE right. */
+/**
+ * Creates the schema if it does not exist, and sets the search path. Existence is checked with a
+ * query, because `CREATE SCHEMA IF NOT EXISTS` requires the CREATE privilege even if the schema
+ * exists.
+ */
 async function openSchema(runner: QueryRunner, schema: string): Promise<void> {
   const text = 'SELECT FROM pg_namespace WHERE nspname = $1';
   const found = (await runner.query(text, [schema])) as unknown[];

@@ -14,11 +14,17 @@ import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 export interface LogIdentity {
   readonly clusterId: string;
   readonly incarnation: string;
-  /** The incarnations from which this one descends. */
+  /**
+   * The cluster's earlier incarnation IDs. A schema that is owned by one of them is taken over
+   * automatically.
+   */
   readonly former?: readonly string[];
 }
 
-/** The schema holds the tables of another cluster, which this one must not touch. */
+/**
+ * Thrown when the PostgreSQL schema holds the tables of another cluster, which this cluster must
+ * not modify.
+ */
 class SchemaOfAnother extends Error {
   override readonly name = 'SchemaOfAnother';
 
@@ -41,10 +47,16 @@ interface RegisterPorts {
   onLost(reason: string): void;
 }
 
-/** Pauses and ownership cannot be recovered from the log, so their commits wait for the disk. */
+/**
+ * Transaction options that flush the commit to disk. They are used for the schema's owner and the
+ * list of paused projections, which cannot be recomputed from the Raft log.
+ */
 const DURABLE = { durable: true };
 const refreshIntervalMs = 1_000;
-/** A node without a heartbeat for this long leaves its partitions to the other nodes. */
+/**
+ * If a node has written no heartbeat for this long, the other nodes take over writing the rows of
+ * its partitions.
+ */
 const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
 
 /**
@@ -66,7 +78,10 @@ export class SchemaMembership {
   /** The projections that are compiled into other nodes. Their tables must not be dropped. */
   needed: readonly string[] = [];
   private paused: ReadonlySet<string> = new Set();
-  /** Counts this node's pauses and resumes, so that a read that began before one is discarded. */
+  /**
+   * Incremented whenever this node pauses or resumes a projection. If the counter changes while
+   * `refresh` is reading the list of paused projections, that list may be stale and is discarded.
+   */
   private pauseChanges = 0;
   private readonly rounds: PeriodicTask;
 
@@ -114,7 +129,10 @@ export class SchemaMembership {
     return [this.ports.node, ...this.others.keys()].sort();
   }
 
-  /** Whether the live tables must be kept for other nodes although they do not match this one. */
+  /**
+   * True if the live tables must not be rebuilt yet: they do not match this node's table
+   * declarations, but do match those of another running node.
+   */
   get isKept(): boolean {
     return !this.fits && [...this.others.values()].includes(true);
   }
@@ -152,7 +170,11 @@ export class SchemaMembership {
     this.paused = new Set([...this.paused].filter((one) => one !== projection));
   }
 
-  /** Uses no transaction: holding locks on several tables could deadlock with a migration. */
+  /**
+   * Writes this node's heartbeat, and rereads the schema's owner, the other nodes and the paused
+   * projections. Uses no transaction, because holding locks on several tables could deadlock with a
+   * migration.
+   */
   private async refresh(): Promise<void> {
     const { database, ports, pauseChanges } = this;
     const release = await requiredRelease(await repositoryOf(database, SchemaRequirementEntity));
@@ -201,8 +223,8 @@ export async function adoptSchema(
 }
 
 /**
- * Makes this cluster the owner of the schema if it has no owner, if a former incarnation owns it,
- * or if `force` is set. Returns the incarnation that owns the schema afterwards.
+ * Makes this cluster the owner of the schema if the schema has no owner, if an earlier incarnation
+ * of this cluster owns it, or if `force` is set. Returns the incarnation ID of the resulting owner.
  */
 function claimSchema(
   database: SqlDatabase,

@@ -40,8 +40,9 @@ export function parseSchemaFlags(
 }
 
 /**
- * Returns an SQL script with which a schema's owner can create everything that a node would create
- * in an empty schema. The script has the node's own statements, so the node finds nothing to do.
+ * Returns an SQL script with which a database administrator can create all of metad's tables, views
+ * and functions in advance. The script contains the statements that a node would run on an empty
+ * schema, so a node that starts afterwards has nothing to create.
  */
 export async function schemaScript(
   definitions: readonly ProjectionDefinition[],
@@ -99,7 +100,8 @@ const withValues = (text: string, values: readonly unknown[]): string =>
   });
 
 /**
- * Returns SQL that records all migrations as run, in TypeORM's format. Names end with a timestamp.
+ * Returns SQL that creates TypeORM's migrations table and records every migration as already run.
+ * Each row's timestamp is taken from the end of the migration's name.
  */
 const migrated = (): readonly string[] => [
   `CREATE TABLE ${MIGRATIONS_TABLE}

@@ -2,14 +2,18 @@ import type { EncodedChange } from '../encoded-change.js';
 import { changeMatchesFields, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchChannel } from './watch-channel.js';
 
-/** Bit flags for the fields that a filter specifies. Each of the eight combinations has a map. */
+/**
+ * Bit flags for the fields that a watch filter specifies: namespace, kind and ID. Each of the eight
+ * combinations has its own lookup map.
+ */
 const NAMESPACE = 4;
 const KIND = 2;
 const ID = 1;
 
 /**
- * Finds the channels that match a change without testing each one. A change costs one lookup per
- * combination of filter fields in use, even with a thousand watchers of single records.
+ * Finds the channels (groups of watchers with equal filters) that match a change, without testing
+ * every filter. A change needs one map lookup per combination of filter fields in use, however many
+ * watchers there are.
  */
 export class ChannelIndex {
   private readonly byShape: Map<string, Set<WatchChannel>>[] = Array.from(
@@ -38,7 +42,10 @@ export class ChannelIndex {
     if (channels.size === 0) table.delete(key);
   }
 
-  /** Calls `visit` for every channel whose filter matches the change. */
+  /**
+   * Calls `visit` for every channel (group of watchers with equal filters) whose filter matches the
+   * change.
+   */
   forEachMatching(text: EncodedChange, visit: (channel: WatchChannel) => void): void {
     const { change } = text;
     for (let shape = 0; shape < this.byShape.length; shape += 1) {

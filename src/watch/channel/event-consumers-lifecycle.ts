@@ -5,7 +5,10 @@ import type { Configuration } from '../../config/configuration.js';
 import { EventFeed } from './event-feed.js';
 import { WatchHub } from './watch-hub.js';
 
-/** Starts and stops the consumers of live events: the watch hub and, if enabled, the event feed. */
+/**
+ * Starts and stops the two consumers of newly applied events: `WatchHub`, which serves watches, and
+ * `EventFeed`, which publishes events to NATS if it is enabled.
+ */
 @Injectable()
 export class EventConsumersLifecycle implements OnModuleInit {
   constructor(

@@ -43,7 +43,10 @@ export class EventFeed {
     this.stopListening = null;
   }
 
-  /** Publishes an entry's events if this node leads. Never throws, as the apply loop calls it. */
+  /**
+   * Publishes a log entry's events if this node is the partition's leader. Never throws, because it
+   * is called from the loop that applies Raft entries.
+   */
   private take(entry: AppliedEntry): void {
     if (entry.changes.length === 0 || !this.consensus.serves(entry.partition)) return;
     try {

@@ -11,7 +11,10 @@ export class WatchChannel {
   /** The index of the last entry that had a matching event, by partition. */
   private readonly passed: Map<PartitionId, number>;
 
-  /** Creates a channel. `cursors` holds the hub's current index in each partition. */
+  /**
+   * Creates a group of watchers for one filter. `cursors` holds, per partition, the log index up to
+   * which `WatchHub` has already dispatched events.
+   */
   constructor(
     readonly filter: WatchFilter,
     cursors: ReadonlyMap<PartitionId, number>,
@@ -21,7 +24,10 @@ export class WatchChannel {
     this.passed = new Map(cursors);
   }
 
-  /** Sends the matching events of one entry to every live watcher in the channel. */
+  /**
+   * Sends the matching events of one log entry to every watcher in this group that is not lagging
+   * behind.
+   */
   offer(entry: AppliedEntry, texts: readonly EncodedChange[]): void {
     const { partition, index } = entry;
     const previous = this.passed.get(partition) ?? 0;
@@ -35,7 +41,10 @@ export class WatchChannel {
     }
   }
 
-  /** Switches all watchers to catch-up after the hub failed to read the entries after `index`. */
+  /**
+   * Makes every watcher in this group read a partition's log on its own. Called when `WatchHub`,
+   * the shared reader, has failed to read the entries after `index`.
+   */
   loseTrack(partition: PartitionId, index: number): void {
     const previous = this.passed.get(partition) ?? 0;
     for (const watcher of this.members) {
@@ -47,7 +56,10 @@ export class WatchChannel {
   }
 }
 
-/** Encodes an entry's events as messages, each linked to the one before by its `previous` field. */
+/**
+ * Encodes a log entry's events as watch messages. Each message's `previous` field holds the
+ * position of the preceding event, so that a client can detect gaps.
+ */
 export function encodeEntryMessages(
   messages: WatchMessages,
   { partition, index }: AppliedEntry,

@@ -17,8 +17,9 @@ import type { Watcher } from '../session/watcher.js';
 const entriesPerRead = 256;
 
 /**
- * Reads each partition's new entries and passes every event to the channels that match it. One
- * cursor per partition serves all live watchers. Without watchers, it advances without reading.
+ * Reads each partition's new log entries once for all up-to-date watchers, and passes every event
+ * to the watchers whose filters match. While there are no watchers, it only tracks the end of the
+ * log and reads nothing.
  */
 @Injectable()
 export class WatchHub {
@@ -61,7 +62,10 @@ export class WatchHub {
     return cursor;
   }
 
-  /** Returns true once a watcher has joined the hub, which it does after any initial snapshot. */
+  /**
+   * Returns true if the watcher is registered for new events. A watcher that starts with a snapshot
+   * is registered only after the snapshot has been sent.
+   */
   follows(watcher: Watcher): boolean {
     return this.channels.get(watcher.filter.key)?.members.has(watcher) ?? false;
   }
@@ -92,7 +96,10 @@ export class WatchHub {
     }
   }
 
-  /** Resets all cursors after the cluster's incarnation has changed, which invalidates them. */
+  /**
+   * Resets the read position in every partition. Called when the cluster's incarnation has changed,
+   * because log indexes of the old incarnation are no longer valid.
+   */
   restart(): void {
     this.history += 1;
     this.cursors.clear();
@@ -132,7 +139,10 @@ export class WatchHub {
     return running && this.cursorOf(partition) < this.source.head(partition);
   }
 
-  /** Reads and dispatches entries up to the head. Never rejects: on failure, watchers catch up. */
+  /**
+   * Reads a partition's new log entries and dispatches their events. Never rejects: if a read
+   * fails, each watcher reads the missed entries on its own.
+   */
   private async pump(partition: PartitionId): Promise<void> {
     const { history } = this;
     while (this.isBehind(partition)) {

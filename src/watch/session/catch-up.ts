@@ -14,7 +14,10 @@ const entriesPerRead = 128;
 /** Maximum number of lagging watchers that read the log at the same time. The others wait. */
 const readersMax = 16;
 
-/** Reads the log for each lagging watcher, from its own cursor, until the hub can take over. */
+/**
+ * Sends missed events to watchers that have fallen behind, by reading the log from each watcher's
+ * own position. A watcher that has caught up receives further events from the shared `WatchHub`.
+ */
 export class WatchCatchUpReader {
   private reading = 0;
   /** Number of watchers that are currently catching up. */
@@ -53,7 +56,10 @@ export class WatchCatchUpReader {
       });
   }
 
-  /** Takes replay slots from idle watchers that block others. Call it about once per second. */
+  /**
+   * Revokes the permission to replay the log from stalled watchers if other watchers are waiting
+   * for it. Call this method about once per second.
+   */
   sweep(): void {
     this.turns.sweep();
   }
@@ -76,7 +82,9 @@ export class WatchCatchUpReader {
   }
 
   /**
-   * Requests a replay slot if needed, and waits for it if every lagging partition needs a replay.
+   * Queues a watcher for a replay slot if some of its missed entries are no longer in memory and
+   * must be replayed from the log. Waits for the slot only if the watcher has nothing that it can
+   * read from memory meanwhile.
    */
   private async untilReadable(watcher: Watcher): Promise<void> {
     const behind = [...watcher.behind.keys()];
@@ -87,8 +95,9 @@ export class WatchCatchUpReader {
   }
 
   /**
-   * Reads one partition for a watcher. Continues while it is replayed, so as not to restart the
-   * replay.
+   * Sends a watcher its next missed events from one partition. If they come from a log replay,
+   * keeps reading that partition, because switching to another could force the replay to start
+   * over.
    */
   private async follow(watcher: Watcher, partition: PartitionId): Promise<void> {
     let replays = this.replays(watcher, partition);

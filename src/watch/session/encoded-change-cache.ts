@@ -3,11 +3,17 @@ import type { EncodedChange } from '../encoded-change.js';
 
 export interface EncodedChangeCacheLimits {
   readonly textsMax: number;
-  /** Maximum total size of the encoded messages. The changes themselves add about 50%. */
+  /**
+   * Maximum total size of the cached JSON messages. Actual memory use is about 50% higher, because
+   * the cache also retains the change objects.
+   */
   readonly bytesMax: number;
 }
 
-/** Bytes are limited too: a change can hold three 64 KiB records, and is cached in two forms. */
+/**
+ * The default cache limits. A limit on the number of changes is not enough, because one change can
+ * hold three 64 KiB records and is cached in two encodings.
+ */
 const defaultLimits: EncodedChangeCacheLimits = { textsMax: 4_096, bytesMax: 16 * 1024 * 1024 };
 
 interface CacheEntry {
@@ -36,7 +42,10 @@ export class EncodedChangeCache {
     this.shrink();
   }
 
-  /** Updates the cache's byte count after a message was encoded from a text that may be cached. */
+  /**
+   * Updates the cache's byte count after another message was encoded for a change. Does nothing if
+   * the change is not in the cache.
+   */
   updateSize(text: EncodedChange): void {
     const kept = this.kept.get(text.change);
     if (kept?.text !== text) return;

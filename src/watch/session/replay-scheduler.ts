@@ -1,7 +1,10 @@
 import type { ConcurrencyLimiter } from '../../limits/concurrency-limiter.js';
 import type { Watcher } from './watcher.js';
 
-/** A watcher that accepts no messages for this long loses its replay slot if others are waiting. */
+/**
+ * If a watcher's client accepts no messages for this long, the watcher loses its turn to replay the
+ * log, provided that other watchers are waiting.
+ */
 const idleMsMax = 3_000;
 
 interface Waiting {
@@ -10,10 +13,10 @@ interface Waiting {
 }
 
 /**
- * Decides which watchers may replay the log. Only a few hold a slot at a time; the others wait in
- * order of arrival, with namespaces taking turns. A watcher keeps its slot for the whole replay,
- * even if its window is briefly full. With more slots than cached replays, the watchers would keep
- * evicting and restarting each other's replays.
+ * Limits how many watchers replay old log entries at the same time. Only a few replays can be
+ * cached, so more concurrent watchers would keep evicting and restarting each other's replays.
+ * Watchers wait for a slot in order of arrival, with namespaces taking turns. A watcher keeps its
+ * slot for the whole replay, even if flow control pauses it briefly.
  */
 export class ReplayScheduler {
   /** The watchers that hold a replay slot, each with the time of its last progress. */

@@ -6,10 +6,16 @@ import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 /** Maximum number of open watches per node, and of watches that are receiving a snapshot. */
 const watchesMax = 4_096;
 const snapshotsMax = 8;
-/** Watches may use all cached replays but one, because projections also read old entries. */
+/**
+ * Maximum number of concurrent log replays for watches. It is one less than the replay cache holds,
+ * which leaves room for a projection's replay.
+ */
 const replaysMax = cachedReplaysMax - 1;
 
-/** The concurrency limits of watches. A snapshot reads all records, so the `lists` quota applies. */
+/**
+ * Limits the number of open watches, of initial snapshots being sent, and of log replays. Snapshots
+ * use the namespace's quota for list queries, because they also read all records.
+ */
 @Injectable()
 export class WatchConcurrencyLimits {
   readonly watches: ConcurrencyLimiter;

@@ -18,9 +18,14 @@ import { Watcher } from './watcher.js';
 import { defaultFlowControlLimits } from './watch-window.js';
 
 export const defaultWatchSessionLimits = {
-  /** Interval between progress messages. Checked every second, it meets the promised 5 s. */
+  /**
+   * Interval between a watch's progress messages. The timer is checked once per second, so clients
+   * get a message at least every 5 seconds, as the protocol guarantees.
+   */
   progressMs: 3_500,
-  /** A watch is reset if an acknowledgement is outstanding for this long. */
+  /**
+   * A watch is ended with a reset message if its client takes this long to acknowledge a message.
+   */
   silenceMs: 15_000,
   window: defaultFlowControlLimits,
 };
@@ -88,8 +93,9 @@ export class WatchSessions {
   }
 
   /**
-   * Sends due progress messages and resets unresponsive watchers. Call it about once per second.
-   * Busy watchers also need progress messages, because events say nothing about idle partitions.
+   * Sends the progress messages that are due, and ends watches whose clients have stopped
+   * acknowledging. Call this method about once per second. A watcher that is receiving events also
+   * needs progress messages, because they carry its position in partitions without events.
    */
   sweep(): void {
     const { hub, messages } = this;
@@ -100,8 +106,8 @@ export class WatchSessions {
       if (watcher.silenceMs() >= this.limits.silenceMs) this.reset(watcher, 'SLOW_CONSUMER');
       else if (now - watcher.progressAt >= this.limits.progressMs && watcher.hasRoom) {
         if (!hub.follows(watcher)) continue;
-        // Most watchers share the hub's position. Format it once: it may have thousands of
-        // partitions.
+        // Up-to-date watchers of all partitions have the same position. Format that position only
+        // once, because it may list thousands of partitions.
         const isLevel = watcher.isLiveEverywhere && watcher.filter.partitionKeys === null;
         const position = isLevel ? (shared ??= hub.positionOf(watcher)) : hub.positionOf(watcher);
         watcher.progressAt = now;

@@ -2,13 +2,17 @@
 export const defaultFlowControlLimits = { messagesMax: 256, bytesMax: 256 * 1024 };
 export type FlowControlLimits = Readonly<typeof defaultFlowControlLimits>;
 
-/** Acknowledgements requested per window, so that a responsive consumer's window never fills. */
+/**
+ * Number of acknowledgements requested per flow-control window. Requesting several keeps the window
+ * from filling up as long as the client responds promptly.
+ */
 const marksPerWindow = 4;
 
 /**
- * Flow control for one watcher. It tracks unacknowledged messages and bytes, and how long an
- * acknowledgement has been outstanding. A mark is a message that the consumer must acknowledge. The
- * events of one entry, and control messages, may exceed the window.
+ * Flow control for one watcher. Tracks how many messages and bytes the client has not acknowledged,
+ * and for how long. Only some messages, called marks, request an acknowledgement, which also covers
+ * all earlier messages. The limits may be exceeded to finish the events of one log entry or to send
+ * a control message.
  */
 export class FlowControlWindow {
   private sentMessages = 0;
@@ -17,7 +21,10 @@ export class FlowControlWindow {
   private takenBytes = 0;
   private markedMessages = 0;
   private markedBytes = 0;
-  /** The totals sent up to each unacknowledged mark, oldest first. */
+  /**
+   * The outstanding acknowledgement requests, oldest first. Each has its time and the total
+   * messages and bytes sent up to that request.
+   */
   private marks: { readonly messages: number; readonly bytes: number; readonly at: number }[] = [];
 
   constructor(private readonly limits: FlowControlLimits = defaultFlowControlLimits) {}
@@ -35,7 +42,10 @@ export class FlowControlWindow {
     return oldest === undefined ? 0 : now - oldest.at;
   }
 
-  /** Counts a sent message. Returns its mark if it needs an acknowledgement, and otherwise null. */
+  /**
+   * Counts a sent message. Returns the message's sequence number if the client must acknowledge it,
+   * and otherwise null.
+   */
   sent(bytes: number, now: number, mustMark: boolean): number | null {
     this.sentMessages += 1;
     this.sentBytes += bytes;
@@ -50,7 +60,10 @@ export class FlowControlWindow {
     return this.sentMessages;
   }
 
-  /** Records that all messages up to `mark` were acknowledged. Ignores unknown or old marks. */
+  /**
+   * Records that the client has acknowledged all messages up to sequence number `mark`. Ignores a
+   * number that is unknown or already acknowledged.
+   */
   answered(mark: number): void {
     const at = this.marks.findIndex(({ messages }) => messages === mark);
     const found = this.marks[at];

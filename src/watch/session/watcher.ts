@@ -13,13 +13,17 @@ export interface CatchUpPosition {
 }
 
 /**
- * One open watch. In each partition it is either live, receiving events from the hub as they are
- * applied, or behind, catching up from its own cursor. It buffers no messages: when its window is
- * full it falls behind, and the missed events are later read from the log.
+ * One open watch. In each partition, the watcher is either live or behind. A live watcher receives
+ * events from the shared `WatchHub` as they are applied; a watcher that is behind reads the log
+ * from its own position. No messages are buffered: if the client is too slow, the watcher falls
+ * behind.
  */
 export class Watcher {
   readonly behind = new Map<PartitionId, CatchUpPosition>();
-  /** The watcher's index in live partitions where it is ahead of the hub, to avoid duplicates. */
+  /**
+   * For partitions in which the watcher has read further than the shared `WatchHub`, the log index
+   * that it has reached. Entries up to that index are not sent again.
+   */
   private readonly ahead = new Map<PartitionId, number>();
   private readonly window: FlowControlWindow;
   private wake: (() => void) | null = null;
@@ -56,7 +60,10 @@ export class Watcher {
     return this.window.isOpen;
   }
 
-  /** True if the watcher is at the hub's position in every partition. */
+  /**
+   * True if, in every partition, the watcher is neither behind nor ahead of the shared log reader,
+   * `WatchHub`.
+   */
   get isLiveEverywhere(): boolean {
     return this.behind.size === 0 && this.ahead.size === 0;
   }
@@ -66,7 +73,9 @@ export class Watcher {
   }
 
   /**
-   * Returns true if the hub should send this entry. With a full window, the watcher falls behind.
+   * Returns true if a newly applied log entry should be sent to this watcher now. If the
+   * flow-control window is full, marks the watcher as behind, so that it reads the entry from the
+   * log later.
    */
   takes(partition: PartitionId, index: number, previous: number): boolean {
     if (this.behind.has(partition)) return false;
@@ -80,14 +89,20 @@ export class Watcher {
     return false;
   }
 
-  /** Switches a partition to live delivery, once the catch-up has reached or passed the hub. */
+  /**
+   * Switches the watcher back to receiving a partition's events as they are applied. Called once
+   * the watcher has caught up with `hubCursor`, the position of the shared log reader.
+   */
   becomeLive(partition: PartitionId, hubCursor: number): void {
     const { cursor = hubCursor } = this.behind.get(partition) ?? {};
     this.behind.delete(partition);
     if (cursor > hubCursor) this.ahead.set(partition, cursor);
   }
 
-  /** Returns the watcher's index in a partition in which the hub is at `hubCursor`. */
+  /**
+   * Returns the log index up to which this watcher has been served in a partition. `hubCursor` is
+   * the position of the shared log reader, which applies if the watcher is up to date.
+   */
   positionIn(partition: PartitionId, hubCursor: number): number {
     return (
       this.behind.get(partition)?.cursor ?? Math.max(this.ahead.get(partition) ?? 0, hubCursor)

@@ -26,7 +26,11 @@ interface Received {
   readonly [field: string]: unknown;
 }
 
-/** A test consumer that stores its messages and acknowledges marks unless `answers` is false. */
+/**
+ * A fake watch client for tests. It stores the messages that it receives, and automatically
+ * acknowledges those that request it. Set `answers` to false to simulate a client that stops
+ * acknowledging.
+ */
 export class TestWatchConsumer implements WatchSink {
   readonly received: Received[] = [];
   readonly marks: number[] = [];
