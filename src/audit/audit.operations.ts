@@ -13,7 +13,7 @@ const listBody = z.strictObject({
   actor: z.string().min(1).max(256).optional(),
   cursor: z
     .string()
-    .regex(/^[1-9]\d{0,15}$/, 'is not a cursor of this list')
+    .regex(/^[1-9]\d{0,15}$/, 'must be a cursor returned with an earlier page of the audit log')
     .optional(),
   limit: z.int().min(1).max(1_000).default(100),
 });

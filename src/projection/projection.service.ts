@@ -227,7 +227,7 @@ export class ProjectionService {
 
   private async run(): Promise<void> {
     const history = await this.knownHistory();
-    if (history !== null) this.reason = 'the schema is being opened';
+    if (history !== null) this.reason = 'this node is still connecting to PostgreSQL and preparing its tables';
     for (let attempt = 0; history !== null && !this.stopped; attempt += 1) {
       const open = await connectReadModel(
         this.settings,

@@ -139,7 +139,7 @@ export async function acquireBuildLock(
   };
   await jobs.update(
     { ...others, updatedAt: Raw((time) => `${time} < clock_timestamp() - ${ABANDONED_AFTER}`) },
-    { state: 'failed', reason: 'its node stopped reporting progress', finishedAt: databaseTime },
+    { state: 'failed', reason: 'the node that ran this job stopped responding', finishedAt: databaseTime },
   );
   const other = await jobs.findOneBy(others);
   if (!other) return;

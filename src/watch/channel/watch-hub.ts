@@ -151,7 +151,7 @@ export class WatchHub {
         const entries = await this.source.read(partition, after, entriesPerRead);
         if (entries.length === 0)
           throw new Error(
-            'the event source returned no entries although the cursor is behind the head',
+            'reading the log for watches returned no entries, although newer entries have been applied',
           );
         if (history !== this.history) return;
         for (const entry of entries) this.dispatch(entry);

@@ -161,7 +161,7 @@ async function outdate(session: SqlSession, definition: ProjectionDefinition): P
     { projection, version: In(versions), state: In(['running', 'paused', 'ready']) },
     {
       state: 'failed',
-      reason: 'the declaration of its tables has changed',
+      reason: "the projection's table declaration changed before this job finished",
       finishedAt: databaseTime,
     },
   );

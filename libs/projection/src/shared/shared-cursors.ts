@@ -16,7 +16,7 @@ import type { TableHint } from './table-hints.js';
  */
 const hurriedMs = 100;
 
-/** The parts of the local processor that `SharedCursors` uses. */
+/** The parts of the local projection processor that `SharedTableCursorTracker` uses. */
 interface SharedPorts extends ProcessorPorts {
   live(): readonly ProjectionVersion[];
   /** Wakes the processor, so that it writes or stops without delay. */

@@ -36,7 +36,7 @@ export class RowBuffer {
     this.writes.set(rowKeyOf(this.table.shape, row), { cursor, key: row, row: null });
   }
 
-  /** Buffers a row for an append-only table. `text` is the row as `rowText` encodes it. */
+  /** Buffers a row for an append-only table. `text` is the row in COPY's text format. */
   append(cursor: Cursor, text: string): void {
     const before = this.lines.get(cursor) ?? '';
     this.lines.set(cursor, `${before}${text}\t${cursor.partition}\n`);

@@ -62,7 +62,9 @@ export class RowDigest {
     this.high = (this.high + high + Math.floor(sum / TWO_TO_32)) >>> 0;
   }
 
-  /** Adds a row to the digest like `add`, for callers that already have its `rowText`. */
+  /**
+   * Adds a row to the digest, for callers that have already encoded the row in COPY's text format.
+   */
   addText(seed: number, text: string): void {
     mix(seed, text);
     this.move(lane.high, lane.low);

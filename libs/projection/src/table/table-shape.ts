@@ -70,7 +70,7 @@ export interface TableShape {
    * - `upsert`: the last write to a key wins.
    * - `append`: rows are only added, using the much cheaper `COPY`. Columns must be text, numbers
    *   or JSON; store times as milliseconds in a `bigint`.
-   * - `sum`: rows with the same key are added up; see `RowSums`.
+   * - `sum`: rows with the same key are added up; see `RowSumAccumulator`.
    */
   readonly writes: 'upsert' | 'append' | 'sum';
   /** The revision of the function that produces the rows. Changing it causes a rebuild. */
