@@ -13,7 +13,7 @@ const listBody = z.strictObject({
   actor: z.string().min(1).max(256).optional(),
   cursor: z
     .string()
-    .regex(/^[1-9]\d{0,15}$/, 'is not a cursor of this list')
+    .regex(/^[1-9]\d{0,15}$/, 'must be a cursor returned with an earlier page of the audit log')
     .optional(),
   limit: z.int().min(1).max(1_000).default(100),
 });
@@ -27,7 +27,7 @@ export class AuditOperations {
   @ReadOperation('audit.list', listBody, { isPrivate: true })
   async list({ kind, actor, cursor, limit }: z.infer<typeof listBody>): Promise<object> {
     const before = cursor === undefined ? null : Number(cursor);
-    // The extra row shows whether there is a next page.
+    // Fetch one row more than requested, to find out whether there is a next page.
     const wanted = { before, limit: limit + 1, kind: kind ?? null, actor: actor ?? null };
     return pageOf(await read(() => this.audit.list(wanted)), limit);
   }
