@@ -1,4 +1,7 @@
-/** Records who sent a command and why. It is stored with the command in the log and in history. */
+/**
+ * Audit metadata that says who sent a command and why. The metadata is stored with the command in
+ * the log and in the record's change history.
+ */
 export interface CommandMeta {
   readonly actor?: string;
   readonly reason?: string;
@@ -44,8 +47,9 @@ export interface CommandReply {
   readonly fence?: number;
   readonly position: string;
   /**
-   * Set for a duplicate command when only a summary of the original outcome was kept. `events` and
-   * `record` are then empty regardless of what the command did, so read the record instead.
+   * True if the command is a duplicate and the server kept only a summary of its first result.
+   * `events` and `record` are then empty, whatever the command did. The client must read the record
+   * to learn its state.
    */
   readonly brief?: true;
   readonly events: readonly EventBody[];
@@ -65,13 +69,19 @@ export interface RecordBody<Data = Readonly<Record<string, unknown>>> {
   readonly version: number;
   readonly createdAt: string;
   readonly updatedAt: string;
-  /** The record's current owner, if it has one. */
+  /**
+   * The name of the client that currently holds ownership (a lock or lease) of the record, if any.
+   */
   readonly owner?: string;
   /**
-   * The fencing token issued with the ownership. The owner passes it to the systems it writes to.
+   * The fencing token that was issued when the owner acquired the record. The owner sends this
+   * number with its writes to other systems, so that they can reject writes from a previous owner.
    */
   readonly fence?: number;
-  /** The time at which the ownership expires, if it has a time to live. */
+  /**
+   * The time at which the owner's lease on the record expires. Absent if the ownership has no time
+   * to live.
+   */
   readonly ownedUntil?: string;
   /** The time at which the record itself expires, if it has a time to live. */
   readonly expiresAt?: string;

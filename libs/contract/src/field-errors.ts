@@ -5,7 +5,10 @@ import { MetadError } from './errors.js';
 export interface FieldError {
   /** Path of the field, such as `data.tenantId`. Empty if the error concerns the whole request. */
   readonly field: string;
-  /** The problem, worded to follow the field name, such as `is required`. */
+  /**
+   * A description of the problem that completes a sentence starting with the field name, such as
+   * `is required`.
+   */
   readonly reason: string;
 }
 

@@ -1,7 +1,7 @@
 /**
- * The authentication methods. An HTTP caller uses a token, a sign-in at an identity provider
- * (`person`) or a client certificate. A NATS caller uses a subject to which the broker lets only
- * that user publish.
+ * The ways in which a caller can authenticate. An HTTP caller uses a token, a sign-in at an
+ * identity provider (`person`) or a client certificate. A NATS caller publishes to a subject that
+ * contains its user name, and the broker's permissions ensure that no other user can publish there.
  */
 const AUTH_METHODS = ['token', 'person', 'certificate', 'nats'] as const;
 export type AuthMethod = (typeof AUTH_METHODS)[number];

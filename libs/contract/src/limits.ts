@@ -1,4 +1,7 @@
-/** The default size and count limits. The error for an exceeded limit names the limit. */
+/**
+ * The default limits on the sizes and counts of requests, records and result pages. When a limit is
+ * exceeded, the error message includes the limit's name.
+ */
 export const LIMITS = {
   requestBytesMax: 256 * 1024,
   recordBytesMax: 64 * 1024,
@@ -8,7 +11,7 @@ export const LIMITS = {
   inFlightPerPartitionMax: 8_192,
   inFlightPerNodeMax: 16_384,
   batchCommandsMax: 128,
-  /** Maximum number of requests in one message to a leader. The next limit bounds the reply. */
+  /** Maximum number of requests that a client may batch into one message to a partition leader. */
   listRequestsMax: 128,
   listReplyBytesMax: 512 * 1024,
   pageItemsMax: 1_000,

@@ -3,8 +3,9 @@ import { MetadError } from './errors.js';
 import { invalidField } from './field-errors.js';
 
 /**
- * A log index for each of several partitions, within one incarnation of the cluster. Clients treat
- * its string form as opaque.
+ * A point in the cluster's logs: one log index for each of several partitions. The indexes are
+ * valid only for the given incarnation, an id that changes when the cluster is restored from a
+ * backup. Clients treat the string form of a position as opaque.
  */
 export interface Position {
   readonly incarnation: string;
@@ -16,7 +17,10 @@ const WHOLE = /^m1\.([A-Za-z0-9]{1,32})\.(.*)$/s;
 const PART = /^(0|[1-9]\d{0,9})\.(0|[1-9]\d{0,15})$/;
 const partitionsMax = 16_384;
 
-/** The largest partition number that the SQL tables can store. The hash space allows no more. */
+/**
+ * The largest partition number accepted in a log position. Larger numbers would not fit in a
+ * PostgreSQL `integer` column.
+ */
 const partitionMax = 2 ** 31 - 1;
 
 /** Formats the log position of a single write. */
@@ -60,15 +64,19 @@ export function parsePosition(text: string, field = 'position'): Position {
   return { incarnation, indexes };
 }
 
-/** The cluster's current incarnation and partitions, against which positions are validated. */
+/**
+ * The data needed to validate a client's log position: the cluster's partitions and its incarnation
+ * id, which changes when the cluster is restored.
+ */
 export interface ClusterIncarnation {
   readonly incarnation: string;
   readonly partitions: readonly PartitionId[];
 }
 
 /**
- * Returns the log indexes of a position. Throws INCARNATION_CHANGED if the position is from another
- * incarnation of the cluster, and INVALID_ARGUMENT if it names an unknown partition.
+ * Validates a client's log position and returns its index for each partition. Throws
+ * INCARNATION_CHANGED if the position has another incarnation id than the cluster, for example
+ * after a restore. Throws INVALID_ARGUMENT if the position names an unknown partition.
  */
 export function validatePosition(
   { incarnation, partitions }: ClusterIncarnation,

@@ -87,8 +87,9 @@ const FORMATS: Readonly<Record<string, string>> = {
 const UNITS: Readonly<Record<string, string>> = { string: ' characters', array: ' entries' };
 
 /**
- * Returns the message for a zod issue. For unknown fields it returns the valid field names instead,
- * because the schema is no longer available when the suggestion is computed.
+ * Returns the error message for a zod validation issue. For an unknown-field issue, it returns the
+ * space-separated valid field names instead. `toFieldErrors` has no access to the schema and needs
+ * those names for its "did you mean" suggestion.
  */
 function describeIssue(issue: Issue): string {
   const { code, expected = '', format = '', values, origin = '', inst, errors = [] } = issue;

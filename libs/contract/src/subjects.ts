@@ -15,13 +15,17 @@ export function createSubjects(prefix: string) {
     leaderCommand: (partition: number) => `${prefix}.p.${partition}.cmd`,
     leaderQuery: (partition: number) => `${prefix}.p.${partition}.query`,
     /**
-     * Subject on which a node forwards a command with its sender's authenticated identity. Only
-     * nodes may publish to it; clients are permitted `p.*.cmd`.
+     * Subject on which a node forwards a command to the partition leader, together with the
+     * authenticated identity of the client. Only nodes may publish to this subject. Clients may
+     * publish only to `p.*.cmd`, which carries no identity.
      */
     provedCommand: (partition: number, provedBy: string) =>
       `${prefix}.p.${partition}.cmd.by.${encodeSubjectToken(provedBy)}`,
     provedCommands: (partition: number) => `${prefix}.p.${partition}.cmd.by.*`,
-    /** Subject on which a node publishes its stored audit rows for operators. */
+    /**
+     * Subject on which a node publishes each audit log record that it has stored, so that operators
+     * can subscribe to the audit log.
+     */
     audit: (node: string, kind: string) => `${prefix}.audit.${node}.${kind}`,
     watch: (namespace: string) => `${prefix}.watch.${namespace}`,
     watches: `${prefix}.watch.*`,
@@ -56,7 +60,9 @@ export const ALL_NAMESPACES = '_all';
 const BY_NAMESPACE = '.{namespace}';
 
 /**
- * The default prefix of clients' reply subjects. Every node accepts it, and a node may require it.
+ * The default prefix of the NATS reply subjects that clients use. `{namespace}` stands for the
+ * request's namespace. Nodes always accept reply subjects with this prefix, and can be configured
+ * to reject all others.
  */
 export const INBOX_PREFIX = `_INBOX${BY_NAMESPACE}`;
 

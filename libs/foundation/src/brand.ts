@@ -18,8 +18,9 @@ export type NodeName = Brand<string, 'NodeName'>;
  */
 export type LogTime = Brand<number, 'LogTime'>;
 /**
- * Milliseconds that a partition has spent with a leader, measured by its leaders' monotonic clocks.
- * Leases, times to live and deduplication use this age, so wall clock changes do not affect them.
+ * The total time in milliseconds for which a partition has had a leader, measured by the leaders'
+ * monotonic clocks. Leases, times to live and deduplication windows expire by this measure, so
+ * changes to the wall clock do not affect them.
  */
 export type LogAge = Brand<number, 'LogAge'>;
 

@@ -1,5 +1,8 @@
 const editsMax = 3;
-/** One edit is allowed per this many letters, so that `NODE` is not suggested for `HOST`. */
+/**
+ * A "did you mean" suggestion may differ from the input by one edit per this many letters. Short
+ * names therefore get only very close suggestions: `NODE` is not suggested for `HOST`.
+ */
 const lettersPerEdit = 3;
 /** Longer names get no suggestion, which bounds the CPU time spent on untrusted input. */
 const lettersMax = 64;

@@ -5,7 +5,10 @@ interface Sample {
   readonly value: number;
 }
 
-/** Upper bounds of the buckets in seconds, from an in-memory lookup to a leader failover. */
+/**
+ * Upper bounds of the latency histogram's buckets, in seconds. They range from the duration of an
+ * in-memory lookup to the duration of a leader failover.
+ */
 const BOUNDS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10];
 
 /**

@@ -7,8 +7,9 @@ export class InvariantViolation extends Error {
 }
 
 /**
- * Asserts a condition, in production too. `message` states the expected condition in words that an
- * operator can report. Pass a constant message, because it is evaluated on hot paths.
+ * Throws `InvariantViolation` if `condition` is false. The check also runs in production. `message`
+ * states the expected condition in words that an operator can report. Pass a string literal,
+ * because building a message on every call would slow down hot paths.
  */
 export function invariant(condition: boolean, message: string): asserts condition {
   if (!condition) throw new InvariantViolation(`invariant broken: ${message}`);

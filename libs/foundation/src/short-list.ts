@@ -2,9 +2,12 @@
 export const EMPTY_LIST: readonly never[] = [];
 
 /**
- * Appends an item to a short-lived list that rarely holds more than two items. `push` would
- * allocate room for 17 items. Start with `EMPTY_LIST`, and always replace `list` with the result: a
- * list of two or more items is modified in place.
+ * Appends an item to a list and returns the resulting list, which the caller must use from then on.
+ * Start with `EMPTY_LIST`.
+ *
+ * This function saves memory for lists that rarely exceed two items, because `push` makes V8
+ * allocate room for 17. Lists of zero or one item are copied, and longer lists are modified in
+ * place.
  */
 export function appendItem<T>(list: readonly T[], item: T): readonly T[] {
   if (list.length === 0) return [item];

@@ -8,8 +8,9 @@ export interface VoterCandidate {
 }
 
 /**
- * Returns the number of voters for a cluster size. More than five would slow every commit for
- * little extra safety, and four tolerate no more failures than three.
+ * Returns how many Raft voters a partition gets in a cluster with the given number of nodes. More
+ * than five voters would slow every commit for little extra safety. Four voters are never used,
+ * because they tolerate no more failures than three.
  */
 const votersFor = (nodes: number): number => (nodes >= 5 ? 5 : Math.min(nodes, 3));
 

@@ -37,7 +37,10 @@ export function hashLowSigned(text: string): number {
   return signedHalves[LOW] as number;
 }
 
-/** Returns the high 32 bits of a key's hash, unsigned. Hash shard maps use them to place a key. */
+/**
+ * Returns the high 32 bits of a key's 64-bit hash as an unsigned integer. Hash-based shard maps use
+ * this value to assign the key to a shard.
+ */
 export function hashHigh32Bits(text: string): number {
   hash(text);
   return unsignedHalves[HIGH] as number;

@@ -8,8 +8,9 @@ export type HashPoint = Brand<number, 'Point'>;
 export const HASH_SPACE_SIZE = 0x8000_0000;
 
 /**
- * Hashes the part of a key before its last `/`, or the whole key if it has none, so that records
- * with the same prefix are in the same partition. This is the routing rule of Kommander.
+ * Returns the hash that selects the partition for a record key. Only the part of the key before its
+ * last `/` is hashed, so records with the same prefix are stored in the same partition. A key
+ * without `/` is hashed whole. The Kommander Raft library routes keys by the same rule.
  */
 export function getPartitionKey(key: string): HashPoint {
   const slash = key.lastIndexOf('/');

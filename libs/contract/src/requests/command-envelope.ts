@@ -18,7 +18,8 @@ const claimedActor = plainText(256).refine(
 );
 
 /**
- * Schema of the fields common to all commands. The command's kind validates `data` and `expect`.
+ * Schema of the request fields that all commands have. The contents of `data` and `expect` are
+ * validated later, against the record kind that the command targets.
  */
 export const commandEnvelope = z.strictObject({
   commandId: z.uuid().describe('Unique id of the command. Send the same id in every retry.'),
@@ -70,9 +71,10 @@ export const forwardedSetRecordSchema = z
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[1-8][0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i;
 
 /**
- * Fast path for the common envelope that has only a command id, a data object, and the namespace
- * and command names, which were validated earlier. The schema costs ten times as much, so it runs
- * only if this check returns false.
+ * Returns true for the most common form of valid command request, without running the zod schema.
+ * That form has only a command id, a data object, and the namespace and command names, which were
+ * validated earlier. The schema is ten times slower, so the caller runs it only if this function
+ * returns false.
  */
 function isSimpleValidEnvelope(value: Readonly<Record<string, unknown>>): boolean {
   const { commandId, data } = value;

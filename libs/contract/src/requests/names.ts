@@ -4,9 +4,9 @@ import { invalidField } from '../field-errors.js';
 const nameCharsMax = 64;
 
 /**
- * Returns a name that a request gives in its subject or path (`sentTo`, null if absent), in its
- * body, or in both. Throws INVALID_ARGUMENT if the name is missing or invalid, or if the two
- * differ.
+ * Returns the namespace, command or query name of a request. The name may come from the NATS
+ * subject or HTTP path (`sentTo`, null if absent), from the request body, or from both. Throws
+ * INVALID_ARGUMENT if the name is missing or invalid, or if the two sources differ.
  */
 export function resolveRequestName(field: string, sentTo: string | null, inBody: unknown): string {
   if (inBody === undefined && sentTo !== null) return sentTo;

@@ -29,7 +29,8 @@ export const queryEnvelope = z
     position: z.string().max(positionCharsMax).optional(),
     maxLagMs: z.number().min(0).max(3_600_000).optional(),
     limit: z.int().min(1).max(LIMITS.pageItemsMax).optional(),
-    // The cursor of an event query is a position, so it has the same length limit.
+    // Queries for events use a log position as their page cursor, so `cursor` has the same length
+    // limit as `position`.
     cursor: z.string().max(positionCharsMax).optional(),
   })
   .refine(({ consistency, maxLagMs }) => consistency !== 'bounded' || maxLagMs !== undefined, {

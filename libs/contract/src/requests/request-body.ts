@@ -5,13 +5,15 @@ import { MetadError } from '../errors.js';
 import { isObject } from '@metad/foundation';
 
 /**
- * A parsed request body. The log stores `body`, and `value` was parsed from exactly those bytes.
+ * A request body in two forms: `body` holds the bytes that are written to the Raft log, and `value`
+ * is the object parsed from exactly those bytes.
  */
 export interface RequestBody {
   readonly value: Readonly<Record<string, unknown>>;
   readonly body: Uint8Array;
   /**
-   * Id of the Nest `ClientProxy` packet that wrapped the request. The reply uses that format too.
+   * The packet id if a NestJS `ClientProxy` sent the request, or null otherwise. The reply must
+   * then be wrapped in a `ClientProxy` packet with the same id.
    */
   readonly packetId: string | null;
 }
@@ -35,8 +37,8 @@ export function readRequestBody(data: Uint8Array, bytesMax: number): RequestBody
     inspect(packet === null ? seen : (seen['data'] as typeof seen));
   }
   if (packet === null) return { value, body: data, packetId: null };
-  // Serialize the request without its packet and parse it again, because the other replicas will
-  // see only these bytes.
+  // Only the request inside the `ClientProxy` packet is written to the log. Serialize that request
+  // and parse it again, so that this node sees exactly the same value as the other replicas.
   const own = JSON.stringify(packet.data);
   return { value: parseObject(own), body: Buffer.from(own), packetId: packet.id };
 }
@@ -49,7 +51,8 @@ export const requestTooLargeError = (max: number): MetadError =>
   });
 
 /**
- * Returns the bytes as a Buffer. Data from the NATS client already is one and needs no new view.
+ * Returns the bytes as a Buffer without copying them. An argument that is already a Buffer, such as
+ * data from the NATS client, is returned unchanged.
  */
 const asBuffer = (data: Uint8Array): Buffer =>
   Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.length);
@@ -67,8 +70,9 @@ function parseObject(text: string): Record<string, unknown> {
 }
 
 /**
- * Returns true if a request needs the slower check by `inspect`, which few do. Integers of up to 15
- * digits never lose precision.
+ * Returns true if a parsed request might be invalid and needs the slower check by `inspect`. That
+ * is the case if it contains deep nesting, a `__proto__` key, or a number of more than 15 digits,
+ * which may have lost precision.
  */
 function isSuspect(value: unknown, depth: number): boolean {
   if (typeof value === 'number') return Math.abs(value) >= 1e15;

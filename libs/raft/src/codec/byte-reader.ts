@@ -93,7 +93,10 @@ export class ByteReader {
     throw new DecodeError(short ? 'TRUNCATED' : 'MALFORMED', start, 'not an integer');
   }
 
-  /** Returns a view of the next `count` bytes. The view keeps the whole frame in memory. */
+  /**
+   * Returns the next `count` bytes without copying them. The result shares memory with the input
+   * buffer, and so prevents that whole buffer from being garbage-collected.
+   */
   rawView(count: number): Uint8Array {
     this.need(count);
     const from = this.offset;
@@ -109,7 +112,10 @@ export class ByteReader {
     return Uint8Array.prototype.slice.call(this.source, from, from + count);
   }
 
-  /** Returns a view of length-prefixed bytes. The view keeps the whole frame in memory. */
+  /**
+   * Reads a length-prefixed byte string without copying it. The result shares memory with the input
+   * buffer, and so prevents that whole buffer from being garbage-collected.
+   */
   bytesView(): Uint8Array {
     return this.rawView(this.varint());
   }

@@ -5,8 +5,9 @@ import type { ByteReader } from './byte-reader.js';
 import type { ByteWriter } from './byte-writer.js';
 
 /**
- * Binary encoding of Raft configurations. A list is a count followed by strings, and `autoLeave` is
- * one byte, 0 or 1. The enclosing log record, snapshot header or frame carries the version.
+ * Binary encoding of Raft membership configurations. A list of nodes is encoded as a count followed
+ * by the names, and `autoLeave` as one byte, 0 or 1. The encoding has no version number of its own,
+ * because the enclosing log record, snapshot header or network frame has one.
  */
 const ACTIONS: readonly ConfStep['action'][] = ['addVoter', 'addLearner', 'remove'];
 

@@ -5,12 +5,13 @@ import { ByteWriter } from './byte-writer.js';
 import { readConfChange, writeConfChange } from './conf-codec.js';
 
 /**
- * Binary encoding of a run of consecutive log entries: the count, the first index, then each
- * entry's kind, term and data length, then all data. A `conf` entry's data is its encoded change.
+ * Binary encoding of consecutive log entries. It consists of the entry count, the first index, each
+ * entry's kind, term and data length, and then the data of all entries. The data of a `conf` entry
+ * is its encoded membership change.
  *
- * A frame is large and an entry stays in memory for a long time, so decoded data never points into
- * the frame. It is copied once into slabs of about `SLAB_BYTES`, which neighbouring entries and
- * short runs share. This needs few allocations, and an entry keeps at most one slab alive.
+ * Decoded entries never point into the received network frame, because a long-lived entry would
+ * keep that large frame in memory. Their data is copied into shared buffers ("slabs") of about
+ * `SLAB_BYTES`. This needs few allocations, and each entry keeps at most one slab alive.
  */
 const KINDS: readonly EntryKind[] = ['noop', 'command', 'conf'];
 const KIND_CODES: Readonly<Record<EntryKind, number>> = { noop: 0, command: 1, conf: 2 };
@@ -26,7 +27,7 @@ function encodedChange(entry: Entry): Uint8Array {
   return changeWriter.copy();
 }
 
-/** Writes entries [from, to) of the list as one run. */
+/** Encodes the consecutive log entries `entries[from]` to `entries[to - 1]`. */
 export function writeEntries(
   writer: ByteWriter,
   entries: readonly Entry[],
@@ -55,7 +56,10 @@ const kinds: number[] = [];
 const terms: number[] = [];
 const lengths: number[] = [];
 
-/** Decodes a run of entries and copies their data out of the frame. Throws `DecodeError`. */
+/**
+ * Decodes a sequence of consecutive log entries and copies their data out of the input buffer.
+ * Throws `DecodeError` if the input is malformed.
+ */
 export function readEntries(reader: ByteReader): Entry[] {
   const count = reader.varint();
   if (count === 0) return [];
@@ -80,7 +84,10 @@ export function readEntries(reader: ByteReader): Entry[] {
   return entries;
 }
 
-/** Decodes entries [from, to) of a run, and copies their data into one slab. */
+/**
+ * Decodes the log entries at positions [from, to) of an encoded sequence, and copies their data
+ * into one shared buffer.
+ */
 function readSlab(
   reader: ByteReader,
   entries: Entry[],
@@ -98,14 +105,20 @@ function readSlab(
   }
 }
 
-/** Decodes a run with a single entry, which is the usual case when many partitions are active. */
+/**
+ * Decodes a sequence that contains a single log entry. This is the usual case when writes are
+ * spread over many partitions.
+ */
 function readAlone(reader: ByteReader, index: number): Entry {
   const length = lengths[0] as number;
   const { slab: data, offset } = copied(reader, length);
   return entryOf(reader, index, 0, data, offset, offset + length);
 }
 
-/** Builds entry number `at` of a run from its data in [offset, end). */
+/**
+ * Builds the log entry at position `at` of the sequence being decoded. The entry's data is the
+ * range [offset, end) of `bytes`.
+ */
 function entryOf(
   reader: ByteReader,
   first: number,
@@ -125,13 +138,22 @@ function entryOf(
   return { index, term: termOf, kind, data, change: null };
 }
 
-/** The current buffer that the data of short entry runs is copied into. */
+/**
+ * The shared buffer into which the data of small decoded log entries is copied. A new buffer
+ * replaces it when it is full.
+ */
 let slab = EMPTY;
 let slabUsed = 0;
-/** The location of the last copy. The object is reused, so callers must read it at once. */
+/**
+ * The return value of `copied`: the buffer and offset to which the data was copied. Every call
+ * overwrites this object, so callers must read it immediately.
+ */
 const place: { slab: Uint8Array; offset: number } = { slab: EMPTY, offset: 0 };
 
-/** Copies the next `bytes` bytes out of the frame. Small copies are added to the shared slab. */
+/**
+ * Copies the next `bytes` bytes of the input and returns the location of the copy. Small copies
+ * share one buffer, and large ones get a buffer of their own.
+ */
 function copied(reader: ByteReader, bytes: number): Readonly<typeof place> {
   place.offset = 0;
   if (bytes === 0) {

@@ -1,19 +1,26 @@
 import { u32At, u48At } from './byte-reader.js';
 
 /**
- * Size of a log mark, which identifies how far a log has been written. It holds a u32 id of the
- * period since the log was opened (`life`), a u48 batch number and a seal. Peers store a node's
- * latest mark and echo it back, so that the node can detect a rolled-back disk.
+ * Size in bytes of a log mark, a token that identifies the latest write to a node's write-ahead
+ * log. A mark consists of a u32 id that changes whenever the log is opened (`life`), a u48 write
+ * batch number, and a check value (`seal`).
+ *
+ * Peers store a node's latest mark and send it back. If the node's log no longer contains that
+ * write, the node knows that its disk was rolled back.
  */
 export const LOG_MARK_BYTES = 18;
 export const LOG_MARK_OFFSETS = { life: 0, batch: 4, seal: 10 } as const;
 
-/** Returns a four-byte id for a log mark, taken from its seal. */
+/**
+ * Returns a short id for a log mark (a token that identifies a write to the write-ahead log). The
+ * id is the first four bytes of the mark's check value.
+ */
 export const markId = (mark: Uint8Array): number => u32At(mark, LOG_MARK_OFFSETS.seal);
 
 /**
- * Returns true if a received mark precedes the stored one and the log was not reopened between
- * them, which happens when a frame arrives late.
+ * Compares two log marks, which identify writes to a peer's write-ahead log. Returns true if the
+ * received mark (`heard`) refers to an earlier write than the stored mark (`kept`), and the peer
+ * did not reopen its log in between. This happens when network frames arrive out of order.
  */
 export const isOlderMark = (heard: Uint8Array, kept: Uint8Array): boolean =>
   u32At(heard, LOG_MARK_OFFSETS.life) === u32At(kept, LOG_MARK_OFFSETS.life) &&

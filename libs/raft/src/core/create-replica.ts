@@ -36,8 +36,9 @@ import { tick } from './tick.js';
 const recoveryBytesMax = 1 << 20;
 
 /**
- * Rebuilds the configuration history from the log entries after the snapshot. Earlier entries may
- * remain for slow followers, but the snapshot already includes their changes.
+ * Rebuilds the list of membership configurations from the log entries after the latest snapshot.
+ * Entries before the snapshot are skipped, because the snapshot already includes their membership
+ * changes.
  */
 function recoverConfs(options: ReplicaOptions): ConfHistory {
   const { log } = options;
@@ -95,7 +96,10 @@ function recover(options: ReplicaOptions): RaftState {
 export const createReplica = (options: ReplicaOptions): Replica =>
   new RaftReplica(recover(options));
 
-/** Implements `Replica` on a `RaftState`. The methods are inputs, and `takeReady` is the output. */
+/**
+ * Implements the `Replica` interface on top of a `RaftState`. Method calls update the state, and
+ * `takeReady` returns the resulting messages and writes.
+ */
 class RaftReplica implements Replica {
   constructor(private readonly raft: RaftState) {}
 

@@ -34,7 +34,10 @@ interface VoteResponse extends Envelope {
   readonly granted: boolean;
 }
 
-/** A pre-vote response. `term` is the requested term if granted, else the responder's own. */
+/**
+ * A response to a pre-vote request. If the pre-vote is granted, `term` is the term that the
+ * candidate asked for. Otherwise `term` is the responder's current term.
+ */
 interface PreVoteResponse extends Envelope {
   readonly kind: 'preVoteResponse';
   readonly granted: boolean;

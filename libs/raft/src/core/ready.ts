@@ -8,7 +8,10 @@ export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 export interface HardState {
   readonly term: Term;
   readonly vote: NodeName | null;
-  /** The commit index, stored only to shorten recovery. It may lag behind but is never ahead. */
+  /**
+   * The commit index, which is stored only to speed up a restart. The stored value may be lower
+   * than the actual commit index, but never higher.
+   */
   readonly commit: LogIndex;
 }
 
@@ -24,7 +27,10 @@ export interface SnapshotMeta {
   readonly conf: ConfState;
 }
 
-/** The result of `readIndex`. Serve the read once `index` is applied; 0 means it was rejected. */
+/**
+ * The result of a ReadIndex request. The read may be served once the state machine has applied
+ * `index`. An index of 0 means that the request was rejected.
+ */
 export interface ReadState {
   readonly context: number;
   readonly index: LogIndex;
@@ -47,8 +53,8 @@ export interface Ready {
   /** The new hard state if the term, vote or commit index changed, or null otherwise. */
   readonly hardState: HardState | null;
   /**
-   * True if this Ready needs a durable write. False if only the commit index changed, which may be
-   * written with a later Ready or not at all.
+   * True if the driver must write this `Ready` to disk and fsync it. False if at most the commit
+   * index changed, because persisting the commit index is optional.
    */
   readonly mustSync: boolean;
   /** True if the driver must call `persisted` for this Ready, even if it has nothing to write. */

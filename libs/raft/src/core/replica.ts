@@ -4,7 +4,10 @@ import type { Message } from './message.js';
 import type { HardState, Ready, Role, StoredLog } from './ready.js';
 import type { MessageRejectionReason } from './state/validate-message.js';
 
-/** Settings of one replica. Times are in ticks; the driver owns the length of a tick. */
+/**
+ * Settings of one Raft replica. Timeouts are counted in ticks, and the caller of `tick()` decides
+ * how long a tick lasts.
+ */
 export interface ReplicaOptions {
   readonly self: NodeName;
   readonly log: StoredLog;
@@ -21,7 +24,7 @@ export interface ReplicaOptions {
   readonly inflightAppendsMax: number;
   readonly inflightBytesMax: number;
   readonly uncommittedBytesMax: number;
-  /** Bytes of committed entries handed out in one Ready. */
+  /** Maximum total size of the committed entries that one `Ready` delivers for applying. */
   readonly committedBytesMax: number;
 }
 
@@ -66,7 +69,10 @@ export interface ReplicaStatus {
   readonly lastTerm: Term;
   /** The configuration at the applied index, which a snapshot taken now must include. */
   readonly conf: ConfState;
-  /** The index at which `conf` was written, or a later index up to which it is unchanged. */
+  /**
+   * The index of the log entry that created the configuration `conf`. If a snapshot has replaced
+   * that entry, this is the snapshot's index.
+   */
   readonly confIndex: LogIndex;
   /** The configuration in effect: the latest in the log, committed or not (thesis §4.1). */
   readonly confInForce: ConfState;
@@ -102,8 +108,9 @@ export interface Replica {
   /** Forgets a leader that the driver knows to be down, so that votes are granted at once. */
   forgetLeader(): void;
   /**
-   * Restricts a replica that may have lost acknowledged entries. While `floor` is set, the replica
-   * never campaigns and votes only for logs that are at least as up to date as `floor`.
+   * Restricts the voting of a replica that may have lost entries which it had acknowledged. The
+   * replica starts no elections, and votes only for candidates whose log is at least as up to date
+   * as the position `floor`. Pass null to lift the restriction.
    */
   restrain(floor: LogPosition | null): void;
   /**
@@ -130,8 +137,8 @@ export interface Replica {
   /** Reports that the driver has compacted the log after taking a snapshot. */
   compacted(): void;
   /**
-   * Returns true if nothing is in flight and all followers are up to date, so that the partition
-   * may stop ticking.
+   * Returns true if nothing is in flight and all followers are up to date. The driver may then stop
+   * sending ticks to this idle partition, which saves its heartbeats.
    */
   canQuiesce(): boolean;
   status(): ReplicaStatus;

@@ -7,7 +7,11 @@ import type { RaftState } from './state/raft-state.js';
 const ZERO_INDEX = logIndex(0);
 const ZERO_TERM = asTerm(0);
 
-/** Creates the leader's appends and ReadIndex round, batching all inputs since the last Ready. */
+/**
+ * Generates the leader's append messages and starts a ReadIndex round for waiting reads. This runs
+ * just before a `Ready` is built, so that all proposals and reads since the previous `Ready` are
+ * batched.
+ */
 function flush(raft: RaftState): void {
   const { leadership } = raft;
   if (leadership === null || !leadership.flushNeeded) return;
@@ -56,7 +60,10 @@ function takeSoftState(raft: RaftState): SoftState | null {
   return { role, leader };
 }
 
-/** Collects the replica's pending work into a Ready, and records the Ready's write as pending. */
+/**
+ * Returns a `Ready` with the replica's outstanding messages, disk writes and committed entries. The
+ * disk write is tracked as pending until the driver calls `persisted`.
+ */
 export function takeReady(raft: RaftState): Ready {
   flush(raft);
   const { log } = raft;

@@ -9,7 +9,10 @@ import type { PeerProgress } from './leading/peer-progress.js';
 import type { RaftState } from './state/raft-state.js';
 import { becomeFollower } from './roles/transitions.js';
 
-/** Number of election timeouts after which an unreported snapshot transfer counts as failed. */
+/**
+ * Number of election timeouts that the leader waits for the result of a snapshot transfer. After
+ * that, the leader treats the transfer as failed.
+ */
 const snapshotTimeouts = 10;
 
 /** Advances a replica's time by one tick. Returns true if the tick may have produced work. */

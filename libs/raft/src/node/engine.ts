@@ -64,7 +64,8 @@ export class RaftEngine {
     this.ticker = new Ticker(options.clock, options.turns, tickMs, (late) => this.tick(late));
     this.retryMs = Math.max(tickMs, limits.electionMs / 4);
     this.beat = new LocalHeartbeat(random.below(0x1_0000_0000), log.mark(), coreUse);
-    // Start read contexts at random, so that a stale response from before a restart cannot match.
+    // ReadIndex request ids start at a random value, so that a late response to a request from
+    // before a restart cannot match a new request.
     this.readContext = random.below(0x1_0000_0000) * 0x10_0000;
     this.peers = new Peers(options, limits, this.peerEvents());
     const keepTicks = Math.ceil(limits.keepMarksMs / tickMs);
@@ -125,7 +126,10 @@ export class RaftEngine {
     this.beat.setDraining(false);
   }
 
-  /** Stops ticks and message processing, and fails all pending proposals, reads and waiters. */
+  /**
+   * Stops ticks and message processing. Fails all pending proposals, reads, and callers that wait
+   * for an index to be applied.
+   */
   halt(reason: string): void {
     if (this.stopped) return;
     this.stopped = true;
@@ -244,7 +248,7 @@ export class RaftEngine {
     try {
       const { replica } = partition;
       let hasWork = this.failover.tick(partition) || replica.tick();
-      // A second tick makes the leader's heartbeat due.
+      // Tick the leader a second time, because it sends a heartbeat every two ticks.
       if (stalled && partition.role === 'leader') hasWork = replica.tick() || hasWork;
       if (hasWork && replica.hasReady()) this.rounds.touch(partition);
       else if (!partition.dirty) this.activity.maybeQuiesce(partition);
@@ -260,7 +264,10 @@ export class RaftEngine {
     this.beat.measure(this.partitions.values(), seconds, this.peers.mayGather);
   }
 
-  /** Wakes a partition and starts transferring its leadership to another node. */
+  /**
+   * Starts transferring the leadership of a partition to another node. If the partition was paused
+   * because it was idle, it resumes ticking first.
+   */
   giveTo(partition: Partition, to: NodeName): void {
     this.activity.wake(partition);
     partition.replica.transferLeadership(to);

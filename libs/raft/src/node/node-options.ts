@@ -21,12 +21,19 @@ export interface RaftNodeOptions {
    * process must exit.
    */
   readonly onFatal: (error: Error) => void;
-  /** Called when a partition stops after a broken invariant or a failed apply. Others continue. */
+  /**
+   * Called when this node's replica of a partition stops because an invariant was violated or
+   * applying an entry failed. The node's other partitions keep running.
+   */
   readonly onPartitionStopped?: (partition: PartitionId, error: Error) => void;
-  /** Called when the disk has lost data of one or all partitions, which peers will then restore. */
+  /**
+   * Called when the node detects that its disk has lost data of one partition or of all partitions.
+   * The node then recovers the data from its peers.
+   */
   readonly onForgotten?: (partitions: PartitionId | 'all', reason: string) => void;
   /**
-   * Returns all cluster members, which a joining node queries. By default only voters are known.
+   * Returns the names of all cluster members. A newly joined node asks each of them for its log
+   * position. Without this option, the node knows only each partition's voters.
    */
   readonly members?: () => readonly NodeName[];
   /**
@@ -34,9 +41,15 @@ export interface RaftNodeOptions {
    * leads all partitions while it has spare CPU. Otherwise leaders are always spread out.
    */
   readonly coreUse?: (() => number) | undefined;
-  /** Applies part of the log in parallel at startup. By default the node applies all of it. */
+  /**
+   * Applies some of the committed log entries in another thread to speed up startup. Without a
+   * replayer, the node applies all entries in the main thread.
+   */
   readonly replayer?: Replayer;
-  /** Called when a partition's replay ends. After an error, the node applies the entries itself. */
+  /**
+   * Called when the replayer has finished applying a partition's log at startup. If `fault` is not
+   * null, the replay failed and the node applies the entries in the main thread.
+   */
   readonly onReplayed?: (partition: PartitionId, fault: unknown) => void;
   readonly limits?: Partial<NodeLimits>;
 }
@@ -48,34 +61,61 @@ export interface NodeLimits {
   /** Maximum unapplied proposals per partition. Further ones are dropped as `overloaded`. */
   readonly inFlightPerPartitionMax: number;
   readonly inFlightPerNodeMax: number;
-  /** Time after which a pending proposal is reported as having an unknown outcome. */
+  /**
+   * Time after which the node stops waiting for a proposal to commit, and tells the proposer that
+   * it may or may not take effect.
+   */
   readonly proposalTimeoutMs: number;
-  /** Maximum proposals passed to one replica per round. The rest wait for the next round. */
+  /**
+   * Maximum number of proposals passed to one replica in one iteration of the main loop. The
+   * remaining proposals wait for the next iteration.
+   */
   readonly proposalsPerRoundMax: number;
-  /** Maximum waiting reads, and waiters for an index, per partition. Further ones fail at once. */
+  /**
+   * Maximum number of waiting reads per partition, and also of callers that wait for a log index to
+   * be applied. Further requests fail immediately.
+   */
   readonly waitersPerPartitionMax: number;
   /** Maximum unanswered request frames per peer. Further messages wait in the outbox. */
   readonly framesInFlightMax: number;
-  /** Size at which a frame is closed. Larger batches are split across several frames. */
+  /**
+   * Target size of a network frame. Once a frame reaches this size, the remaining messages go into
+   * further frames.
+   */
   readonly frameBytesTarget: number;
-  /** Minimum interval between frames that hold only non-urgent messages. 0 sends them at once. */
+  /**
+   * Minimum interval between network frames that contain only messages that no commit waits for,
+   * such as commit notices. With 0, such messages are sent immediately.
+   */
   readonly lingerMs: number;
   /** Maximum bytes queued for one peer. Further messages are dropped, and appends are retried. */
   readonly gatheredBytesMax: number;
-  /** Maximum entries applied per event loop turn, in total and (below) per partition. */
+  /** Maximum number of entries applied in one event loop turn, across all partitions. */
   readonly applyEntriesPerTurn: number;
   readonly applyEntriesPerPartitionTurn: number;
-  /** Idle ticks after which a leader quiesces its partition. */
+  /**
+   * Number of idle ticks after which a leader stops ticking and sending heartbeats for its
+   * partition, until there is new work.
+   */
   readonly quietAfterTicks: number;
   /** Applied entries between two snapshots of a partition. */
   readonly snapshotEntries: number;
-  /** Entries kept in the log before a snapshot, for followers that are slightly behind. */
+  /**
+   * Number of entries before the latest snapshot that compaction keeps, so that slightly lagging
+   * followers can catch up without a snapshot.
+   */
   readonly trailingEntries: number;
-  /** Maximum entries by which a learner may lag when promoted. It catches up in one round trip. */
+  /**
+   * Maximum number of entries by which a learner may lag and still be promoted to voter. A learner
+   * can fetch this many entries in one round trip.
+   */
   readonly lateEntriesMax: number;
   /** Maximum entries before the latest snapshot that the log retains for a slow subscriber. */
   readonly lagEntriesMax: number;
-  /** Maximum snapshots written and (below) sent concurrently. The others are queued. */
+  /**
+   * Maximum number of snapshots that the node writes at the same time. Further snapshots are
+   * queued.
+   */
   readonly snapshotWritesMax: number;
   readonly snapshotSendsMax: number;
   readonly snapshotChunkBytes: number;
@@ -90,7 +130,10 @@ export interface NodeLimits {
   readonly committedBytesMax: number;
   /** Interval at which the node considers rebalancing leaders. */
   readonly spreadMs: number;
-  /** Interval at which the node persists its peers' log marks. */
+  /**
+   * Interval at which the node persists the latest known write position of each peer's log. A peer
+   * uses that position to detect that its disk was rolled back.
+   */
   readonly keepMarksMs: number;
 }
 
@@ -126,7 +169,10 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   keepMarksMs: 10_000,
 };
 
-/** Ticks per heartbeat interval. Two ticks allow enough timer jitter at negligible CPU cost. */
+/**
+ * Number of ticks per heartbeat interval. Two ticks give a timer resolution that is fine enough, at
+ * negligible CPU cost.
+ */
 export const HEARTBEAT_TICKS = 2;
 
 interface TickTimes {

@@ -13,13 +13,13 @@ export interface NodeStatsSnapshot {
   readonly entriesWritten: number;
   readonly proposals: number;
   readonly applied: number;
-  /** Moving averages of the number of Readys and (below) entries per durable write. */
+  /** Moving average of the number of Raft `Ready` batches combined into one durable log write. */
   readonly readiesPerRound: number;
   readonly entriesPerRound: number;
-  /** Duration of a durable write: the moving average and (below) the last interval's maximum. */
+  /** Moving average of the duration of a durable log write, in milliseconds. */
   readonly writeMs: number;
   readonly writeMsMax: number;
-  /** Event loop delay measured at ticks: the moving average and (below) the recent maximum. */
+  /** Moving average of the event loop delay in milliseconds, measured as the lateness of ticks. */
   readonly loopDelayMs: number;
   readonly loopDelayMsMax: number;
   readonly framesInFlight: number;
@@ -35,7 +35,10 @@ export interface NodeStatsSnapshot {
 const smoothing = 0.1;
 const smooth = (before: number, value: number): number => before + (value - before) * smoothing;
 
-/** The node statistics that `NodeStats` counts itself. */
+/**
+ * The statistics that the `NodeStats` class accumulates. The other fields of `NodeStatsSnapshot`
+ * are collected from other components on request.
+ */
 type LoopCounters = Pick<
   NodeStatsSnapshot,
   | 'rounds'
@@ -52,7 +55,7 @@ type LoopCounters = Pick<
   | 'loopDelayMsMax'
 >;
 
-/** Collects the statistics of the node's main loop, at the cost of a few additions per round. */
+/** Accumulates the counters and moving averages of the Raft node's main loop. */
 export class NodeStats implements LoopCounters {
   rounds = 0;
   entriesWritten = 0;

@@ -5,11 +5,14 @@ import type { Partition } from './partition/partition.js';
 import type { Peers } from './peer/peers.js';
 
 /**
- * Tracks which partitions are active and which are quiescent (`quiet`). When a partition has been
- * idle for a while and its followers are up to date, the leader notifies them and stops ticking. A
- * follower that agrees on the term and commit index stops too. A quiescent partition uses no CPU
- * and relies on the liveness of its leader's node. A message, a proposal, a read, or a peer that
- * goes down or comes back wakes it.
+ * Pauses idle partitions so that they use no CPU. A paused partition is called quiescent and has
+ * the state `quiet`.
+ *
+ * When a partition has been idle for a while and its followers are up to date, the leader notifies
+ * the followers and stops ticking. Each follower that has the same term and commit index stops too.
+ * Followers then detect a leader failure from the liveness of the leader's node instead of from
+ * Raft heartbeats. The partition resumes (wakes) on a message, a proposal or a read, or when a peer
+ * goes down or comes back.
  */
 export class QuiescenceTracker {
   private readonly active = new Set<Partition>();
@@ -39,8 +42,9 @@ export class QuiescenceTracker {
   }
 
   /**
-   * Wakes a quiescent partition on any message except a late heartbeat, heartbeat response or
-   * commit notice.
+   * Resumes a paused idle partition when it receives a Raft message. Heartbeats, heartbeat
+   * responses and commit notices do not resume it, because they may have been sent before the
+   * pause.
    */
   onMessage(partition: Partition, message: Message): void {
     if (partition.state !== 'quiet') return;
@@ -50,7 +54,10 @@ export class QuiescenceTracker {
     if (!isBackgroundMessage) this.wake(partition);
   }
 
-  /** Quiesces a partition that this node leads once it has been idle. Called on every tick. */
+  /**
+   * Stops the ticks and heartbeats of a partition that this node leads, if the partition has been
+   * idle for long enough. Called on every tick.
+   */
   maybeQuiesce(partition: Partition): void {
     if (partition.role !== 'leader' || partition.state !== 'running') return;
     partition.idleTicks += 1;
@@ -59,13 +66,17 @@ export class QuiescenceTracker {
     const { term, commit, confInForce: conf } = partition.replica.status();
     this.quiesce(partition);
     for (const peer of [...conf.voters, ...conf.learners]) {
-      // A peer that is down is notified later, because its return wakes the partition.
+      // Skip peers that are down. When such a peer returns, the partition resumes, and the peer is
+      // notified the next time that the partition becomes idle.
       if (peer === this.peers.self || this.peers.isDown(peer)) continue;
       this.peers.of(peer).postQuiet({ partition: partition.id, term, commit });
     }
   }
 
-  /** Handles a leader's quiesce notice. A follower that is not up to date wakes the leader. */
+  /**
+   * Handles a leader's notice that it has paused an idle partition. If this follower is up to date,
+   * it stops ticking too. Otherwise it asks the leader to resume.
+   */
   onQuiet(partition: Partition, from: NodeName, notice: QuiesceNotice): void {
     if (partition.state === 'quiet') return;
     const { role, leader, term, commit, applied, lastIndex } = partition.replica.status();

@@ -136,7 +136,8 @@ class RaftDriver implements RaftNode {
       this.limits,
     );
     if (step.kind === 'settled') return step;
-    // A quiescent leader would not learn which peers are ready.
+    // Resume the partition if it was paused while idle. The leader needs heartbeat responses to
+    // learn which peers are ready.
     this.engine.activity.wake(partition);
     if (step.kind === 'change' && partition.replica.proposeConfChange(step.change).accepted) {
       this.engine.rounds.touch(partition);
@@ -180,7 +181,8 @@ class RaftDriver implements RaftNode {
     const isJoining = partition.state === 'corrupt' && reason === JOINING_REPLICA_REASON;
     const state = isJoining ? 'joining' : partition.state;
     const firstIndex = stored.firstIndex();
-    // The core's applied index may be ahead of the state machine's. See `StartupReplay`.
+    // Report the state machine's applied index. During startup, the Raft core's applied index may
+    // be higher. See `StartupReplay`.
     const { appliedIndex: applied } = partition;
     return { ...partition.replica.status(), applied, partition: id, firstIndex, state, reason };
   }

@@ -31,7 +31,8 @@ export interface RaftNode {
   /**
    * Creates or opens this node's replica of a partition. The call is idempotent. `bootstrap` is the
    * partition's initial configuration, and must be the same on every node. Set `isNewcomer` if this
-   * disk joined later; the replica then catches up with its peers before it votes freely.
+   * node joined after the cluster was created. The replica's voting is then restricted until its
+   * log has caught up with its peers.
    */
   openPartition(partition: PartitionId, bootstrap: ConfState, isNewcomer?: boolean): Promise<void>;
   partitions(): readonly PartitionId[];
@@ -59,7 +60,10 @@ export interface RaftNode {
   moveTowards(partition: PartitionId, wanted: WantedReplicas): Promise<MembershipStep | null>;
   status(partition: PartitionId): PartitionStatus | null;
   leaderOf(partition: PartitionId): NodeName | null;
-  /** Returns the applied index, or 0 without a replica. It is cheap enough for every query. */
+  /**
+   * Returns the partition's applied index, or 0 if this node has no replica of the partition. The
+   * call is cheap enough to make for every query.
+   */
   appliedIndex(partition: PartitionId): LogIndex;
   onLeaderChange(listener: (change: LeaderChange) => void): void;
   /** Returns committed entries starting at `from`, up to `bytesMax`, or null if compacted. */
@@ -69,21 +73,25 @@ export interface RaftNode {
    * recover a partition that has lost its majority.
    */
   readStored(partition: PartitionId, from: LogIndex, bytesMax: number): readonly Entry[] | null;
-  /** Stops compaction at the oldest index that a subscriber needs, within `lagEntriesMax`. */
+  /**
+   * Prevents log compaction from removing entries at or after `index`, because the subscriber
+   * `holder` still needs them. At most `lagEntriesMax` entries before the latest snapshot are
+   * retained.
+   */
   holdLog(partition: PartitionId, holder: string, index: LogIndex): void;
   /** Returns the node's statistics. The call iterates over all partitions. */
   stats(): NodeStatsSnapshot;
   /**
-   * Rejects new proposals, finishes those in flight, and transfers leadership away. Until
-   * `undrain`, leadership that the node wins later is transferred too. The node keeps leading
-   * partitions that no other node can take.
+   * Rejects new proposals, waits for those in flight, and transfers this node's leaderships to
+   * other nodes. Any leadership that the node wins later is also transferred, until `undrain` is
+   * called. The node keeps leading the partitions that no other node can take over.
    */
   drain(timeoutMs: number): Promise<void>;
   /** Ends draining, so that the node accepts proposals and leadership again. */
   undrain(): void;
   /**
-   * Stops the node. Proposals already in the log get an `unknown` outcome. The caller must close
-   * the log, the snapshot store and the transport.
+   * Stops the node. Proposals that are already in the log are reported as `unknown`, because they
+   * may still be committed. The caller must close the log, the snapshot store and the transport.
    */
   stop(): Promise<void>;
 }

@@ -6,7 +6,10 @@ import type { Entry, SnapshotMeta } from '../core/index.js';
  * order, once for every committed entry, including no-ops and membership changes.
  */
 export interface StateMachine {
-  /** True if every node acts on this state, so that the partition's messages are never delayed. */
+  /**
+   * True if all nodes, including followers, need this partition's latest state promptly. The
+   * partition's Raft messages are then never delayed for batching.
+   */
   readonly isUrgent?: boolean;
   /**
    * Applies one entry and returns the result for the proposer's `applied` callback. `attachment` is
@@ -17,7 +20,8 @@ export interface StateMachine {
   /** Returns the index of the last applied entry. */
   appliedIndex(): LogIndex;
   /**
-   * Captures a consistent snapshot at `appliedIndex()`, which is streamed while `apply` goes on.
+   * Captures a consistent snapshot of the state at `appliedIndex()`. The snapshot's data can be
+   * streamed while further entries are applied.
    */
   capture(): StateSnapshot;
   /** Replaces the whole state with a snapshot. */
@@ -27,8 +31,9 @@ export interface StateMachine {
 export interface StateSnapshot {
   readonly index: LogIndex;
   /**
-   * The cost of writing this snapshot, as an equivalent number of entries. The next snapshot waits
-   * for at least that many entries, so snapshots never cost more than the replay they save.
+   * The cost of writing this snapshot, expressed as the number of log entries that could be applied
+   * in the same time. The node applies at least that many entries before it takes the next
+   * snapshot. A snapshot therefore never costs more than the log replay that it saves.
    */
   readonly entriesWorth?: number;
   chunks(): AsyncIterable<Uint8Array>;
@@ -39,7 +44,7 @@ export interface StateSnapshot {
 /** Creates a partition's state machine when the node opens or creates the partition. */
 export type StateMachineFactory = (partition: PartitionId) => StateMachine;
 
-/** Receives the outcome of a proposal. Exactly one of the methods is called, once. */
+/** Receives the result of a Raft proposal. Exactly one of the methods is called, exactly once. */
 export interface ProposalObserver {
   /**
    * The proposal was committed and applied on this node. `result` is the return value of `apply`.

@@ -16,18 +16,25 @@ export interface ReplayThreadOptions {
   readonly snapshots: SnapshotStore;
   /** Whether the worker's state machine can apply this partition's entries. */
   readonly takes: (partition: PartitionId) => boolean;
-  /** Minimum total number of entries to replay for which a thread is started. 0 disables it. */
+  /**
+   * The worker thread is started only if at least this many log entries must be applied at startup,
+   * across all partitions. With 0, the thread is never used.
+   */
   readonly entriesMin: number;
   /** Returns the number of bytes that this process may still allocate. */
   readonly room: () => number;
 }
 
 /**
- * Fraction of `entriesMin` that the main thread applies itself at the end of every partition, so
- * that the latest events stay in memory for subscribers that are slightly behind.
+ * The worker thread leaves the last entries of each partition's log for the main thread to apply.
+ * This constant is their number, as a fraction of `entriesMin`. Applying them in the main thread
+ * keeps the latest events in memory for subscribers that are slightly behind.
  */
 const partLeft = 0.1;
-/** Estimated size of a record in a snapshot. Restoring one costs less than applying an entry. */
+/**
+ * Estimated size in bytes of one record in a snapshot. A partition is replayed in the worker thread
+ * only if it has more log entries to apply than its snapshot has records.
+ */
 const RECORD_BYTES = 512;
 /** Heap limits of the replay thread. State and snapshot data are allocated off the heap. */
 const HEAP_MIB_MAX = 256;
@@ -42,9 +49,10 @@ interface Awaited {
 }
 
 /**
- * Replays partitions in a worker thread, one at a time. Memory holds the state and snapshot of the
- * partition being replayed, and the previous snapshot while the node restores it. A replay is
- * rejected unless four times the size of the partition's snapshot and log fits in memory.
+ * Applies partitions' committed log entries in a worker thread at startup, one partition at a time.
+ * At its peak, memory holds the state and snapshot of the current partition, and the snapshot of
+ * the previous partition, which the main thread is restoring. A replay is therefore rejected unless
+ * free memory is at least four times the size of the partition's snapshot and log.
  */
 export class ReplayThread implements Replayer {
   private worker: Worker | null = null;
@@ -53,7 +61,9 @@ export class ReplayThread implements Replayer {
   constructor(private readonly options: ReplayThreadOptions) {}
 
   /**
-   * Assigns up to half of the entries to the worker thread, taking the largest partitions first.
+   * Chooses the partitions whose logs the worker thread replays at startup. Partitions are
+   * considered in descending order of entries to apply, and the worker gets at most half of all
+   * entries.
    */
   share(found: readonly RecoveredPartition[]): ReadonlyMap<PartitionId, LogIndex> {
     const { entriesMin, takes } = this.options;
@@ -149,7 +159,10 @@ export class ReplayThread implements Replayer {
   }
 }
 
-/** Frees each piece once it is read, and yields to the event loop after it. */
+/**
+ * Yields the chunks of a snapshot in order. Each chunk is removed from the array so that it can be
+ * garbage-collected, and the event loop runs between chunks.
+ */
 async function* inTurn(pieces: Uint8Array[]): AsyncGenerator<Uint8Array> {
   for (let piece = pieces.shift(); piece !== undefined; piece = pieces.shift()) {
     yield piece;

@@ -18,7 +18,10 @@ const MAGIC = 0x444d; // 'MD' in little-endian order.
 const VERSION = 1;
 const FLAG_SEALED = 1;
 const FLAG_ANSWER = 2;
-/** Marks an empty reply that rejects the request's counter. Values above `counter` are accepted. */
+/**
+ * Flag for an empty reply which says that the request's sequence counter failed the replay check.
+ * The sender must retry with a counter above the reply's `counter` field.
+ */
 const FLAG_COUNTER_REFUSED = 4;
 const COUNTER_AT = 4;
 const ANSWERED_AT = 12;
@@ -34,11 +37,14 @@ interface EnvelopeOptions {
   /** Identity of this node's data directory. */
   readonly disk: string;
   /**
-   * Returns the cluster's incarnation id, or '' if it is unknown, which matches any incarnation.
+   * Returns the cluster's incarnation id, which changes when the cluster is restored. Frames with a
+   * different id are rejected. An empty string means that the id is unknown, and disables that
+   * check.
    */
   readonly incarnation: () => string;
   /**
-   * Returns true if the node is a member with this disk. Frames from other senders are rejected.
+   * Returns true if `node` is a cluster member and `disk` is the id of its registered data
+   * directory. The transport rejects frames from all other senders.
    */
   readonly isMember: (node: NodeName, disk: string) => boolean;
   readonly secrets: readonly string[];
@@ -148,7 +154,10 @@ export class EnvelopeCodec {
     return { refusal, sender, contentAt: reader.offset };
   }
 
-  /** Returns the encoded names in the header of frames to one node, cached per receiver. */
+  /**
+   * Returns the part of the envelope header that identifies the cluster, the sender and the
+   * receiver. The encoded bytes are cached for each receiver.
+   */
   private namesFor(to: NodeName): Buffer {
     const incarnation = this.options.incarnation();
     const known = this.headers.get(to);
@@ -166,7 +175,10 @@ function checkName(name: string): void {
   if (Buffer.byteLength(name) > NAME_BYTES_MAX) throw new Error(`name too long: ${name}`);
 }
 
-/** Reads a name. Its one-byte length is below 128, so it has the same encoding as a varint. */
+/**
+ * Reads a length-prefixed name from an envelope header. The varint string decoder can read the
+ * one-byte length, because names are shorter than 128 bytes.
+ */
 const readName = (reader: ByteReader): string => reader.string();
 
 function flagsOf(kind: EnvelopeKind): number {

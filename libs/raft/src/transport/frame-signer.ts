@@ -17,7 +17,10 @@ export class FrameSigner {
     this.take(secrets);
   }
 
-  /** Replaces the secrets. Signing cannot be turned on or off this way. */
+  /**
+   * Replaces the secrets that sign frames. Throws if that would turn signing on or off, which
+   * requires a restart.
+   */
   replace(secrets: readonly string[]): void {
     if (secrets.length > 0 !== this.isOn)
       throw new Error('adding the first node secret or removing the last one requires a restart');

@@ -28,21 +28,30 @@ export interface NatsTransportOptions extends Membership {
    * is random.
    */
   readonly inbox?: string;
-  /** Returns the cluster's incarnation id, or '' while it is unknown. */
+  /**
+   * Returns the cluster's incarnation id, which changes when the cluster is restored. Returns an
+   * empty string while the id is unknown.
+   */
   readonly incarnation?: () => string;
   /**
-   * The shared secrets for signing frames: none, one, or two during a rotation. The first signs.
+   * The shared secrets for signing frames. With none, frames are not signed. During a rotation
+   * there are two: the first signs outgoing frames, and both are accepted on incoming frames.
    */
   readonly secrets?: readonly string[];
   /**
-   * Called at most once a minute per cause while a wrong secret or version gets frames rejected.
+   * Called with a warning when incoming frames are rejected because of a wrong signing secret or an
+   * unsupported protocol version. Each warning is repeated at most once per minute.
    */
   readonly onFault?: (fault: string) => void;
 }
 
 /** Upper limit on the frame size. Larger frames would only add latency. */
 const frameBytesCap = 1024 * 1024;
-/** Counters start at the clock time multiplied by this, the maximum frames sent per millisecond. */
+/**
+ * The sequence counters that protect frames against replay start at the current time in
+ * milliseconds multiplied by this number. A node sends fewer frames than this per millisecond, so
+ * its counters after a restart are higher than all earlier ones.
+ */
 const countersPerMs = 1024;
 const noResponders = 503;
 const NONE = new Uint8Array(0);
@@ -73,7 +82,7 @@ export class NatsTransport implements Transport {
   private readonly pending: PendingReplies;
   private readonly subscriptions: { unsubscribe(): void }[] = [];
   private readonly inboxBase: string;
-  /** Last counter used towards each receiver. */
+  /** The sequence counter of the last request sent to each peer. */
   private readonly sent = new Map<NodeName, number>();
   /** The counters already received from each sender, for replay protection. */
   private readonly windows = new Map<NodeName, ReplayWindow>();
@@ -143,9 +152,11 @@ export class NatsTransport implements Transport {
     this.closed = true;
     for (const subscription of this.subscriptions) subscription.unsubscribe();
     this.pending.failAll('closed');
-    // Flush the unsubscriptions, so that peers get `gone` at once instead of timing out.
+    // Make sure that the NATS server has processed the unsubscriptions. Requests from peers then
+    // fail immediately with "no responders" instead of timing out.
     const { connection } = this.options;
-    // Ignore an unreachable broker, which must not prevent the log from being closed.
+    // Ignore a failed flush, because an unreachable NATS server must not stop the shutdown before
+    // the write-ahead log is closed.
     if (!connection.isClosed()) await connection.flush().catch(() => undefined);
   }
 
@@ -200,7 +211,10 @@ export class NatsTransport implements Transport {
     }
   }
 
-  /** Resends a request once, with a counter above the minimum that the receiver reported. */
+  /**
+   * Resends a request that failed the receiver's replay check, with a sequence counter above the
+   * value that the receiver reported. Each request is resent at most once.
+   */
   private sendAgain(id: number, waiting: PendingRequest, above: number): void {
     const { to, frame } = waiting;
     this.sent.set(to, Math.max(this.sent.get(to) ?? 0, above));

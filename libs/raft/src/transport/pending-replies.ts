@@ -3,14 +3,23 @@ import type { ReplyHandler, SendFailure } from './transport-port.js';
 
 /** Milliseconds between checks for expired requests, which is the resolution of timeouts. */
 const sweepMs = 25;
-/** Number of timer wheel slots. A more distant deadline is rescheduled when its slot comes up. */
+/**
+ * Number of slots in the timer wheel for request timeouts. A request whose deadline is more than
+ * one revolution away is placed in the furthest slot, and is rescheduled when that slot is checked.
+ */
 const slotsCount = 256;
 
-/** A request that awaits a reply, with its receiver and the counter that the reply must repeat. */
+/**
+ * A request that awaits a reply. The reply is accepted only if it comes from the node `to` and
+ * repeats the request's sequence `counter`.
+ */
 export interface PendingRequest {
   readonly to: NodeName;
   counter: number;
-  /** The sent frame, kept for one retry if its counter is rejected. Null if no retry is left. */
+  /**
+   * The encoded request, kept so that it can be resent once if the receiver rejects its sequence
+   * counter. Null if the request cannot be resent.
+   */
   frame: Uint8Array | null;
   readonly onReply: ReplyHandler;
   readonly deadline: number;
@@ -23,7 +32,10 @@ export interface PendingRequest {
  */
 export class PendingReplies {
   private readonly byId = new Map<number, PendingRequest>();
-  /** Request ids grouped by the sweep that checks them. Answered requests are skipped. */
+  /**
+   * The timer wheel. Each slot lists the ids of the requests whose timeout is checked when the
+   * wheel reaches that slot. Ids of answered requests stay in their slot and are skipped.
+   */
   private readonly slots: number[][] = Array.from({ length: slotsCount }, () => []);
   private sweeps = 0;
   private lastId = 0;

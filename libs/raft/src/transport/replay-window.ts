@@ -1,4 +1,7 @@
-/** Number of recent counters remembered, which limits how far frames may be reordered. */
+/**
+ * Number of recent frame sequence counters that are remembered per sender. A frame that arrives
+ * this far out of order, or further, is rejected as a possible replay.
+ */
 const windowSize = 1024;
 
 /**
@@ -15,7 +18,10 @@ export class ReplayWindow {
     this.highest = floor;
   }
 
-  /** The value above which a sender must continue after its counter was rejected. */
+  /**
+   * The highest sequence counter accepted so far. A sender whose frame was rejected as a replay
+   * must continue with a higher counter.
+   */
   get floorForSender(): number {
     return this.highest;
   }

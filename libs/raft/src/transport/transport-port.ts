@@ -15,11 +15,20 @@ export type FrameHandler = (
   respond: (reply: Uint8Array) => void,
 ) => void;
 
-/** Restricts the transport to frames from cluster members, identified by node name and disk. */
+/**
+ * Options that make the transport reject frames from nodes that are not cluster members. A sender
+ * is identified by its node name and by the unique id of its data directory (`disk`).
+ */
 export interface Membership {
-  /** Identity of this node's data directory. Default: none. */
+  /**
+   * The unique id of this node's data directory, which is sent in every frame. The default is an
+   * empty string.
+   */
   readonly disk?: string;
-  /** Returns true if the node is a member with this disk. By default every sender is accepted. */
+  /**
+   * Returns true if `node` is a cluster member and `disk` is the id of its registered data
+   * directory. Without this option, frames from every sender are accepted.
+   */
   readonly isMember?: (node: NodeName, disk: string) => boolean;
 }
 

@@ -28,8 +28,9 @@ export function maybeCommit(raft: RaftState, leadership: LeaderState): void {
 }
 
 /**
- * Proposes to leave a joint configuration once it is committed. The proposal is rejected during a
- * leadership transfer, and the next tick retries it.
+ * Proposes the change that ends joint consensus, once the joint configuration is committed. During
+ * a leadership transfer the leader rejects that proposal, so this function is called again on every
+ * tick.
  */
 export function maybeLeaveJoint(raft: RaftState, leadership: LeaderState): void {
   if (leadership.electorate.votersOutgoing.length === 0) return;

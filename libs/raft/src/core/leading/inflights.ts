@@ -1,13 +1,16 @@
 import { invariant } from '@metad/foundation';
 import type { LogIndex } from '@metad/foundation';
 
-/** A shared empty array for windows that have never held two batches at once. */
+/**
+ * An empty array that all `Inflights` instances share until they need to track more than one batch.
+ * This saves an allocation per instance.
+ */
 const NOTHING: number[] = [];
 
 /**
- * A window of in-flight entry batches, such as the unacknowledged appends to one peer, limited by
- * count and by bytes. There is usually only one batch, so the oldest is stored in plain fields and
- * needs no array access.
+ * Tracks batches of log entries that are in flight, such as the unacknowledged appends to one
+ * follower, and limits their number and total size. Usually only one batch is in flight, so the
+ * oldest batch is stored in plain fields instead of an array.
  */
 export class Inflights {
   count = 0;
@@ -15,8 +18,8 @@ export class Inflights {
   private oldestLast = 0;
   private oldestBytes = 0;
   /**
-   * Pairs of last index and byte size for the batches after the oldest, starting at `head`. The
-   * other array elements are stale.
+   * The in-flight batches other than the oldest. Each batch takes two array elements: its last log
+   * index and its size in bytes. Valid elements start at offset `head`.
    */
   private younger = NOTHING;
   private head = 0;
@@ -48,7 +51,10 @@ export class Inflights {
     while (this.count > 0 && this.oldestLast <= index) this.freeFirst();
   }
 
-  /** Frees the oldest batch, so that a lost response cannot keep the window full forever. */
+  /**
+   * Stops tracking the oldest in-flight batch. The leader calls this when the in-flight limit is
+   * reached, so that a lost response cannot block replication forever.
+   */
   freeFirst(): void {
     if (this.count === 0) return;
     this.bytes -= this.oldestBytes;

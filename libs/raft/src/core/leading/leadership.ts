@@ -30,7 +30,10 @@ export class LeaderState {
 
   constructor(
     raft: RaftState,
-    /** Index of this term's no-op entry. Reads and membership changes need it committed first. */
+    /**
+     * Index of the no-op entry that the leader appended at the start of its term. The leader
+     * rejects reads and membership changes until that entry is committed.
+     */
     readonly termStart: LogIndex,
   ) {
     this.followConf(raft);
@@ -84,6 +87,9 @@ export class LeaderState {
   }
 }
 
-/** Creates a new peer's progress, marked active so that the next quorum check does not fail. */
+/**
+ * Creates the replication progress for a new peer. The peer starts as recently active, so that the
+ * leader's next CheckQuorum does not count it as unreachable.
+ */
 const newProgress = (raft: RaftState, name: NodeName, learner: boolean): PeerProgress =>
   new PeerProgress(name, logIndex(raft.log.lastIndex + 1), true, learner, raft.options);

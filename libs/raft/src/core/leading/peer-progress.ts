@@ -16,7 +16,10 @@ export class PeerProgress {
   sentCommit: LogIndex = logIndex(0);
   /** True if the last commit was reached without this peer's acknowledgement. */
   missedCommit = false;
-  /** True if a probe is in flight. The next one waits for an append or heartbeat response. */
+  /**
+   * True if the leader has sent a probing append to this peer. The leader sends no further append
+   * until the peer responds to an append or a heartbeat.
+   */
   probeSent = false;
   /** True if the leader must send an append, even an empty one, to detect lost messages. */
   nudge = false;
@@ -40,9 +43,10 @@ export class PeerProgress {
   }
 
   /**
-   * Starts probing for the peer's match index. After a snapshot transfer, even a failed one,
-   * probing starts after the snapshot: the peer may have caught up in another way, and the known
-   * match index may already be compacted.
+   * Switches to the `probe` state, in which the leader searches for the last log entry that the
+   * peer shares. After a snapshot transfer, even a failed one, the search starts just after the
+   * snapshot's index. The peer may have caught up in another way, and the entry at its old match
+   * index may already be compacted.
    */
   becomeProbe(): void {
     const afterSnapshot = this.state === 'snapshot' ? this.snapshotIndex : 0;

@@ -39,7 +39,8 @@ export function proposeCommands(raft: RaftState, datas: readonly Uint8Array[]): 
   }
   const bytes = totalEntryBytes(entries);
   const before = leadership.uncommittedBytes;
-  // With nothing uncommitted, any batch is accepted, so an oversized one is not rejected forever.
+  // The size limit applies only if some entries are already uncommitted. Otherwise a batch that is
+  // larger than the limit could never be accepted.
   if (before > 0 && before + bytes > raft.options.uncommittedBytesMax) {
     return refused('uncommittedFull');
   }

@@ -31,11 +31,17 @@ export function replicateTo(raft: RaftState, peer: PeerProgress): void {
   sendCommitNotice(raft, peer);
 }
 
-/** Caps the commit index for a peer at its match index, as its later entries may conflict. */
+/**
+ * Returns the commit index that the leader may send to a peer. The value is capped at the peer's
+ * match index, because the peer's later entries may differ from the leader's.
+ */
 const commitFor = (raft: RaftState, peer: PeerProgress): LogIndex =>
   peer.match < raft.log.commitIndex ? peer.match : raft.log.commitIndex;
 
-/** Sends a commit notice if the peer can commit further than earlier messages allowed. */
+/**
+ * Sends the leader's commit index to a follower, if that lets the follower commit more entries than
+ * the previously sent index did.
+ */
 function sendCommitNotice(raft: RaftState, peer: PeerProgress): void {
   const commit = commitFor(raft, peer);
   if (commit <= peer.sentCommit) return;

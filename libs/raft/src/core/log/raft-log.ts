@@ -137,9 +137,9 @@ export class RaftLog {
   }
 
   /**
-   * Returns the largest index ≤ `index` whose term is ≤ `term`, which is the last point where two
-   * logs can match. This saves a round trip per conflicting entry. The search stops at the first
-   * compacted index.
+   * Returns the largest index ≤ `index` whose entry has a term ≤ `term`. That is the last index at
+   * which the leader's and the follower's logs can match, so the leader can skip all conflicting
+   * entries in one round trip. The search stops when it reaches a compacted entry.
    */
   conflictHint(index: LogIndex, term: Term): LogIndex {
     let candidate = Math.min(index, this.lastIndex);
@@ -265,7 +265,10 @@ export class RaftLog {
     return entry;
   }
 
-  /** Returns the pending entries from offset `start`, without a copy if that is all of them. */
+  /**
+   * Returns the entries that are not yet durable, starting at array offset `start`. If `start` is
+   * 0, the array is returned without being copied.
+   */
   private pendingFrom(start: number): readonly Entry[] {
     return start === 0 ? this.pending : this.pending.slice(start);
   }
@@ -289,7 +292,10 @@ export class RaftLog {
     this.limitWrites(kept);
   }
 
-  /** Prevents pending writes from marking entries after `last` as stable. */
+  /**
+   * Ensures that the disk writes in progress, when they complete, do not mark any entry after index
+   * `last` as durable.
+   */
   private limitWrites(last: LogIndex): void {
     for (let write = this.oldestWrite; write !== null; write = write.next) {
       if (write.validUpTo > last) write.validUpTo = last;

@@ -14,7 +14,10 @@ interface ConfAt {
  */
 export class ConfHistory {
   private confs: ConfAt[];
-  /** True if there is only one configuration, which lets appends and applies skip this history. */
+  /**
+   * True if the log has no unapplied membership change. Appending and applying entries can then
+   * skip the search of the configuration list.
+   */
   private settled = true;
 
   constructor(index: LogIndex, conf: ConfState) {
@@ -47,15 +50,19 @@ export class ConfHistory {
   }
 
   /**
-   * Returns true if `node` may campaign. A voter may, and so may a removed voter until its removal
-   * is known to be committed, because it may be the only node that has that entry (thesis §4.2.2).
+   * Returns true if `node` may start an election. Every voter may. A removed voter also may until
+   * it knows that its removal is committed, because no other node may have the removal entry yet
+   * (Raft thesis §4.2.2).
    */
   isElectable(node: NodeName, commit: LogIndex): boolean {
     const mayBeInForce = (at: number): boolean => (this.confs[at + 1]?.index ?? Infinity) > commit;
     return this.confs.some(({ conf }, at) => mayBeInForce(at) && isVoter(conf, node));
   }
 
-  /** Updates the history after an append. Returns true if the latest configuration changed. */
+  /**
+   * Records the membership changes in newly appended entries, and discards those of overwritten
+   * entries. Returns true if the latest configuration changed.
+   */
   follow(entries: readonly Entry[]): boolean {
     const first = entries[0];
     const cut = first !== undefined && this.cutFrom(first.index);

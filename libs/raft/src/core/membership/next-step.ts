@@ -4,7 +4,10 @@ import { isJoint, membersOf } from './configuration.js';
 
 /** The leader's knowledge of the health of a partition's other members. */
 interface MemberHealth {
-  /** Returns true if the node is known to be down. A node never heard from does not count. */
+  /**
+   * Returns true if the node is known to be down. Returns false for a node that has never been in
+   * contact.
+   */
   isDown(node: NodeName): boolean;
   /** Returns true if the node's replica responds and has nearly all committed entries. */
   isReady(node: NodeName): boolean;

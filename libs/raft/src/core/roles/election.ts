@@ -46,8 +46,9 @@ export function recordVote(raft: RaftState, from: NodeName, granted: boolean): v
 }
 
 /**
- * Counts the candidate's own vote once its term and vote are durable. It must not become leader
- * earlier, because after a crash it could campaign in the same term again.
+ * Counts the candidate's vote for itself once its term and vote are on disk. The candidate must not
+ * become leader before that. Otherwise it could crash, forget the term, and be elected a second
+ * time in the same term.
  */
 export function onDurableVote(raft: RaftState): void {
   if (raft.role === 'candidate' && raft.log.durableTerm === raft.term) {

@@ -93,7 +93,10 @@ function rejectAppend(raft: RaftState, append: AppendRequest): void {
   });
 }
 
-/** Advances the follower's commit index, which the leader has capped at the match index. */
+/**
+ * Advances the follower's commit index to the value sent by the leader. That is safe without a log
+ * check, because the leader never sends a value above this follower's match index.
+ */
 export function onCommit(raft: RaftState, { from, commit }: CommitNotice | Heartbeat): void {
   recordLeaderContact(raft, from);
   const { log } = raft;

@@ -19,7 +19,10 @@ function onAppendResponse(raft: RaftState, response: AppendResponse): void {
   else onMatch(raft, leadership, peer, response);
 }
 
-/** Backs up after a rejected append by a whole term, not a single entry (thesis §3.5). */
+/**
+ * Handles a follower's rejection of an append by lowering the next index to send. The leader skips
+ * all conflicting entries at once, instead of one entry per round trip (Raft thesis §3.5).
+ */
 function onRejection(raft: RaftState, peer: PeerProgress, response: AppendResponse): void {
   const hint = raft.log.conflictHint(response.hintIndex, response.hintTerm);
   peer.backOff(response.index, hint);

@@ -7,7 +7,11 @@ import {
 } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 
-/** Returns true if the candidate's log is as up to date as this replica's log and its `floor`. */
+/**
+ * Returns true if the candidate's log is at least as up to date as this replica's log. If this
+ * replica is recovering from data loss, the candidate's log must also reach the position `floor`,
+ * which covers the lost entries.
+ */
 function isComplete(
   raft: RaftState,
   { lastIndex, lastTerm }: VoteRequest | PreVoteRequest,

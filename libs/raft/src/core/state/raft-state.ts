@@ -35,16 +35,25 @@ export interface RaftState {
   electionElapsed: number;
   /** The randomized election timeout in ticks. It is chosen anew on every timer reset. */
   electionDeadline: number;
-  /** Ticks since the last message from a leader. Leader stickiness is based on this count. */
+  /**
+   * Number of ticks since the last message from a leader. The replica ignores vote requests while
+   * this is below the election timeout.
+   */
   leaderSilence: number;
-  /** Number of election timeouts chosen so far. With the seed, it determines the next one. */
+  /**
+   * Number of random election timeouts chosen so far. This count and the random seed together
+   * determine the next timeout.
+   */
   draws: number;
   /** Messages that can be sent immediately. */
   messages: readonly Message[];
   /** Messages that must wait until all earlier writes are durable. */
   messagesAfterPersist: readonly Message[];
   readStates: readonly ReadState[];
-  /** The term last reported in a Ready. The fields below do the same for the other state. */
+  /**
+   * The term that the previous `Ready` reported to the driver. The `reported…` fields are compared
+   * with the current state to detect changes.
+   */
   reportedTerm: Term;
   reportedVote: NodeName | null;
   reportedCommit: LogIndex;
@@ -65,8 +74,8 @@ export function resetElectionTimer(raft: RaftState): void {
 }
 
 /**
- * Returns true if this replica may campaign. A learner may not, nor may a voter whose removal is
- * committed or that is recovering lost entries.
+ * Returns true if this replica may start an election. Returns false for a learner, for a voter
+ * whose removal is committed, and for a replica that is recovering lost entries.
  */
 export const isPromotable = (raft: RaftState): boolean =>
   raft.floor === null && raft.confs.isElectable(raft.self, raft.log.commitIndex);

@@ -23,7 +23,10 @@ import type { RaftState } from './raft-state.js';
  */
 export type MessageRejectionReason = 'receiver' | 'term' | 'leader' | 'log' | 'index' | 'forgotten';
 
-/** The largest accepted jump in terms. A failed election raises the term by only one. */
+/**
+ * A message is rejected if its term exceeds the replica's term by more than this amount. Elections
+ * cannot plausibly cause such a jump, because each one raises the term by only one.
+ */
 const termLeapMax = 1_000_000;
 
 /** Validates a message before any state changes. Returns the rejection reason, or null if valid. */
@@ -60,7 +63,8 @@ function appendRefusal(raft: RaftState, append: AppendRequest): MessageRejection
   const { log } = raft;
   if (prevTerm > term) return 'log';
   if (prevIndex < log.commitIndex) return null; // The append is stale and will change nothing.
-  // On a mismatch the leader retries further back. A mismatch at the commit index is invalid.
+  // A log mismatch is normal, and makes the leader retry with earlier entries. But a mismatch at
+  // the commit index is impossible in correct Raft, so such an append is rejected as invalid.
   if (!log.matches(prevIndex, prevTerm)) return prevIndex === log.commitIndex ? 'log' : null;
   let before = prevTerm;
   let next = prevIndex + 1;

@@ -12,9 +12,9 @@ import { FRAME_KIND, FRAME_VERSION } from './round-frame.js';
 import { createFrameReader } from './frame-reader.js';
 
 /**
- * A replica's term, configuration and log position, as reported to a recovering peer. A replica
- * that may have lost records collects these from the other voters before it participates again. A
- * node without a replica of the partition answers null.
+ * The answer to a recovery inquiry: a replica's term, configuration and last log position. A
+ * replica that may have lost data collects these answers from the other voters before it takes part
+ * in Raft again. A node that has no replica of the partition answers null.
  */
 export interface RecoveryInquiryAnswer {
   readonly term: Term;
@@ -37,7 +37,10 @@ export function encodeRecoveryInquiry(partition: PartitionId): Uint8Array {
   return writer.view();
 }
 
-/** Decodes a recovery inquiry and returns its partition. Throws `DecodeError` if malformed. */
+/**
+ * Decodes a status request from a replica that is recovering from data loss, and returns the id of
+ * the partition concerned. Throws `DecodeError` if the request is malformed.
+ */
 export function decodeRecoveryInquiry(frame: Uint8Array): PartitionId {
   return partitionId(createFrameReader(frame, FRAME_KIND.inquiry).varint());
 }
@@ -59,7 +62,10 @@ export function encodeRecoveryAnswer(answer: RecoveryInquiryAnswer | null): Uint
   return writer.view();
 }
 
-/** Decodes the answer to a recovery inquiry. Throws `DecodeError` if it is malformed. */
+/**
+ * Decodes a peer's answer to the status request of a recovering replica. Returns null if the peer
+ * has no running replica of the partition. Throws `DecodeError` if the answer is malformed.
+ */
 export function decodeRecoveryAnswer(frame: Uint8Array): RecoveryInquiryAnswer | null {
   const reader = createFrameReader(frame, FRAME_KIND.inquiry);
   if (reader.u8() === 0) return null;
@@ -67,8 +73,9 @@ export function decodeRecoveryAnswer(frame: Uint8Array): RecoveryInquiryAnswer |
   const conf = readConfState(reader);
   const last = { index: logIndex(reader.varint()), term: term(reader.varint()) };
   const isDamaged = reader.u8() === 1;
-  // An earlier release omits the last two fields. The defaults make its configuration count without
-  // superseding any other.
+  // Nodes that run an earlier release do not send the last two fields. With these defaults, the
+  // recovering replica takes such a node's configuration into account, but does not discard other
+  // configurations because of it.
   const isLong = reader.remaining > 0;
   const confIndex = isLong ? logIndex(reader.varint()) : last.index;
   const settledIndex = logIndex(isLong ? reader.varint() : 0);

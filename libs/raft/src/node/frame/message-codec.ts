@@ -229,7 +229,10 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
   codec.write(writer, message);
 }
 
-/** Reads what `writeMessage` wrote. Throws `DecodeError` on an unknown kind or a short frame. */
+/**
+ * Decodes one Raft message that `writeMessage` encoded. Throws `DecodeError` if the message kind is
+ * unknown or the input is truncated.
+ */
 export function readMessage(reader: ByteReader, ends: FrameEndpoints): Message {
   const codec = BY_CODE[reader.u8()] ?? reader.fail('an unknown kind of message');
   const messageTerm = term(reader.varint());

@@ -7,39 +7,63 @@ import { readMessage, writeMessage } from './message-codec.js';
 import type { FrameEndpoints } from './message-codec.js';
 
 /**
- * Version of the frame format. A round frame batches one node's messages to another for all
- * partitions. It starts with the sender's node heartbeat, followed by items that each have a tag, a
- * partition number and fields. Requests and replies have the same format. A frame without items is
- * a liveness probe or the reply to one.
+ * Version of the binary format of the frames that nodes exchange.
+ *
+ * The main frame type, the round frame, batches the Raft messages of all partitions from one node
+ * to another. It starts with the sender's status (`NodeHeartbeat`). Each following item has a type
+ * tag, a partition number and its own fields. Requests and replies have the same format. A frame
+ * without items is a liveness probe or the reply to such a probe.
  */
 export const FRAME_VERSION = 1;
 
 /** Values of a frame's first byte, which identifies the frame's type. */
 export const FRAME_KIND = { round: 1, snapshot: 2, inquiry: 3, tail: 4 } as const;
 
-/** The status that a node reports about itself at the start of every round frame. */
+/**
+ * The status that a node reports about itself at the start of every batch of Raft messages that it
+ * sends to a peer.
+ */
 export interface NodeHeartbeat {
   /** A random id chosen at process start. A new value shows that the node has restarted. */
   readonly boot: number;
   readonly draining: boolean;
-  /** True if the node agrees to place all leaders on one node. See `LoadMonitor`. */
+  /**
+   * True if the node has spare CPU and therefore agrees that a single node should lead all
+   * partitions. See `LoadMonitor`.
+   */
   readonly gathers: boolean;
   /** Number of partitions that the node leads. `load` is their total entries per second. */
   readonly leaders: number;
   readonly load: number;
-  /** A mark that identifies how far the node's log has been written. See `NodeLog.mark`. */
+  /**
+   * A token that identifies the latest write to the node's write-ahead log. Peers store the token
+   * and send it back, so that the node can detect lost writes. See `NodeLog.mark`.
+   */
   readonly mark: Uint8Array;
 }
 
-/** The log marks that two nodes echo to each other to detect a rolled-back disk. */
+/**
+ * The part of a frame header that lets a node detect that its disk was rolled back. Each node sends
+ * back the last log mark (a token that identifies a write to the write-ahead log) that it received
+ * from the other node.
+ */
 export interface LogMarkEcho {
-  /** The receiver's latest log mark that the sender has stored, or null if it has none. */
+  /**
+   * The token for the latest write to the receiver's log that the sender knows of, or null if it
+   * knows of none. The receiver checks that its log still contains that write.
+   */
   readonly kept: Uint8Array | null;
-  /** Id of the sender's own log mark that the receiver last echoed and the sender has verified. */
+  /**
+   * Id of the last log mark (a token for a write to the sender's log) that the receiver sent back
+   * and the sender has checked. It tells the receiver that it may now store a newer mark.
+   */
   readonly checked: number;
 }
 
-/** A leader's notice to a follower that the partition quiesces at this term and commit index. */
+/**
+ * A leader's notice to a follower that the partition is idle and will stop ticking and sending
+ * heartbeats (quiesce). The follower stops too if it has the same term and commit index.
+ */
 export interface QuiesceNotice {
   readonly partition: PartitionId;
   readonly term: Term;
@@ -87,13 +111,19 @@ export function writeQuiesceNotice(writer: ByteWriter, notice: QuiesceNotice): v
   writer.varint(notice.commit);
 }
 
-/** Writes an item with which a follower that cannot quiesce wakes its leader. */
+/**
+ * Encodes a follower's request that the leader of an idle partition resume heartbeats and
+ * replication, because the follower is not up to date.
+ */
 export function writeWakeNotice(writer: ByteWriter, partition: PartitionId): void {
   writer.u8(TAG.awake);
   writer.varint(partition);
 }
 
-/** Writes an item that reports a permanently stopped replica on a node that is still running. */
+/**
+ * Encodes a notice that this node's replica of a partition has stopped permanently, although the
+ * node itself is still running.
+ */
 export function writeReplicaStoppedNotice(writer: ByteWriter, partition: PartitionId): void {
   writer.u8(TAG.stopped);
   writer.varint(partition);

@@ -11,13 +11,19 @@ import type { Entry } from '../../core/index.js';
 import { FRAME_KIND, FRAME_VERSION } from './round-frame.js';
 import { createFrameReader } from './frame-reader.js';
 
-/** A request for the last entries of a peer's log. See `ReplicaRecovery`. */
+/**
+ * A request with which a replica that has lost data fetches a peer's log entries from index `from`
+ * onwards. See `ReplicaRecovery`.
+ */
 interface TailInquiry {
   readonly partition: PartitionId;
   readonly from: LogIndex;
 }
 
-/** The requested log entries that fit in one frame. A peer that lacks them answers null. */
+/**
+ * The log entries that a peer returns to a recovering replica, limited to what fits in one network
+ * frame. A peer that does not have the requested entries returns null instead.
+ */
 export interface LogTail {
   /** Term of the entry that precedes `entries`. */
   readonly termBefore: Term;

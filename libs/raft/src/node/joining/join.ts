@@ -5,31 +5,51 @@ import type { DiskIdentity, DiskIdsByNode, MemberList } from '../../storage/iden
  * The initial members and partition count of a cluster, from which every partition's log starts.
  */
 export interface InitialClusterConfig {
-  /** The disk identity of each initial member. */
+  /** The id of each initial member's data directory, by node name. */
   readonly disks: DiskIdsByNode;
   /** How many user partitions the keys are divided among. */
   readonly partitions: number;
 }
 
-/** The status that a node reports to a starting peer, which uses it to join or bootstrap. */
+/**
+ * The status that nodes exchange at startup. A starting node uses its peers' answers to decide
+ * whether to join an existing cluster or create a new one.
+ */
 export interface JoinHandshake {
   readonly node: string;
   readonly cluster: string;
   readonly members: readonly string[];
   readonly partitions: number;
-  /** The random id of the node's data directory. An emptied disk gets a new one. */
+  /**
+   * The random id of the node's data directory. A new id is generated if the directory is wiped.
+   */
   readonly identity: string;
-  /** True if the node's log contains data. A node counts as empty only if this is false. */
+  /**
+   * True if the node's write-ahead log contains data. A new cluster is created only if this is
+   * false on all initial members.
+   */
   readonly hasLog: boolean;
-  /** The disk identities of the cluster's members, or null if the node does not know them. */
+  /**
+   * The id of each cluster member's data directory, by node name. Null if the node does not know
+   * the members yet.
+   */
   readonly disks: DiskIdsByNode | null;
-  /** Identities of the disks that the node has durably recorded as no longer being members. */
+  /**
+   * Ids of data directories that the node has durably recorded as no longer belonging to a cluster
+   * member.
+   */
   readonly forgotten: readonly string[];
   /** The cluster's bootstrap settings, or null if the node has not applied them yet. */
   readonly began: InitialClusterConfig | null;
-  /** The index in partition 0 up to which `disks` is current, or 0 if it is unknown. */
+  /**
+   * The log index in the system partition (partition 0) up to which the member list `disks` is
+   * current, or 0 if the index is unknown.
+   */
   readonly asOf: number;
-  /** The cluster incarnation that `asOf` refers to. `former` lists the earlier incarnations. */
+  /**
+   * The cluster's incarnation id, which changes when the cluster is restored or forcibly recovered.
+   * `former` lists the earlier incarnation ids.
+   */
   readonly incarnation?: string | null;
   readonly former?: readonly string[];
 }
@@ -40,7 +60,10 @@ interface JoinOptions {
   /** Requests one peer's status. Resolves with null if the peer does not answer. */
   readonly ask: (peer: NodeName) => Promise<JoinHandshake | null>;
   readonly clock: Clock;
-  /** Called with the reason for waiting, once that reason is the same in two attempts in a row. */
+  /**
+   * Called with a message that explains why the node cannot join yet. To avoid reporting transient
+   * states, it is called only after two consecutive attempts fail for the same reason.
+   */
   readonly onWaiting: (reason: string) => void;
 }
 
@@ -59,18 +82,20 @@ export class NotAdmitted extends Error {
 const retryMs = 300;
 
 /**
- * Resolves when this node may participate in the cluster, and throws `NotAdmitted` if it never may.
- * An existing member checks once whether its disk is still a member's. If no peer answers, it
- * relies on its stored membership.
+ * Waits until this node may participate in the cluster, and throws `NotAdmitted` if it never may.
+ * Members are identified by node name and disk id, the random id of their data directory. An
+ * existing member asks its peers once whether its disk id is still registered. If no peer answers,
+ * the node relies on its stored member list.
  *
- * A node that has voted must never vote again from an empty disk, because it could elect a leader
- * that lacks acknowledged entries. Therefore:
+ * A node that has voted must never vote again with an empty data directory, because it could elect
+ * a leader that lacks acknowledged entries. Therefore:
  *
- * - A cluster is bootstrapped only when all initial members report that they are empty. The first
- *   of them by name then chooses the member disks alone, so two clusters cannot form.
- * - If the cluster exists, a node with an empty disk waits until that disk is admitted. Its peers
- *   learn of the disk from its requests.
- * - A non-empty disk is rejected if it no longer belongs to a member, or if the cluster was
+ * - A cluster is created only when all initial members report that they are empty. The member whose
+ *   name sorts first then decides alone which disk ids form the cluster, so two clusters cannot
+ *   form.
+ * - If the cluster exists, a node with an empty data directory waits until its disk id is admitted.
+ *   The peers learn that id from the node's status requests.
+ * - A node with data is rejected if its disk id is no longer registered, or if the cluster was
  *   restored or forcibly recovered without it.
  */
 export async function joinCluster(options: JoinOptions): Promise<Joined> {
@@ -98,7 +123,10 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
   }
 }
 
-/** Creates a member list whose log index and incarnation are not known yet. */
+/**
+ * Creates a member list from the members' data directory ids. The log index and cluster incarnation
+ * id, which show how recent a list is, are left unknown.
+ */
 export const unversionedMemberList = (disks: DiskIdsByNode): MemberList => ({
   disks,
   asOf: 0,
@@ -131,7 +159,8 @@ export function decideAdmission(
     if (belongs && hasPart) return { members, began: null };
     if (belongs && began !== null) return { members, began: isAmong(self, began) ? null : began };
     if (!hasPart) return null;
-    // A peer that was unreachable may not know yet that this disk was admitted.
+    // Reject this node only if the peer's member list is at least as recent as its own. A peer with
+    // an older list may not know yet that this node was admitted.
     if (asOf >= self.asOf) throw new NotAdmitted(nonMemberDiskMessage(self, node, disks));
   }
   if (hasPart)
@@ -148,16 +177,25 @@ const isAmong = (
   { disks }: Pick<InitialClusterConfig, 'disks'>,
 ): boolean => Object.hasOwn(disks, node) && disks[node] === identity;
 
-/** The cluster members that a node reports, with the log index and incarnation of that list. */
+/**
+ * The member list that a node reports, with the log index and cluster incarnation id that show how
+ * recent the list is.
+ */
 export type ReportedMembership = Pick<JoinHandshake, 'disks' | 'asOf' | 'incarnation' | 'former'>;
 
 type History = Pick<JoinHandshake, 'incarnation' | 'former'>;
 
-/** Returns true if the first node's cluster incarnation has replaced the second node's. */
+/**
+ * Returns true if the first node's cluster was restored or recovered from the second node's
+ * cluster. In that case the second node's incarnation id is among the first node's former ids.
+ */
 const supersedes = ({ former = [] }: History, { incarnation }: History): boolean =>
   former.includes(incarnation ?? '');
 
-/** Returns the most recent member list, comparing incarnations first and then log indexes. */
+/**
+ * Returns the most recent of the reported member lists. A list from after a cluster restore or
+ * recovery is newer than any list from before it. Otherwise the higher log index wins.
+ */
 export function newestMembership<Told extends ReportedMembership>(
   told: readonly Told[],
 ): Told | null {
@@ -170,14 +208,20 @@ export function newestMembership<Told extends ReportedMembership>(
   );
 }
 
-/** Returns the error message for a disk that was left out of a restore or forced recovery. */
+/**
+ * Returns the error message for a node whose data directory was not included when the cluster was
+ * restored or forcibly recovered.
+ */
 const supersededDiskMessage = ({ node }: JoinHandshake, peer: JoinHandshake): string =>
   `${peer.node} reports that the cluster was restored or recovered without this disk. Data ` +
   'written only to this disk since then is not part of the cluster. To rejoin, move the ' +
   'data directory aside, start the node with an empty one, and run ' +
   `metactl member add ${node}`;
 
-/** Returns the error message for a non-empty disk that was replaced or removed. */
+/**
+ * Returns the error message for a node that has data, but has been removed from the cluster or is
+ * now registered with another data directory.
+ */
 function nonMemberDiskMessage({ node }: JoinHandshake, peer: string, disks: DiskIdsByNode): string {
   return Object.hasOwn(disks, node)
     ? `${peer} reports that ${node} is registered with a different disk. Voting from this disk ` +
@@ -212,7 +256,8 @@ function checkSameCluster(self: JoinHandshake, peer: JoinHandshake, hasBegun: bo
     throw new NotAdmitted(`${peer.node} is configured for another cluster: ${about}`);
   };
   if (peer.cluster !== self.cluster) differs('METAD_CLUSTER', self.cluster, peer.cluster);
-  // After bootstrap, partition 0 determines the members and the partition count.
+  // Once the cluster exists, the members and the partition count come from the system partition, so
+  // these settings no longer need to match.
   if (peer.hasLog || hasBegun) return;
   const [here, there] = [membersOf(self), membersOf(peer)];
   if (here !== there) differs('METAD_MEMBERS', here, there);

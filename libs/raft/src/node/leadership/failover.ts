@@ -19,25 +19,34 @@ const staggerTicks = 2;
 const openingTicks = 12;
 /** Ticks that other replicas give a candidate to win before they campaign themselves. */
 const grantTicks = 3;
-/** Ticks for which an ignored vote request is kept, in case the leader turns out to be down. */
+/**
+ * Number of ticks for which a follower keeps a vote request that it ignored because it had a
+ * leader. If that leader turns out to be down, the follower processes the request again.
+ */
 const heldTicksMax = 8;
-/** Maximum early campaigns per lost leader. After that, normal election timeouts apply. */
+/**
+ * Maximum number of elections that a replica starts ahead of its election timeout after one leader
+ * failure. Further elections wait for the normal timeout.
+ */
 const campaignsMax = 5;
 
 /**
- * Starts elections early when a leader is known to be down, instead of waiting for the election
- * timeout. The followers forget that leader, so they grant votes at once, and campaign in a fixed
+ * Starts elections as soon as a leader is known to be down, instead of waiting for the election
+ * timeout. The followers forget that leader, so they grant votes at once. They campaign in a fixed
  * order: the first immediately, and the others a little later if there is still no leader.
  *
- * A campaign fails if the other replicas have not noticed the failure yet or have longer logs, so
- * the replicas take turns and give a running candidate time to win. The same order elects the first
- * leaders after startup. PreVote makes a false alarm harmless.
+ * A campaign fails if the other replicas have not noticed the failure yet or have longer logs. The
+ * replicas therefore take turns and give a running candidate time to win. The same order elects the
+ * first leaders after startup. Because of PreVote, a false alarm is harmless.
  *
- * When a peer comes back, the partitions led by this node wake, so that their heartbeats arrive
- * before the peer's election timeout. A restart counts as going down and coming back.
+ * When a peer comes back, the idle partitions led by this node resume sending heartbeats, so that
+ * the peer does not start an election. A peer's restart counts as going down and coming back.
  */
 export class Failover {
-  /** Vote requests that were ignored because of a leader that may in fact be down. */
+  /**
+   * The latest vote request per partition that this node ignored because it still had a leader. The
+   * request is processed again if that leader turns out to be down.
+   */
   private readonly held = new Map<Partition, Candidacy>();
   private heldTicks = 0;
 
@@ -59,7 +68,8 @@ export class Failover {
     const touched: Partition[] = [];
     for (const partition of partitions) {
       if (partition.state === 'stopped' && change !== 'down') {
-        // A restarted peer has lost the earlier notice.
+        // Tell the peer again that this replica has stopped, because the peer may have restarted
+        // and lost the earlier notice.
         this.peers.of(peer).postStopped(partition.id);
       }
       if (!partition.isLive || partition.refill !== null) continue;
@@ -73,9 +83,9 @@ export class Failover {
   }
 
   /**
-   * Handles a vote request. If this node still believes that the leader is alive, it probes the
-   * leader's node. That detects a failure within one round trip, much sooner than a timeout, and
-   * the vote request is then processed again.
+   * Handles a vote request from a candidate. If this node still believes that the leader is alive,
+   * it sends a liveness probe to the leader's node. The probe detects a failure within one round
+   * trip, much sooner than a timeout. If the leader is down, the vote request is processed again.
    */
   onCandidate(partition: Partition, candidacy: Candidacy): void {
     const { leader } = partition;
@@ -87,7 +97,10 @@ export class Failover {
     }
   }
 
-  /** Expires the held vote requests. Called at the end of every tick. */
+  /**
+   * Discards vote requests that have been kept for too long while this node checked whether the
+   * leader is down. Called at the end of every tick.
+   */
   endTick(): void {
     if (this.held.size === 0) return;
     this.heldTicks += 1;
@@ -97,7 +110,8 @@ export class Failover {
   }
 
   /**
-   * Counts down to a partition's next early campaign. Returns true if it campaigned in this tick.
+   * Advances the countdown after which a leaderless replica starts an election without waiting for
+   * the election timeout. Returns true if the replica started an election in this tick.
    */
   tick(partition: Partition): boolean {
     if (partition.campaignIn < 0) return false;
@@ -136,8 +150,8 @@ export class Failover {
   private yieldToCandidate(partition: Partition, candidacy: Candidacy): void {
     if (partition.campaignIn < 0) return;
     if (isBehind(candidacy, partition)) {
-      // The candidate cannot get this vote. Campaign now, or at the next tick if already
-      // campaigning.
+      // The candidate's log is behind, so this replica will not vote for it and starts its own
+      // election. If this replica is already a candidate, it tries again at the next tick.
       if (partition.replica.status().role === 'follower') this.campaign(partition);
       else partition.campaignIn = 0;
       return;
@@ -146,14 +160,18 @@ export class Failover {
     partition.campaignIn = Math.max(partition.campaignIn, wait);
   }
 
-  /** Schedules this replica's campaigns by its rank among the live voters. Non-voters get none. */
+  /**
+   * Schedules this replica's election attempts. The live voters take turns in a fixed order to
+   * avoid split votes. Does nothing if this node is not a voter.
+   */
   private scheduleCampaigns(partition: Partition, lost: NodeName | null, afterTicks: number): void {
     const { voters } = partition.replica.status().confInForce;
     const left = voters.filter((voter) => voter !== lost && !this.peers.isDown(voter));
     const own = left.indexOf(this.peers.self);
     if (own < 0) return;
-    // Rotate the order by partition, so that a failed node's partitions spread over the remaining
-    // nodes, unless all leaders are to be placed on one node.
+    // Use a different election order for each partition, so that the failed node's leaderships are
+    // spread over the remaining nodes. If one node should lead all partitions, use the same order
+    // for all of them.
     const rank = this.peers.mayGather ? own : (own + partition.id) % left.length;
     partition.campaignRank = rank;
     partition.campaignIn = afterTicks + rank * staggerTicks;
@@ -167,7 +185,10 @@ export class Failover {
     partition.replica.campaign();
   }
 
-  /** Wakes a quiescent leader that may have lost its quorum, so that it runs the quorum check. */
+  /**
+   * Resumes ticks for the leader of an idle partition if a majority of its voters is down, so that
+   * CheckQuorum can make the leader step down.
+   */
   private wakeWithoutQuorum(partition: Partition): boolean {
     if (partition.state !== 'quiet' || this.activity.hasQuorum(partition)) return false;
     this.activity.wake(partition);

@@ -11,27 +11,40 @@ import {
 import type { Partition } from '../partition/partition.js';
 import type { Peers } from '../peer/peers.js';
 
-/** Entries by which a transfer target may lag, which is about one round trip under load. */
+/**
+ * Maximum number of entries by which a follower may lag and still be chosen as the target of a
+ * leadership transfer. A busy partition appends about this many entries in one round trip.
+ */
 const lagEntriesMax = 1_024;
-/** Fraction of its partitions that a leader may transfer in one step, but at least `stepMin`. */
+/**
+ * Maximum fraction of its leaderships that a node transfers in one balancing step. A node may
+ * always transfer up to `stepMin` leaderships.
+ */
 const stepPart = 1 / 8;
 const stepMin = 4;
-/** Consecutive steps for which a load imbalance must persist before a leader is moved. */
+/**
+ * Number of consecutive balancing steps in which the nodes' loads must be uneven before a
+ * leadership is transferred.
+ */
 const loadPatienceSteps = 5;
-/** Steps to wait after moving a leader for load, so that the effect can be measured. */
+/**
+ * Number of balancing steps to wait after transferring a leadership to even out load, so that the
+ * effect can be measured before the next transfer.
+ */
 const loadRestSteps = 30;
 /** Load differences up to this many entries per second do not justify a leadership transfer. */
 const loadGapMin = 200;
 
 /**
- * Balances partition leaders across nodes. While no node is busy, it concentrates them on one node.
- * Otherwise it evens out leader counts first and load second. It moves a few leaders at a time, and
- * only when no elections are running. Each node plans independently from its peers' heartbeats, and
- * the plans converge.
+ * Balances partition leaders across nodes. While all nodes have spare CPU, the balancer moves all
+ * leaders to one node. Otherwise it first evens out the number of leaders per node, and then the
+ * load. It moves a few leaders at a time, and only when no elections are running. Each node plans
+ * independently from the status that its peers report, and the plans converge.
  *
- * A transfer pauses its partition and makes clients retry. Uneven counts are fixed at once, because
- * they follow an election or restart, when clients retry anyway. Measured load is noisy, so only a
- * lasting difference moves a leader, one at a time, with a long pause after each.
+ * A transfer pauses its partition and makes clients retry. Uneven leader counts are fixed at once,
+ * because they follow an election or restart, when clients retry anyway. Load measurements are
+ * noisy, so leaders are moved for load only if the difference lasts, one at a time and with a long
+ * pause after each.
  */
 export class LeaderBalancer {
   private patience = 0;

@@ -10,7 +10,7 @@ export interface NodeLeaderLoad {
   readonly load: number;
 }
 
-/** A partition that the planning node leads. */
+/** A partition that this node leads, as input for planning leadership transfers. */
 export interface LedPartition {
   readonly partition: PartitionId;
   readonly load: number;
@@ -24,15 +24,19 @@ export interface LeadershipTransfer {
 }
 
 /**
- * Leadership moves for load only if two nodes' loads differ by more than this fraction of the
- * larger one, and only if the move at least halves the difference. This prevents oscillation: three
- * equal partitions against two differ by 33%, which no move can improve.
+ * A leadership is transferred to balance load only if the loads of two nodes differ by more than
+ * this fraction of the larger load. The transfer must also at least halve the difference. These
+ * conditions stop leaders from moving back and forth. For example, nodes that lead three and two
+ * equally busy partitions differ by 33%, and no transfer can improve that.
  */
 const loadHysteresis = 0.5;
 
-// A node first balances leader counts, and then balances load between nodes whose counts differ by
-// one. This converges: a move for count lowers the sum of squared counts, and a move for load keeps
-// that sum and lowers the sum of squared loads. Nodes with equal counts never swap leaders.
+// A node first balances the number of leaders per node. It then balances load, but only between
+// nodes whose leader counts differ by one.
+//
+// This process converges. A transfer of the first type lowers the sum of the squared leader counts.
+// A transfer of the second type keeps that sum and lowers the sum of the squared loads. Nodes with
+// equal counts never swap leaders.
 
 /**
  * Returns the next transfer from `self` that evens out leader counts, or null. A node gives away
@@ -91,7 +95,11 @@ export function nodesWithMoreLeaders(
   return shares.filter((share) => order(share, own) < 0).sort(order);
 }
 
-/** Returns the next transfer that evens out load with a node that leads one partition fewer. */
+/**
+ * Returns a leadership transfer that evens out load between `self` and a less loaded node, or null
+ * if none would help. Only nodes that lead exactly one partition fewer than `self` are considered,
+ * so that leader counts stay balanced.
+ */
 export function planLoadBalancingTransfer(
   self: NodeName,
   shares: readonly NodeLeaderLoad[],

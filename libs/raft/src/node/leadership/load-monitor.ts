@@ -1,11 +1,15 @@
 /** Fraction of a CPU core at which a node that leads all partitions counts as busy. */
 const BUSY = 0.95;
 /**
- * Fraction of a CPU core at which a node counts as busy while leaders are spread out. Leading all
- * partitions would more than double its work.
+ * CPU use, as a fraction of one core, at which a node counts as busy while the partition leaders
+ * are spread over several nodes. The threshold is low because moving all leaders to this node would
+ * more than double its work.
  */
 const BUSY_APART = 0.6;
-/** Seconds, roughly, after a node was busy before leaders may be concentrated again. */
+/**
+ * Approximate number of seconds for which a node must not have been busy before all partition
+ * leaders may be moved to one node again.
+ */
 const REST = 60;
 
 /**
@@ -18,7 +22,8 @@ export class LoadMonitor {
   private rest = 0;
 
   /**
-   * Returns true if the node has spare CPU. Call once per second with its recent use of one core.
+   * Records the node's recent CPU use as a fraction of one core, and returns true if the node has
+   * spare CPU. Must be called once per second.
    */
   sample(use: number, leads: boolean, areTogether: boolean): boolean {
     if (leads && use >= (areTogether ? BUSY : BUSY_APART)) this.rest = REST;

@@ -22,7 +22,10 @@ export class LocalHeartbeat {
     this.current = { boot, draining: false, gathers, leaders: 0, load: 0, mark };
   }
 
-  /** Updates the log mark in this node's heartbeat. */
+  /**
+   * Updates the token for the latest write-ahead log write, which this node reports to its peers in
+   * every frame.
+   */
   setMark(mark: Uint8Array): void {
     if (mark !== this.current.mark) this.current = { ...this.current, mark };
   }

@@ -14,7 +14,10 @@ interface OpenTransfer {
 
 interface PendingDrain {
   readonly deadline: number;
-  /** Time until which the drain waits for unresponsive peers to return and take over. */
+  /**
+   * Time until which a draining node waits for unresponsive peers to come back, so that it can
+   * transfer its leaderships to them.
+   */
   readonly patience: number;
   readonly inFlight: () => number;
   readonly resolve: () => void;
@@ -56,7 +59,8 @@ export class LeadershipTransfers {
    * proposals have finished, or at the deadline.
    */
   giveAllAway(deadline: number, inFlight: () => number): Promise<void> {
-    // A leader that hears from no peer for two election timeouts steps down anyway.
+    // Wait at most two election timeouts for unresponsive peers. By then a leader that has heard
+    // from no peer has stepped down anyway.
     const patience = this.clock.monotonic() + 2 * this.limits.electionMs;
     return new Promise((resolve) => {
       this.pendingDrain = { deadline, patience, inFlight, resolve };
@@ -64,7 +68,10 @@ export class LeadershipTransfers {
     });
   }
 
-  /** Ends the wait for a drain, and resolves the promise that `giveAllAway` returned. */
+  /**
+   * Stops waiting for this node's leaderships to be transferred, and resolves the promise that
+   * `giveAllAway` returned.
+   */
   keep(): void {
     this.pendingDrain?.resolve();
     this.pendingDrain = null;
@@ -80,7 +87,8 @@ export class LeadershipTransfers {
     const now = this.clock.monotonic();
     if (this.open.length > 0) this.open = this.open.filter((transfer) => !settle(transfer, now));
     if (!this.engine.draining) return;
-    // Continue after the drain has finished, because a drained node may still win an election.
+    // Keep transferring leaderships even after the drain has completed, because a drained node may
+    // still win an election.
     const leading = this.giveAway(now < (this.pendingDrain?.patience ?? 0));
     if (this.pendingDrain === null) return;
     const { deadline, inFlight, resolve } = this.pendingDrain;
@@ -90,9 +98,11 @@ export class LeadershipTransfers {
   }
 
   /**
-   * Starts every possible transfer, and returns the number of partitions still to be moved. If
-   * `patient` is true, the count includes partitions that only an unresponsive peer could take, and
-   * those without a leader, because a failed election may return them to this node.
+   * Starts a leadership transfer for every partition that this node leads and another voter can
+   * take over. Returns the number of partitions for which the drain must still wait.
+   *
+   * If `patient` is true, that number includes partitions that only an unresponsive peer could take
+   * over. It also includes leaderless partitions, because this node may win their elections.
    */
   private giveAway(patient: boolean): number {
     let leading = 0;
@@ -102,7 +112,9 @@ export class LeadershipTransfers {
       if (partition.role !== 'leader') continue;
       const { role, transferTarget } = partition.replica.status();
       if (role !== 'leader') {
-        leading += 1; // This replica has just stepped down, which the next turn will record.
+        // This replica has just stepped down, but `partition.role` is updated only in the next
+        // event loop turn.
+        leading += 1;
         continue;
       }
       const to = this.successorOf(partition);

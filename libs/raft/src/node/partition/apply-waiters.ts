@@ -7,7 +7,10 @@ interface ApplyWaiter {
   readonly resolve: (reached: boolean) => void;
 }
 
-/** One empty array shared by all partitions without waiters, so that it stays in the CPU cache. */
+/**
+ * An empty array that all partitions share while no caller waits on them. Checking one shared array
+ * causes fewer CPU cache misses than checking one array per partition.
+ */
 const NOBODY: ApplyWaiter[] = [];
 
 /** The callers that wait for this node to apply a log index, sorted by index. */

@@ -1,7 +1,10 @@
 import type { RaftLoop } from '../round/raft-loop.js';
 import type { Partition } from './partition.js';
 
-/** The partitions that have pending proposals, reads or apply waiters with a deadline. */
+/**
+ * Enforces the deadlines of pending proposals, reads, and waits for a log index. It tracks only the
+ * partitions that have such requests, so that idle partitions cost nothing.
+ */
 export class DeadlineSweeper {
   private readonly partitions = new Set<Partition>();
 

@@ -16,8 +16,9 @@ import { ReadIndexBatcher } from './reads.js';
 const FRESH: HardState = { term: term(0), vote: null, commit: logIndex(0) };
 
 /**
- * Opens a recovered or newly created partition from the log. If `sharedTo` is ahead of the state
- * machine, the Raft core starts at that index and `StartupReplay` catches the state machine up.
+ * Opens this node's replica of a partition from the write-ahead log. `sharedTo` is the index up to
+ * which a background thread replays the partition's log, if any. The Raft core then treats that
+ * index as applied, and `StartupReplay` brings the state machine up to it.
  */
 export async function openPartition(
   id: PartitionId,
@@ -82,9 +83,9 @@ export function startReplica(
 }
 
 /**
- * Restores the latest readable snapshot into the state machine and returns its metadata. A snapshot
- * that is ahead of the log was received just before a crash. It holds committed, verified state, so
- * it is recorded in the log now.
+ * Restores the latest readable snapshot into the state machine and returns its metadata. The
+ * snapshot may be ahead of the log if the node crashed just after receiving it from a leader. Such
+ * a snapshot contains only committed and verified state, so this function records it in the log.
  */
 async function restoreNewest(
   id: PartitionId,
@@ -100,7 +101,7 @@ async function restoreNewest(
   if (found === null) return null;
   const { meta } = found;
   const stored = log.partition(id);
-  // The log does not continue from this snapshot.
+  // Entries between this snapshot and the start of the log are missing. The caller detects the gap.
   if (meta.index + 1 < stored.firstIndex()) return meta;
   if (meta.index > stored.lastIndex() || stored.termAt(meta.index) !== meta.term) {
     const state = raiseToSnapshot(hardState, meta);
@@ -135,7 +136,10 @@ function describeMissingSnapshot(stored: StoredLog, applied: LogIndex): string |
   return `the snapshot at index ${index} is missing or damaged, and ${begins}`;
 }
 
-/** Marks the partition as damaged and resets it to the given snapshot. Peers supply the rest. */
+/**
+ * Marks this node's replica as damaged and resets its log to the given snapshot. The replica later
+ * fetches the entries after that snapshot from its peers.
+ */
 async function condemn(
   id: PartitionId,
   hardState: HardState,

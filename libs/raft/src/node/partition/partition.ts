@@ -27,25 +27,35 @@ interface PartitionParts {
 }
 
 /**
- * This node's replica of one partition, with the driver's state for it. The class holds data only:
- * the main loop, failover, quiescence and snapshots each manage their own fields.
+ * This node's replica of one partition, with the driver's state for that replica. The class mainly
+ * holds data. Each field is managed by one component, such as the main loop, failover, idle
+ * detection or snapshot handling.
  */
 export class Partition {
   // The fields used for every entry are declared together further down, so that they share CPU
   // cache lines. With many partitions, cache misses are most of the cost of an entry.
   reason: string | null = null;
 
-  /** Ticks until this replica campaigns early because there is no leader, or −1 if it will not. */
+  /**
+   * Number of ticks until this leaderless replica starts an election without waiting for the
+   * election timeout, or −1 if no such election is scheduled.
+   */
   campaignIn = -1;
   /** This replica's position in the order in which voters campaign after a leader fails. */
   campaignRank = 0;
-  /** Ticks between this replica's early campaigns. */
+  /**
+   * Number of ticks between this replica's election attempts after its leader is known to have
+   * failed.
+   */
   campaignEvery = 0;
   campaignsLeft = 0;
 
   /** The oldest log index that each subscriber still needs. */
   holds: Map<string, LogIndex> | null = null;
-  /** Moving average of entries per second. Every replica tracks it, so a new leader knows it. */
+  /**
+   * Moving average of the entries applied per second. Followers track it too, so that a new leader
+   * knows the partition's load immediately.
+   */
   load = 0;
 
   snapshotIndex: LogIndex = logIndex(0);
@@ -71,11 +81,19 @@ export class Partition {
   proposing = false;
   /** True if the partition is queued to have its committed entries applied. */
   applyScheduled = false;
-  /** The newest batch that holds a Ready of this partition, until it is durable. */
+  /**
+   * The latest log write batch that contains a Raft `Ready` of this partition. Null once that batch
+   * is durable.
+   */
   openBatch: AppendBatch | null = null;
-  /** The latest term and vote from a Ready, or null if no Ready has carried a hard state yet. */
+  /**
+   * The latest term and vote that the Raft core has reported, or null if it has reported none yet.
+   */
   hardState: HardState | null = null;
-  /** The latest commit index from a Ready. It is a separate field because it changes often. */
+  /**
+   * The latest commit index that the Raft core has reported. It is stored separately from
+   * `hardState` because it changes much more often than the term and vote.
+   */
   commit: LogIndex = logIndex(0);
   /** The hard state last written to the log, or null if this replica has not written one yet. */
   hardStateWritten: HardState | null = null;
@@ -107,7 +125,10 @@ export class Partition {
     this.appliedIndex = applied;
   }
 
-  /** True if the Raft core is running. During recovery it runs once the vote floor is known. */
+  /**
+   * True if this replica processes Raft messages. False if it has stopped, or if it is recovering
+   * from data loss and still waits for its peers to report their log positions.
+   */
   get isLive(): boolean {
     return this.state !== 'stopped' && this.refill?.isFilling !== false;
   }

@@ -8,9 +8,10 @@ import { queryReplicaStatus } from './inquire.js';
 import type { Partition } from './partition.js';
 
 /**
- * Returns the next membership step for a partition that this node leads. A learner is promoted only
- * after it confirms that it has finished recovering. If it restarted during recovery, it could not
- * vote while another member is down.
+ * Returns the next membership change for a partition that this node leads. A learner is promoted to
+ * voter only after it confirms that it has finished its initial recovery. A voter that restarts
+ * during recovery cannot vote while another member is down, which could cost the partition its
+ * quorum.
  */
 export async function planMembershipStep(
   wanted: WantedReplicas,

@@ -1,11 +1,17 @@
 import type { ProposalObserver } from '../state-machine-port.js';
 
-/** A pending proposal. It is first queued, then appended with an index and term, then settled. */
+/**
+ * A proposed command whose result is not known yet. It first waits in a queue, and gets an index
+ * and term when the leader appends it to the log.
+ */
 export class Proposal {
   /** The proposal's log index, or 0 while it is still queued. */
   index = 0;
   term = 0;
-  /** An unsettled proposal from an earlier term that had the same log index. */
+  /**
+   * A proposal from an earlier term that was appended at the same log index and whose result is
+   * still unknown, or null.
+   */
   shadowed: Proposal | null = null;
   /** The next proposal in the linked list. */
   next: Proposal | null = null;

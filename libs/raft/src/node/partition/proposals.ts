@@ -10,17 +10,23 @@ import type { Entry } from '../../core/index.js';
 import type { DropReason } from '../state-machine-port.js';
 import { ProposalList, type Proposal } from './proposal-list.js';
 
-/** The count of unsettled proposals across all partitions of a node, and its limit. */
+/**
+ * The number of proposals on this node, across all partitions, that still await a result, and the
+ * limit on that number.
+ */
 export interface ProposalBudget {
   inFlight: number;
   readonly inFlightMax: number;
 }
 
 /**
- * Tracks the proposals that this node made for one partition. A queued proposal has not reached the
- * Raft core, so dropping it certainly has no effect. An appended proposal waits until its index is
- * applied: it succeeded if the term matches, and otherwise can never be committed. Losing
- * leadership settles nothing, because the next leader may still commit the entries.
+ * Tracks this node's proposals for one partition until their results are known.
+ *
+ * A queued proposal has not reached the Raft core, so it can be dropped with the certainty that it
+ * has no effect. An appended proposal waits until the entry at its index is applied. The proposal
+ * succeeded if that entry has the same term, and otherwise can never be committed. Appended
+ * proposals keep waiting when this node loses leadership, because the next leader may still commit
+ * them.
  */
 export class ProposalTracker {
   private readonly queue = new ProposalList();
@@ -76,14 +82,21 @@ export class ProposalTracker {
     this.place(proposal, at.index, at.term);
   }
 
-  /** Returns the proposer's attachment for an entry, if the entry was proposed on this node. */
+  /**
+   * Returns the value that the caller attached when it proposed this entry, such as the parsed
+   * command. Returns undefined if the entry was not proposed on this node.
+   */
   attachmentOf(entry: Entry): unknown {
     let proposal = this.inLog.at(entry.index);
     while (proposal !== null && proposal.term !== entry.term) proposal = proposal.shadowed;
     return proposal?.attachment;
   }
 
-  /** Settles the proposals at an applied entry's index as either applied or replaced. */
+  /**
+   * Reports the result of each proposal that was appended at the applied entry's index. A proposal
+   * with the entry's term was applied. A proposal with another term was overwritten and is reported
+   * as dropped.
+   */
   applied(entry: Entry, result: unknown, leader: NodeName | null): void {
     const first = this.inLog.take(entry.index);
     if (first === null) return;
@@ -95,7 +108,10 @@ export class ProposalTracker {
     }
   }
 
-  /** Reports an unknown outcome for proposals up to `index`, which a snapshot has replaced. */
+  /**
+   * Called after a snapshot has replaced the log up to `index`. Tells the proposers of entries up
+   * to that index that their commands may or may not have been applied.
+   */
   skippedTo(index: LogIndex): void {
     while (this.inLog.first !== null && this.inLog.first.index <= index) {
       this.unknown(
@@ -113,13 +129,16 @@ export class ProposalTracker {
     }
   }
 
-  /** Settles all proposals when the partition or the node stops. */
+  /**
+   * Ends all pending proposals when the partition or the node stops. Queued proposals are reported
+   * as dropped, and proposals already in the log as having an unknown result.
+   */
   stop(reason: string): void {
     this.dropQueued('stopping', null);
     for (let at = this.inLog.takeAll(); at !== null; at = at.next) this.unknown(at, reason);
   }
 
-  /** Settles the proposals whose deadline has passed. */
+  /** Ends the proposals whose deadline has passed, and notifies their proposers. */
   expire(now: number): void {
     while (this.inLog.first !== null && this.inLog.first.deadline <= now) {
       this.unknown(this.inLog.shift(), 'no quorum answered in time');

@@ -15,7 +15,10 @@ interface ReadRound {
   readonly retryAt: number;
 }
 
-/** One empty array shared by all partitions without reads, so that it stays in the CPU cache. */
+/**
+ * An empty array that all partitions share while they have no queued reads. Checking one shared
+ * array causes fewer CPU cache misses than checking one array per partition.
+ */
 const NOBODY: ReadWaiter[] = [];
 
 /** Maximum concurrent ReadIndex rounds per partition. Further reads wait for one to end. */
@@ -63,7 +66,10 @@ export class ReadIndexBatcher {
     replica.readIndex(context);
   }
 
-  /** Resolves a round's reads with the read index from the core. Index 0 means rejected. */
+  /**
+   * Resolves all reads that share the ReadIndex request `context` with the confirmed index. An
+   * index of 0 means that the request was rejected, and the reads then wait for a retry.
+   */
   answered(context: number, index: LogIndex): void {
     const round = this.rounds.get(context);
     if (round === undefined || index === 0) return; // A rejected round is retried at `retryAt`.

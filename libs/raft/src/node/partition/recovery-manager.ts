@@ -10,16 +10,23 @@ import type { Partition } from './partition.js';
 import { buildRecoveryAnswer, ReplicaRecovery } from './replica-recovery.js';
 import { readLogTail } from './log-tail.js';
 
-/** Ticks between two steps of a replica's recovery. */
+/** Number of ticks between two progress checks of a replica that is recovering from data loss. */
 const stepTicks = 5;
 
 interface RecoveryManagerHost {
   partition(id: PartitionId): Partition | null;
-  /** Called when a replica stops participating until it has learned its vote floor. */
+  /**
+   * Called when a damaged replica stops taking part in Raft. The replica resumes after enough peers
+   * have reported their terms and log positions.
+   */
   onSuspended(partition: Partition): void;
   /** Called when a replica starts catching up or has recovered, so that it receives ticks again. */
   onTakingPart(partition: Partition): void;
-  /** Called when a recovering peer queries a partition, which must wake to send it heartbeats. */
+  /**
+   * Called when a peer that is recovering from data loss asks for the status of a partition. If
+   * this node has paused the partition because it was idle, the partition must resume, so that the
+   * peer receives heartbeats.
+   */
   onAsked(partition: Partition): void;
   onFailed(partition: Partition, error: unknown): void;
   onLogFailed(error: unknown): void;
@@ -55,7 +62,8 @@ export class RecoveryManager {
       onLogFailed: (error) => this.host.onLogFailed(error),
       onFailed: (error) => this.host.onFailed(partition, error),
     });
-    // An installing partition is marked corrupt once its snapshot is restored.
+    // If the partition is restoring a snapshot, its state changes to `corrupt` only after the
+    // restore has finished.
     if (partition.state !== 'installing') partition.state = 'corrupt';
     partition.refill = refill;
     this.open.set(partition, refill);
@@ -64,7 +72,8 @@ export class RecoveryManager {
 
   /**
    * Starts recovery when a leader refers to entries that this replica acknowledged but no longer
-   * has. A joining replica is then treated as damaged too, because its disk was rolled back.
+   * has. This also applies to a replica that is still joining the cluster, because the missing
+   * entries show that its disk was rolled back.
    */
   onForgotten(partition: Partition, { from }: Message): void {
     if (isAlreadyRecovering(partition)) return;
@@ -78,9 +87,10 @@ export class RecoveryManager {
   }
 
   /**
-   * Checks a mark of this node's log that a peer has echoed. If the log no longer contains the
-   * mark, the disk was rolled back and every partition must recover. Returns false until that fact
-   * is durably recorded.
+   * Checks that this node's write-ahead log still contains the write identified by `mark`, a token
+   * that a peer has sent back. If the write is missing, the disk was rolled back and every
+   * partition starts recovery. Returns true if the write is present or its loss has been durably
+   * recorded.
    */
   answer(partitions: Iterable<Partition>, from: NodeName, mark: Uint8Array): boolean {
     const { log } = this.options;
@@ -148,7 +158,7 @@ export class RecoveryManager {
     this.open.delete(partition);
     partition.replica.restrain(null);
     partition.refill = null;
-    // The state may also be `installing`, which ends when the snapshot is restored.
+    // Leave the state `installing` unchanged. It changes when the snapshot restore has finished.
     if (partition.state === 'corrupt') partition.state = 'running';
     partition.reason = null;
     this.host.onTakingPart(partition);

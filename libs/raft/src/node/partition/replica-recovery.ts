@@ -10,7 +10,10 @@ import { fetchLogTail } from './log-tail.js';
 import type { Partition } from './partition.js';
 
 export interface ReplicaRecoveryHost {
-  /** Restarts the partition's Raft core from durable state, with `floor` restricting its votes. */
+  /**
+   * Restarts the partition's Raft core from the stored state. The restarted replica votes only for
+   * candidates whose log reaches the position `floor`.
+   */
   restart(from: HardState, floor: LogPosition): void;
   /** Called when the replica has fully recovered. */
   onHealed(): void;
@@ -19,13 +22,16 @@ export interface ReplicaRecoveryHost {
   onFailed(error: unknown): void;
 }
 
-/** Recovery steps between two inquiries to peers while the replica catches up. */
+/**
+ * Number of recovery steps after which a replica that is still catching up asks its peers for their
+ * log positions again.
+ */
 const askAgainSteps = 20;
 
 /**
- * Amount by which a recovering replica raises the highest term that its peers report. It may have
- * voted in a later term for a candidate that is now unreachable, and each failed election raises
- * the term by one.
+ * A replica that has lost data restarts in a term this much higher than the highest term that its
+ * peers report. The margin prevents it from voting twice in one term: before the data loss, it may
+ * have voted in a higher term for a candidate that is now unreachable.
  */
 const termsAbove = 1_000;
 
@@ -33,9 +39,12 @@ const termsAbove = 1_000;
 interface PeerKnowledge {
   readonly term: Term;
   readonly floor: LogPosition;
-  /** The node whose log ends at `floor`. */
+  /** The node that reported the most up-to-date log. That log ends at the position `floor`. */
   readonly holder: NodeName;
-  /** True if `holder` considers itself a voter and can therefore be elected. */
+  /**
+   * True if the node with the most up-to-date log (`holder`) considers itself a voter, and can
+   * therefore be elected leader.
+   */
   readonly mayLead: boolean;
 }
 
@@ -130,7 +139,8 @@ export class ReplicaRecovery {
     const isStuck = !mayLead && isBehind;
     if (this.floor !== null) {
       const { leader } = this.partition.replica.status();
-      // Suspend the replica, so that the next inquiry copies the missing entries.
+      // No leader exists to send the missing entries. Suspend the replica, so that the next
+      // recovery step copies the entries directly from the peer that has them.
       if (isStuck && leader === null && this.isAtRest) this.floor = null;
       else {
         this.partition.replica.restrain(floor);
@@ -151,7 +161,8 @@ export class ReplicaRecovery {
   /** Returns the term to restart in, chosen so that the replica cannot vote twice in a term. */
   private termAfter(highest: Term): Term {
     if (!this.isNewcomer) return term(highest + termsAbove);
-    // A joining replica that has restarted knows its last term, but not its vote in that term.
+    // A joining replica that has restarted knows its last term, but not whether it voted in that
+    // term. It therefore moves to the next term.
     const { term: own } = this.partition.replica.status();
     return own > 0 && own === highest ? term(highest + 1) : highest;
   }
@@ -168,26 +179,29 @@ export class ReplicaRecovery {
   }
 
   /**
-   * Fetches the log tail to copy from a peer. If that fails, a leader may still send the entries.
+   * Fetches the missing log entries from the peer with the most up-to-date log. If the fetch fails,
+   * the replica restarts with its own log, and a leader may send the entries later.
    */
   private async tailOf({ term: highest, floor, holder }: PeerKnowledge): Promise<RestartPoint> {
     const { id, stored, replica } = this.partition;
     const own = this.ownPart();
-    // A damaged log may contradict its stored commit index, so fall back to the applied index.
+    // Try the entries after the stored commit index first. If the damaged log does not match the
+    // peer's log at that index, try again from the applied index.
     const known = logIndex(Math.min(replica.status().commit, stored.lastIndex()));
     for (const commit of known > own.commit ? [known, own.commit] : [own.commit]) {
       const { transport } = this.options;
       const tail = await fetchLogTail(transport, holder, id, stored, commit, floor);
-      // A term above all reported ones means that a new leader exists, which will send the entries.
+      // Discard the fetched entries if their term is higher than every term that the peers
+      // reported. A new leader has then been elected, and it will send the entries.
       if (tail !== null && (tail.at(-1)?.term ?? 0) <= highest) return { tail, commit };
     }
     return own;
   }
 
   /**
-   * Collects the terms and log positions of all voters. Returns null if too few answer, or if the
-   * replica has lost its configuration and does not know whom to ask. In that case it must be
-   * removed from the partition and added again.
+   * Asks all voters for their terms and last log positions. Returns null if too few voters answer.
+   * Also returns null if this replica has lost its configuration and does not know the voters. Such
+   * a replica must be removed from the partition and added again.
    */
   private async askAll(): Promise<PeerKnowledge | null> {
     const { self, members } = this.options;
@@ -286,9 +300,12 @@ const unasked = (answers: Answers): NodeName[] => {
 };
 
 /**
- * Returns true if the undamaged responders intersect every quorum that `self` could have been in. A
- * joining replica passes null and checks all quorums. Configurations older than a committed one are
- * ignored, because every log with the later configuration has their committed entries.
+ * Returns true if enough peers have answered for recovery to be safe: every quorum that `self`
+ * could have been part of must contain an undamaged peer that answered. A joining replica passes
+ * null for `self`, and then all quorums are checked.
+ *
+ * Configurations older than the latest committed configuration are ignored. Any log that contains
+ * the newer configuration also contains the entries committed under the older ones.
  */
 function coversAllQuorums(answers: Answers, self: NodeName | null): boolean {
   const told = [...answers.values()].filter((answer) => answer !== null);

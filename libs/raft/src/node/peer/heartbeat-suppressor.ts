@@ -5,15 +5,16 @@ import type { Message, MessageOf } from '../../core/index.js';
 const appendCountsForTicks = 4;
 
 /**
- * Suppresses redundant heartbeats to one peer. An append already shows that the leader is alive and
- * carries the commit index, so heartbeats that closely follow it are skipped unless they confirm a
- * new ReadIndex round. If the append or its response is lost, detecting that is delayed by a few
- * ticks.
+ * Skips redundant heartbeats to one peer. A heartbeat that closely follows an append is redundant,
+ * because the append also shows that the leader is alive and carries the commit index. Heartbeats
+ * that start a new ReadIndex round are always sent. The cost is that the leader detects a lost
+ * append a few ticks later.
  */
 export class HeartbeatSuppressor {
   private now = 0;
   /**
-   * Tick of the last append, indexed by partition number. Partition numbers are small and dense.
+   * The tick at which each partition last sent an append to the peer. This is an array indexed by
+   * partition number, because those numbers are small and consecutive.
    */
   private readonly appends: (number | undefined)[] = [];
   /** The last heartbeat that started a ReadIndex round, for each partition that had one. */

@@ -1,14 +1,22 @@
 import type { Clock } from '@metad/foundation';
 
-/** Multiples of `lingerMs` without a non-urgent frame after which the link counts as idle. */
+/**
+ * A connection to a peer counts as idle if no non-urgent message has been sent for this many times
+ * `lingerMs`.
+ */
 const pausePeriods = 2;
-/** Multiples of `lingerMs` for which messages are not delayed after a read on the peer. */
+/**
+ * After a peer requests a read index, messages to that peer are sent without a batching delay for
+ * this many times `lingerMs`.
+ */
 const suspendedPeriods = 10;
 
 /**
- * Batches the messages to one peer that no commit waits for, which reduces the number of frames
- * under load. After an idle period, two frames are sent at once, for a single command's append and
- * commit notice. After that, one frame is sent every `lingerMs`.
+ * Delays non-urgent messages to one peer, so that they are batched into fewer network frames. A
+ * message is non-urgent if no commit waits for it.
+ *
+ * Under load, one frame is sent every `lingerMs`. After an idle period, the first two frames are
+ * not delayed, so that the append and the commit notice of a single command arrive promptly.
  */
 export class LingerTimer {
   /** True if the outbox contains a message that may be delayed. */
@@ -29,7 +37,10 @@ export class LingerTimer {
     this.isPending = true;
   }
 
-  /** Records that a frame has emptied the outbox, and computes when the next one is due. */
+  /**
+   * Records that all queued messages have been sent to the peer, and computes how long the next
+   * non-urgent messages will be delayed.
+   */
   sent(): void {
     if (!this.isPending) return;
     const now = this.clock.monotonic();
@@ -44,7 +55,10 @@ export class LingerTimer {
     this.suspendedUntil = this.clock.monotonic() + suspendedPeriods * this.lingerMs;
   }
 
-  /** Returns true if the messages should be delayed. A timer then calls `onDue`. */
+  /**
+   * Returns true if the queued non-urgent messages should be delayed for batching. In that case it
+   * sets a timer that calls `onDue` when they must be sent.
+   */
   maybeWait(): boolean {
     const now = this.clock.monotonic();
     const leftMs = Math.floor(this.dueAt - now);

@@ -3,13 +3,14 @@ import type { NodeHeartbeat } from '../frame/round-frame.js';
 /** The state of a peer's process as this node sees it. */
 type PeerState = 'unknown' | 'alive' | 'silent' | 'gone';
 
-/** The change in a peer's liveness that a frame, failure or tick caused. */
+/** How a peer's liveness changed as the result of a received frame, a failed request or a tick. */
 export type LivenessChange = 'none' | 'up' | 'restarted' | 'down';
 
 /**
- * Failure detector for one peer. Silence is counted in this node's ticks, at most one per event
- * loop turn, so a node that was itself busy or paused does not blame its peers. A peer whose
- * subject has no subscriber is `gone` immediately.
+ * Failure detector for one peer. The time without a message from the peer is counted in this node's
+ * ticks, and missed ticks are not counted. A node that was itself busy or paused therefore does not
+ * wrongly consider its peers down. A peer is considered `gone` immediately if NATS reports that its
+ * subject has no subscriber.
  */
 export class PeerLiveness {
   state: PeerState = 'unknown';

@@ -3,9 +3,10 @@ import type { LocalHeartbeat } from '../leadership/local-heartbeat.js';
 import type { Peers } from './peers.js';
 
 /**
- * Stores marks of how far each peer's log has been written. A node whose disk was rolled back
- * cannot know that it lost votes and entries, but it finds out from the first frame of a peer that
- * has a later mark. The marks are persisted periodically so that they survive a restart.
+ * Stores each peer's log mark, a token that identifies the latest write to that peer's write-ahead
+ * log. A node whose disk was rolled back cannot tell by itself that it has lost votes and entries.
+ * It finds out when a peer sends back a mark for a write that its log does not contain. The marks
+ * are persisted periodically so that they survive a restart.
  */
 export class PeerLogMarks {
   private ticks = 0;
@@ -24,9 +25,13 @@ export class PeerLogMarks {
     if (this.ticks % this.keepTicks === 0) void this.keep();
   }
 
-  /** Persists the peers' log marks. A failed write is ignored and retried at the next interval. */
+  /**
+   * Persists the latest known write position (log mark) of each peer's write-ahead log. If the
+   * write fails, the error is ignored and the next periodic call tries again.
+   */
   async keep(): Promise<void> {
-    // Keep the stored mark of any peer that has not been heard from since startup.
+    // If a peer has sent nothing since this node started, keep the write position that was stored
+    // for that peer earlier.
     const marks = new Map([...this.log.keptMarks(), ...this.peers.marks()]);
     const now = [...marks.values()].map((mark) => Buffer.from(mark).toString('latin1')).join();
     if (now === this.kept) return;

@@ -34,7 +34,10 @@ export class Outbox {
   /** Index of the first element of `messages` that has not been written to a frame. */
   private head = 0;
   private bytes = 0;
-  /** Number of queued messages whose loss must be detected, so they cannot be sent in a reply. */
+  /**
+   * Number of queued messages that must be sent in a request frame and not in a reply frame. The
+   * sender needs to know if these messages are lost, and only a lost request causes a timeout.
+   */
   private requests = 0;
   /** Index just after the last urgent message in `messages`. Later messages may be delayed. */
   private urgentEnd = 0;
@@ -97,9 +100,10 @@ export class Outbox {
   }
 
   /**
-   * Moves messages into `writer` until it holds at least `target` bytes. The core's batch limit
-   * keeps a single message below `max`, and a larger one is dropped. `sent` records the partitions
-   * whose appends, quiesce notices and stop notices went into the frame.
+   * Encodes queued messages into `writer` until it holds at least `target` bytes or the queue is
+   * empty. A single message that would make the frame larger than `max` is dropped, but the Raft
+   * core's batch size limit normally prevents that. `sent` records the partitions whose appends and
+   * notices were written, so that they can be sent again if the frame is lost.
    */
   fill(writer: ByteWriter, target: number, max: number, sent: FrameContents): void {
     const start = writer.length;
@@ -191,7 +195,10 @@ export class Outbox {
   }
 }
 
-/** The partitions that must be notified or retried if a request frame is lost. */
+/**
+ * Lists the partitions that had appends or notices in one request frame. If the frame is lost,
+ * these partitions send them again.
+ */
 export class FrameContents {
   readonly appends: PartitionId[] = [];
   readonly quieted: PartitionId[] = [];

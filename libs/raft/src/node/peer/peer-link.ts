@@ -33,20 +33,26 @@ export interface PeerLinkHost {
 interface HeldRequest {
   readonly respond: (reply: Uint8Array) => void;
   /**
-   * The batch that must be durable before the reply is sent, or null to reply when the turn ends.
+   * The log write that must be durable before the reply to the peer is sent. If null, the reply is
+   * sent at the end of the current event loop turn.
    */
   batch: AppendBatch | null;
   /** True once the event loop turn in which the request arrived has ended. */
   placed: boolean;
 }
 
-/** All links share one writer, because each frame is passed to the transport before the next. */
+/**
+ * The buffer in which outgoing frames are encoded. All peer links can share one buffer, because the
+ * transport takes each frame before the next frame is encoded.
+ */
 const writer = new ByteWriter(256 * 1024);
 
 /**
- * Exchanges frames with one peer. All messages of a round go in one frame. The frame is sent as the
- * reply to a waiting request if its loss need not be detected, and as a new request otherwise. At
- * most `framesInFlightMax` requests are unanswered. At that limit, messages accumulate in the
+ * Exchanges frames with one peer. All Raft messages produced in one iteration of the main loop are
+ * batched into one frame. If the sender need not detect the loss of those messages, the frame is
+ * sent as the reply to a waiting request from the peer. Otherwise it is sent as a new request.
+ *
+ * At most `framesInFlightMax` requests may be unanswered. At that limit, messages accumulate in the
  * outbox and the next frame is larger.
  *
  * Messages that no commit waits for may be delayed. They are sent with the next urgent message,
@@ -55,7 +61,10 @@ const writer = new ByteWriter(256 * 1024);
 export class PeerLink {
   readonly ends: FrameEndpoints;
   readonly liveness: PeerLiveness;
-  /** The log marks that every frame to this peer echoes. */
+  /**
+   * The data that every frame to this peer carries for detecting a rolled-back disk. See
+   * `LogMarkEcho`.
+   */
   private readonly witness: { kept: Uint8Array | null; checked: number };
   private readonly outbox: Outbox;
   private readonly linger: LingerTimer;
@@ -81,14 +90,18 @@ export class PeerLink {
     );
   }
 
-  /** The latest mark that the peer has sent of its own log. */
+  /**
+   * The token that identifies the latest known write to the peer's write-ahead log, or null if the
+   * peer has sent none.
+   */
   get mark(): Uint8Array | null {
     return this.witness.kept;
   }
 
   /**
-   * Stores a peer's new log mark, but only after the peer has verified the previous one, which may
-   * be the evidence that it lost data.
+   * Stores a peer's new log mark, the token for the latest write to its write-ahead log. The
+   * previous mark is replaced only after the peer confirms that it has checked that mark against
+   * its log. Otherwise the only evidence that the peer lost data could be overwritten.
    */
   receiveMark(mark: Uint8Array, checked: number): void {
     const { kept } = this.witness;
@@ -97,8 +110,9 @@ export class PeerLink {
   }
 
   /**
-   * Records that this node has verified a mark of its own log that the peer echoed. After startup
-   * the peer is notified at once, because it stores no later mark until then.
+   * Records that this node has checked its log against a log mark (a token for an earlier write)
+   * that the peer sent back. The first check after startup is reported to the peer immediately,
+   * because the peer accepts no newer mark until then.
    */
   answered(mark: Uint8Array): void {
     const isFirst = this.witness.checked === 0;
@@ -136,7 +150,9 @@ export class PeerLink {
     this.outbox.postStopped(partition);
   }
 
-  /** Holds the reply to a peer's request until the request's effects are durable. */
+  /**
+   * Defers the reply to a peer's request until the log writes that the request caused are durable.
+   */
   hold(respond: (reply: Uint8Array) => void): void {
     this.held.push({ respond, batch: null, placed: false });
   }
@@ -180,8 +196,9 @@ export class PeerLink {
   }
 
   /**
-   * Sends a liveness probe, at most once per tick. The probe ignores the in-flight limit, because
-   * requests that a failed peer never answered may have exhausted it.
+   * Sends a liveness probe to the peer, at most once per tick. The probe is sent even if the limit
+   * on unanswered requests is reached, because requests to a failed peer may have used up that
+   * limit.
    */
   probe(): void {
     if (this.probed) return;
@@ -196,11 +213,15 @@ export class PeerLink {
     return lost;
   }
 
-  /** Returns true if sending should be delayed. A timer then schedules the turn that sends. */
+  /**
+   * Returns true if the queued messages should be delayed for batching. In that case a timer
+   * triggers the send later.
+   */
   private maybeLinger(): boolean {
     const { outbox, host } = this;
     if (!outbox.mayLinger || outbox.gatheredBytes >= host.frameBytesTarget) return false;
-    // A reply would carry the queued appends, and its loss is not detected, so send them first.
+    // Do not delay appends while a reply to the peer is pending. They would be sent in that reply,
+    // and the loss of a reply cannot be detected.
     if (this.held.length > 0 && !outbox.isAnswersOnly) return false;
     return this.linger.maybeWait();
   }

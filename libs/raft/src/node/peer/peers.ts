@@ -21,20 +21,32 @@ interface PeerEvents {
   /** Called when a peer's replica has stopped permanently although the peer is still running. */
   onStopped(from: NodeName, partition: PartitionId): void;
   onUnreachable(partition: PartitionId, peer: NodeName): void;
-  /** Called when a quiesce notice may have been lost. */
+  /**
+   * Called when a peer may have missed the leader's notice that an idle partition has stopped
+   * sending heartbeats.
+   */
   onQuietLost(partition: PartitionId): void;
   onPeerChange(peer: NodeName, change: LivenessChange): void;
   /**
-   * Verifies a mark of this node's log that a peer echoed, before the rest of the frame is
-   * processed. Returns false if the log has lost that mark and the loss is not yet recorded.
+   * Checks that this node's write-ahead log still contains the write identified by `mark`, a token
+   * that a peer has sent back. Called before the messages in the peer's frame are processed.
+   * Returns false if the write is missing and that loss has not been durably recorded yet.
    */
   isAnswered(from: NodeName, mark: Uint8Array): boolean;
-  /** Called for a snapshot or recovery request, which is sent outside the round frames. */
+  /**
+   * Called for a snapshot transfer request or a replica recovery request. These requests have their
+   * own frames and are not batched with Raft messages.
+   */
   onSideFrame(from: NodeName, frame: Uint8Array, respond: (reply: Uint8Array) => void): void;
   onMalformed(from: NodeName, error: DecodeError): void;
-  /** Returns the peer's log mark that this node persisted before its last restart. */
+  /**
+   * Returns the persisted token for the latest known write to the peer's write-ahead log, or null
+   * if none is stored.
+   */
   keptMark(peer: NodeName): Uint8Array | null;
-  /** Called when input has arrived or delayed messages are due, to schedule a turn. */
+  /**
+   * Asks the main loop to run, because input has arrived or delayed messages are due to be sent.
+   */
   onInput(): void;
 }
 
@@ -75,8 +87,8 @@ export class Peers {
   }
 
   /**
-   * Starts listening and probes every member, so that all learn of this start even if the node
-   * crashes right afterwards.
+   * Starts listening for frames and sends a liveness probe to every member. The probes ensure that
+   * all members learn that this node has started, even if it crashes immediately afterwards.
    */
   async listen(members: readonly NodeName[]): Promise<void> {
     await this.transport.listen((from, frame, respond) => this.onRequest(from, frame, respond));
@@ -98,8 +110,9 @@ export class Peers {
   }
 
   /**
-   * Creates links to the given members, even those that share no partition with this node, so that
-   * every node holds a log mark of every other node.
+   * Creates a link to each given member, even if that member has no partition in common with this
+   * node. Every node then tracks the write position of every other node's log, which is needed to
+   * detect a rolled-back disk.
    */
   meet(members: readonly NodeName[]): void {
     for (const member of members) if (member !== this.self) this.of(member);
@@ -135,7 +148,10 @@ export class Peers {
     return liveness?.state === 'silent' && liveness.beat?.draining !== true;
   }
 
-  /** Returns the latest log mark received from each peer. */
+  /**
+   * Returns each peer's latest log mark, the token that identifies the last known write to that
+   * peer's write-ahead log.
+   */
   marks(): ReadonlyMap<NodeName, Uint8Array> {
     const marks = new Map<NodeName, Uint8Array>();
     for (const { peer, mark } of this.links.values()) if (mark !== null) marks.set(peer, mark);

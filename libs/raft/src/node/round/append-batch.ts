@@ -3,22 +3,26 @@ import type { PartitionWrite } from '../../storage/log-port.js';
 import type { Partition } from '../partition/partition.js';
 
 /**
- * The commit index is persisted only after it advances by this many entries, so that a partition
- * that writes one entry at a time does not write two records each time. The stored value only lets
- * a restarted node apply entries before it hears from the leader.
+ * The commit index is written to disk only after it has advanced by this many entries. Writing it
+ * every time would double the number of log records for a partition that appends one entry at a
+ * time. A stale value is harmless: it only limits how many entries a restarted node can apply
+ * before it hears from the leader.
  */
 const commitHintEntries = 64;
 
-/** One Ready in a write batch, with the data to write, if any, and the partition to notify. */
+/**
+ * One item of a batched log write: a Raft `Ready`, the data to persist for it, and the partition to
+ * notify when the write is durable.
+ */
 interface BatchItem extends PartitionWrite {
   readonly owner: Partition;
   readonly ready: Ready;
 }
 
 /**
- * The Readys that one durable write persists, in the order in which they were taken. A Ready with
- * nothing to write is included if an earlier Ready of its partition is, so that acknowledgements
- * stay in order.
+ * The Raft `Ready` objects that are persisted together in one durable log write, in the order in
+ * which they were produced. A `Ready` with nothing to write is also added if the batch contains an
+ * earlier `Ready` of the same partition, so that the two are acknowledged in order.
  */
 export class AppendBatch {
   readonly items: BatchItem[] = [];
@@ -34,7 +38,8 @@ export class AppendBatch {
   }
 
   /**
-   * Adds a Ready with nothing to write, to be acknowledged after its partition's earlier Readys.
+   * Adds a Raft `Ready` that has nothing to write. It is added only so that it is acknowledged
+   * after the earlier `Ready` objects of the same partition.
    */
   acknowledge(owner: Partition, ready: Ready): void {
     const { entries, snapshot } = ready;

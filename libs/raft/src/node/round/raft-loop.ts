@@ -14,14 +14,23 @@ interface RoundHost {
   readonly proposalBytesPerRoundMax: number;
   nextReadContext(): number;
   readRetryAt(): number;
-  /** Queues the messages of one Ready, to be sent in this turn's frames. */
+  /**
+   * Queues a partition's outgoing Raft messages. They are sent at the end of the current event loop
+   * turn.
+   */
   post(partition: Partition, messages: Ready['messages']): void;
-  /** Sends this turn's messages. Replies to this turn's requests wait until `batch` is durable. */
+  /**
+   * Sends the messages queued in this event loop turn. Replies to the requests received in this
+   * turn are deferred until the log write `batch` is durable.
+   */
   endTurn(batch: AppendBatch | null): void;
-  /** Sends the messages that were waiting for a batch to become durable. */
+  /** Sends the messages that were waiting for a log write to become durable. */
   flush(): void;
   onRoleChange(partition: Partition): void;
-  /** Called when a Ready's snapshot is in the log and must be restored into the state machine. */
+  /**
+   * Called when a snapshot received from the leader has been recorded in the log, and must now be
+   * restored into the state machine.
+   */
   onSnapshotStored(partition: Partition, ready: Ready): void;
   onPartitionFailed(partition: Partition, error: unknown): void;
   onLogFailed(error: unknown): void;
@@ -53,7 +62,10 @@ export class RaftLoop {
   private gathering = new AppendBatch();
   private writing: AppendBatch | null = null;
   private lastWrite: Promise<void> = Promise.resolve();
-  /** True if the last turn skipped applying to start a write. That never happens twice in a row. */
+  /**
+   * True if the previous loop iteration postponed applying entries in order to start a log write
+   * sooner. Applying is never postponed twice in a row.
+   */
   private isApplyPutOff = false;
   private scheduled = false;
   private stopped = false;
@@ -107,7 +119,8 @@ export class RaftLoop {
     if (this.stopped) return;
     if (this.writing === null) this.proposeQueued();
     this.collect();
-    // Start a pending write first, so that the disk and peers work while the next turn applies.
+    // If a log write can start, postpone applying entries to the next iteration. The disk and the
+    // peers then work while this node applies.
     const canWrite = this.writing === null && this.gathering.items.length > 0;
     this.isApplyPutOff = canWrite && !this.isApplyPutOff;
     if (!this.isApplyPutOff) {
@@ -140,13 +153,14 @@ export class RaftLoop {
       if (result.accepted) {
         proposals.accepted(datas.length, result.index, result.term);
         this.parts.stats.proposed(datas.length);
-        // The next round takes the remaining proposals.
+        // The remaining proposals are passed to the Raft core in a later iteration of the loop.
         if (proposals.queued > 0) this.touchProposals(partition);
       } else if (result.reason === 'notLeader' || result.reason === 'removed') {
         const { leader } = partition;
         proposals.dropQueued(leader === null ? 'noLeader' : 'notLeader', leader);
       }
-      // Otherwise the proposals stay queued until entries are applied or a transfer ends.
+      // For any other rejection, the proposals stay queued. They are retried after entries have
+      // been applied or the leadership transfer has ended.
     } catch (error) {
       this.host.onPartitionFailed(partition, error);
       return;
@@ -188,7 +202,10 @@ export class RaftLoop {
     if (ready.committed.length > 0) this.parts.applier.enqueue(partition, ready.committed);
   }
 
-  /** Acknowledges a Ready with nothing to write once its partition's earlier writes are durable. */
+  /**
+   * Handles a Raft `Ready` that has nothing to write. It is reported as persisted only after the
+   * earlier log writes of the same partition are durable.
+   */
   private acknowledgeInOrder(partition: Partition, ready: Ready): void {
     if (partition.openBatch !== null) partition.openBatch.acknowledge(partition, ready);
     else this.acknowledge(partition, ready);
@@ -220,7 +237,10 @@ export class RaftLoop {
     else if (this.gathering.items.length > 0) this.schedule();
   }
 
-  /** Sends a durable Ready's remaining messages and reports the write to the Raft core. */
+  /**
+   * Called when the log write for a Raft `Ready` is durable. Sends the messages that had to wait
+   * for the write, and reports the write to the Raft core.
+   */
   private acknowledge(partition: Partition, ready: Ready): void {
     const last = ready.entries[ready.entries.length - 1];
     const { snapshot } = ready;
@@ -251,7 +271,7 @@ function followRole(partition: Partition, { softState, hardState }: Ready): bool
   if (hardState !== null) partition.term = hardState.term;
   if (softState === null) return partition.term !== before;
   partition.role = softState.role;
-  partition.leader = softState.leader; // The leader is null if this replica knows none.
+  partition.leader = softState.leader;
   return true;
 }
 
@@ -261,7 +281,10 @@ function noteHardState(partition: Partition, now: HardState): void {
   if (before?.term !== now.term || before.vote !== now.vote) partition.hardState = now;
 }
 
-/** Pauses applying until a snapshot is restored, and discards the queued entries it covers. */
+/**
+ * Stops applying entries until a received snapshot has been restored. Entries queued for applying
+ * are discarded, because the snapshot already includes them.
+ */
 function beginInstall(partition: Partition): void {
   partition.state = 'installing';
   partition.applying.clear();

@@ -5,9 +5,12 @@ import type { StoredSnapshot } from '../../storage/snapshot-port.js';
 import { FRAME_KIND, FRAME_VERSION } from '../frame/round-frame.js';
 
 /**
- * A request in a snapshot transfer. `offer` identifies the snapshot and asks how much of it the
- * receiver has, `chunk` sends the next piece, and `finish` installs it. Each is a separate request,
- * so a new offer resumes an interrupted transfer and other traffic waits for at most one chunk.
+ * A request from the leader in a snapshot transfer. `offer` identifies the snapshot and asks how
+ * many chunks the receiver already has. `chunk` sends the next chunk, and `finish` tells the
+ * receiver to install the snapshot.
+ *
+ * Because each step is a separate request, an interrupted transfer can resume with a new `offer`,
+ * and other traffic waits for at most one chunk.
  */
 export type SnapshotRequest =
   | { readonly op: 'offer'; readonly partition: PartitionId; readonly snapshot: StoredSnapshot }

@@ -10,14 +10,20 @@ import type { SnapshotAnswer, SnapshotRequest } from './snapshot-frames.js';
 
 /** Maximum snapshots received concurrently. Further offers are rejected and retried later. */
 const receiptsMax = 4;
-/** A stalled incoming transfer is abandoned after it has blocked this many other offers. */
+/**
+ * An incoming snapshot transfer that makes no progress is abandoned after this many other snapshots
+ * were offered while all transfer slots were in use.
+ */
 const passedOverMax = 16;
 
 interface OpenReceipt {
   readonly snapshot: StoredSnapshot;
   readonly receipt: IncomingSnapshot;
   next: number;
-  /** Number of other offers that this transfer has blocked since its last chunk. */
+  /**
+   * Number of other snapshots that were offered while all transfer slots were in use, counted since
+   * this transfer last received a chunk.
+   */
   passedOver: number;
 }
 
@@ -46,7 +52,8 @@ export class SnapshotReceiver {
   onFrame(from: NodeName, frame: Uint8Array, respond: (reply: Uint8Array) => void): void {
     const request = decodeSnapshotRequest(frame);
     const { partition } = request;
-    // A sender waits for each reply, so a concurrent request is a duplicate or from another node.
+    // Reject a second concurrent request for the same partition. A sender waits for each reply, so
+    // this request is either a duplicate or from another node.
     if (this.busy.has(partition)) {
       respond(encodeSnapshotAnswer(REFUSED));
       return;

@@ -35,7 +35,8 @@ export class SnapshotSender {
 
   send(partition: Partition, message: MessageOf<'installSnapshot'>): void {
     const key = `${partition.id}>${message.to}`;
-    // The transfer in progress will report its result to the core.
+    // Ignore the request if this partition's snapshot is already being sent to the peer. The
+    // running transfer will report its result to the Raft core.
     if (this.underWay.has(key)) return;
     this.underWay.add(key);
     this.queue.push({ partition, message });
@@ -66,7 +67,8 @@ export class SnapshotSender {
       try {
         if (await this.attempt(transfer, snapshot)) return true;
       } catch {
-        // A chunk or reply was damaged. The next attempt reads it again.
+        // A snapshot chunk could not be read or the peer's reply was malformed. The loop retries
+        // the transfer.
       }
       await delay(this.options.clock, this.limits.heartbeatMs * (attempt + 1));
     }
@@ -99,7 +101,10 @@ export class SnapshotSender {
     return this.options.snapshots.readChunk(partition, snapshot.meta.index, chunk);
   }
 
-  /** Sends one request. Resolves with null if no reply arrives, and rejects if it is malformed. */
+  /**
+   * Sends one snapshot transfer request and resolves with the peer's reply, or with null if no
+   * reply arrives. Rejects if the reply is malformed.
+   */
   private async ask(to: NodeName, request: SnapshotRequest): Promise<SnapshotAnswer | null> {
     const { transport } = this.options;
     const timeoutMs = 5 * this.limits.electionMs; // The receiver syncs to disk before it replies.

@@ -4,7 +4,10 @@ import type { SnapshotMeta } from '../../core/index.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
 
-/** Number of snapshots kept per partition, so that the transfer of an older one can finish. */
+/**
+ * Number of snapshots kept on disk per partition. The previous snapshot is kept so that a running
+ * transfer of it to a follower can finish.
+ */
 const snapshotsKept = 2;
 
 /**
@@ -31,7 +34,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * Returns true if a snapshot is due. Voters take turns, so that they are not all busy at once.
+   * Returns true if this node should take a snapshot of the partition now. The partition's voters
+   * take their snapshots at different log indexes, so that they are not all busy at the same time.
    */
   private isDue(partition: Partition): boolean {
     const { appliedIndex, snapshotIndex, snapshotEntriesWorth } = partition;
@@ -54,7 +58,10 @@ export class SnapshotWriter {
     });
   }
 
-  /** Takes a snapshot. A failure is counted and retried after more entries, and never rejects. */
+  /**
+   * Takes a snapshot of a partition. The returned promise never rejects: a failure is counted, and
+   * the snapshot is retried after more entries have been applied.
+   */
   private async take(partition: Partition): Promise<void> {
     if (partition.state !== 'running' && partition.state !== 'quiet') return;
     try {

@@ -18,10 +18,12 @@ interface Backlog {
 type Image = AsyncIterable<Uint8Array>;
 
 /**
- * Catches state machines up to their Raft core's applied index at startup. A state machine is
- * behind if the replayer applies its entries, or if the latest snapshot was damaged and an older
- * one was restored. Meanwhile the partition is `installing`: it votes and appends, but applies no
- * new entries. If the replayer fails, this class applies the entries itself.
+ * At startup, brings each state machine up to the index that its Raft core treats as applied. A
+ * state machine starts behind that index in two cases: a background thread (the replayer) applies
+ * its entries, or its latest snapshot was damaged and an older snapshot was restored.
+ *
+ * Until it has caught up, the partition has the state `installing`: it votes and appends, but
+ * applies no new entries. If the replayer fails, this class applies the entries in the main thread.
  */
 export class StartupReplay {
   private shared: ReadonlyMap<PartitionId, LogIndex> = new Map();
@@ -35,13 +37,18 @@ export class StartupReplay {
     private readonly host: BacklogHost,
   ) {}
 
-  /** Asks the replayer which partitions it replays. */
+  /**
+   * Lets the background replayer choose the partitions whose log entries it will apply at startup.
+   */
   share(found: Iterable<RecoveredPartition>): void {
     const sound = [...found].filter(({ state }) => state === 'sound');
     this.shared = this.options.replayer?.share(sound) ?? this.shared;
   }
 
-  /** Returns the last index that the replayer applies for a partition, or null if it skips it. */
+  /**
+   * Returns the index up to which the background replayer applies a partition's log at startup, or
+   * null if the replayer does not handle that partition.
+   */
   sharedTo(partition: PartitionId): LogIndex | null {
     return this.shared.get(partition) ?? null;
   }
@@ -58,7 +65,11 @@ export class StartupReplay {
     this.options.replayer?.close();
   }
 
-  /** Restores one snapshot while the replayer builds the next, so at most two are in memory. */
+  /**
+   * Catches up the waiting partitions in order. The main thread restores one partition's replayed
+   * state while the background thread replays the next partition, so at most two such states are in
+   * memory.
+   */
   private async work(): Promise<void> {
     this.isWorking = true;
     let installed = Promise.resolve();
@@ -82,7 +93,10 @@ export class StartupReplay {
     }
   }
 
-  /** Restores the replayed state, or applies the entries directly. Errors go to `onFailed`. */
+  /**
+   * Restores the state that the background replay produced. If there is no usable state, applies
+   * the log entries in the main thread instead. Errors are reported to `onFailed`.
+   */
   private async install(backlog: Backlog, image: Image | null): Promise<void> {
     const { partition, to } = backlog;
     try {
@@ -93,7 +107,10 @@ export class StartupReplay {
     }
   }
 
-  /** Restores a replayed snapshot. Returns false, with the state unchanged, if it is damaged. */
+  /**
+   * Restores the snapshot that the background replay produced into the state machine. If the
+   * snapshot is damaged, returns false and leaves the state machine unchanged.
+   */
   private async takeOver({ partition, to }: Backlog, image: Image): Promise<boolean> {
     const { id, machine, stored, replica } = partition;
     const term = stored.termAt(to);
