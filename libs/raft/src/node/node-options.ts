@@ -92,6 +92,7 @@ export interface NodeLimits {
   readonly gatheredBytesMax: number;
   /** Maximum number of entries applied in one event loop turn, across all partitions. */
   readonly applyEntriesPerTurn: number;
+  /** Maximum number of entries applied to one partition in one event loop turn. */
   readonly applyEntriesPerPartitionTurn: number;
   /**
    * Number of idle ticks after which a leader stops ticking and sending heartbeats for its
@@ -117,6 +118,7 @@ export interface NodeLimits {
    * queued.
    */
   readonly snapshotWritesMax: number;
+  /** Maximum number of snapshots sent to peers at the same time. Further ones are queued. */
   readonly snapshotSendsMax: number;
   readonly snapshotChunkBytes: number;
   /**

@@ -15,12 +15,15 @@ export interface NodeStatsSnapshot {
   readonly applied: number;
   /** Moving average of the number of Raft `Ready` batches combined into one durable log write. */
   readonly readiesPerRound: number;
+  /** Moving average of the number of entries per durable log write. */
   readonly entriesPerRound: number;
   /** Moving average of the duration of a durable log write, in milliseconds. */
   readonly writeMs: number;
+  /** Duration of the slowest durable log write in the last measurement interval. */
   readonly writeMsMax: number;
   /** Moving average of the event loop delay in milliseconds, measured as the lateness of ticks. */
   readonly loopDelayMs: number;
+  /** Longest event loop delay in the last measurement interval, in milliseconds. */
   readonly loopDelayMsMax: number;
   readonly framesInFlight: number;
   readonly gatheredBytes: number;

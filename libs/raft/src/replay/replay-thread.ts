@@ -8,7 +8,7 @@ import type { ReplayAnswer, ReplayRequest } from './replay-messages.js';
 import type { Replayer, ReplayTask } from './replayer-port.js';
 
 export interface ReplayThreadOptions {
-  /** The worker's module, which calls `serveReplays`. */
+  /** The worker's module, which calls `serveLogReplayRequests`. */
   readonly program: URL;
   /** The node's data directory. The thread only reads it. */
   readonly directory: string;

@@ -24,7 +24,8 @@ export function startPreVote(raft: RaftState): void {
 
 export function startElection(raft: RaftState, transfer: boolean): void {
   becomeCandidate(raft, transfer);
-  // Vote requests may be sent before the candidate's own vote is durable. See `onDurableVote`.
+  // Vote requests may be sent before the candidate's own vote is durable. See
+  // `countOwnVoteIfDurable`.
   askForVotes(raft, 'vote');
 }
 

@@ -56,14 +56,14 @@ const writer = new ByteWriter(256 * 1024);
  * outbox and the next frame is larger.
  *
  * Messages that no commit waits for may be delayed. They are sent with the next urgent message,
- * when they fill a frame, or when the `LingerTimer` fires.
+ * when they fill a frame, or when the `MessageBatchingTimer` fires.
  */
 export class PeerLink {
   readonly ends: FrameEndpoints;
   readonly liveness: PeerLiveness;
   /**
    * The data that every frame to this peer carries for detecting a rolled-back disk. See
-   * `LogMarkEcho`.
+   * `DiskRollbackCheck`.
    */
   private readonly witness: { kept: Uint8Array | null; checked: number };
   private readonly outbox: Outbox;
