@@ -2,19 +2,26 @@ import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
 import type { RecordChange } from './record.js';
 
 /**
- * The result of applying one committed log entry, as passed to event consumers. Every index appears
- * exactly once, even if the entry changed nothing (a no-op, membership change, rejection or
- * renewal), so that cursors advance over every entry.
+ * The result of applying one committed log entry, as passed to event consumers. Consumers receive
+ * exactly one result per log index, so that they can track their position in the log. This includes
+ * entries that produce no events, such as no-ops, membership changes, rejected commands and lease
+ * renewals.
  */
 export interface AppliedEntry {
   readonly partition: PartitionId;
   readonly index: LogIndex;
   readonly term: Term;
-  /** The entry's timestamp; a no-op repeats the previous one. It must not be used for ordering. */
+  /**
+   * The timestamp of the log entry. A no-op entry repeats the timestamp of the previous entry.
+   * Timestamps must not be used to order entries.
+   */
   readonly time: LogTime;
   readonly commandId: string | null;
   readonly command: string | null;
-  /** The name that the caller gave for itself, which is not verified. */
+  /**
+   * The name that the command's sender supplied to identify itself. The server does not verify this
+   * name.
+   */
   readonly actor: string | null;
   /** The authenticated caller, such as `token:billing` or `nats:ann`; null if there was none. */
   readonly provedBy: string | null;

@@ -2,35 +2,46 @@ import type { AppliedEntry } from './applied-entry.js';
 import type { RecordChange, StoredRecord, Value } from './record.js';
 
 /**
- * An event that a committed log entry has caused, as `@EventsHandler` classes receive it. An event
- * whose type has a class of its own is an instance of that subclass.
+ * An event produced by a committed log entry, as passed to `@EventsHandler` classes. If a subclass
+ * is registered for the event type, the event is an instance of that subclass.
  */
 export class CommittedEvent<Data = Value> {
   /** The name of the event, such as `ResourceAssigned`. */
   readonly type: string;
-  /** The fields of the event, as its kind declares them. */
+  /** The event's payload, with the fields declared for this event type. */
   readonly data: Data;
   readonly kind: string;
   readonly namespace: string;
   /** The id of the record, which is unique within its kind and namespace. */
   readonly id: string;
-  /** The version of the record after the change, or the version of its removal. */
+  /**
+   * The version of the record after the change. If the change deleted the record, this is the
+   * version number assigned to the deletion.
+   */
   readonly version: number;
   /** The record before the change, or null if the change created it. */
   readonly before: StoredRecord | null;
   /** The record after the change, or null if the change removed it. */
   readonly after: StoredRecord | null;
-  /** Together, `partition`, `index` and `step` identify the event and order it in its partition. */
+  /**
+   * The partition that produced the event. `partition`, `index` and `step` together identify the
+   * event uniquely. Within a partition, events are ordered by `index` and then by `step`.
+   */
   readonly partition: number;
   readonly index: number;
   /** The position of the event among those of its log entry, counted from 0. */
   readonly step: number;
-  /** The log time of the entry, in milliseconds since the Unix epoch. */
+  /**
+   * The timestamp of the log entry that produced the event, in milliseconds since the Unix epoch.
+   */
   readonly time: number;
   /** The name of the command, or null if the cluster made the change itself, as on lease expiry. */
   readonly command: string | null;
   readonly commandId: string | null;
-  /** The name that the caller gave for itself. */
+  /**
+   * The name that the command's sender supplied to identify itself. The server does not verify this
+   * name.
+   */
   readonly actor: string | null;
   /** The authenticated caller, such as `token:billing`; null if there was none. */
   readonly provedBy: string | null;
@@ -57,13 +68,19 @@ export class CommittedEvent<Data = Value> {
   }
 }
 
-/** `CommittedEvent` or a subclass. The name of a subclass is the type of its events. */
+/**
+ * The constructor of `CommittedEvent` or of a subclass. The name of a subclass must equal the event
+ * type that it represents, such as `ResourceAssigned`.
+ */
 export type EventClass = new (change: RecordChange, entry: AppliedEntry) => CommittedEvent<unknown>;
 
-/** The registered classes, by kind and then by event type. */
+/** The registered event classes, keyed by record kind and then by event type. */
 const eventClasses = new Map<string, Map<string, EventClass>>();
 
-/** Registers a subclass of `CommittedEvent` for the events of `kind` that have the class's name. */
+/**
+ * Class decorator that registers a subclass of `CommittedEvent` for a record kind. The subclass is
+ * used for the events whose type equals the class name.
+ */
 export function KindEvent(kind: string): (target: EventClass) => void {
   return (target) => {
     const classes = eventClasses.get(kind) ?? new Map<string, EventClass>();
@@ -75,7 +92,7 @@ export function KindEvent(kind: string): (target: EventClass) => void {
 export const eventClassOf = (kind: string, type: string): EventClass | undefined =>
   eventClasses.get(kind)?.get(type);
 
-/** Creates the event for one change of an entry. */
+/** Creates the event object for one record change in an applied log entry. */
 export function createEvent(change: RecordChange, entry: AppliedEntry): CommittedEvent {
   const type = eventClassOf(change.kind, change.type) ?? CommittedEvent;
   return new type(change, entry) as CommittedEvent;

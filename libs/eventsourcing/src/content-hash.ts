@@ -23,7 +23,8 @@ const NUMBER_BYTES = 8;
 // `Math.imul` is cached because Jest's sandbox makes every lookup of a global slow.
 const { imul } = Math;
 
-// Traversal state: the hash of the value visited last, and the total size so far.
+// State of the running hash computation: the two halves of the most recently visited value's hash,
+// and the total size in bytes so far.
 let high = 0;
 let low = 0;
 let bytes = 0;
@@ -34,8 +35,8 @@ const realHalves = new Int32Array(real.buffer);
 // Number of objects and arrays that enclose the value being visited.
 let depth = 0;
 
-// Caches the hash of the last object found directly inside a hashed value. Values are immutable, so
-// the same object always has the same hash.
+// Caches the hash of the most recently hashed second-level object, such as the `data` property of a
+// command. Values are immutable, so the same object always has the same hash.
 let known: object | null = null;
 let knownHigh = 0;
 let knownLow = 0;
@@ -128,7 +129,10 @@ function recall(): void {
   bytes += knownBytes;
 }
 
-/** Completes the hash of one value. The type tag separates values of different types. */
+/**
+ * Completes the hash of one value. A tag for the value's type is mixed in, so that values of
+ * different types get different hashes.
+ */
 function finish(tag: number, first: number, second: number, size: number): void {
   high = mix(first + imul(tag, 0x1e35a7bd));
   low = mix(second + imul(tag, 0x27d4eb2f));

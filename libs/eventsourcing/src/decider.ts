@@ -2,24 +2,33 @@ import type { LogIndex, LogTime, Term } from '@metad/foundation';
 import type { ErrorCode } from '@metad/contract';
 import type { Ownership, Value } from './record.js';
 
-/** The inputs that a decider may use in addition to the record and the command. */
+/**
+ * The time, log position and feature level that a decider (the function that turns a command into
+ * events) may use in addition to the record and the command.
+ */
 export interface DecideContext {
   readonly now: LogTime;
   readonly index: LogIndex;
   readonly term: Term;
-  /** The feature level at this log entry, so that replaying an old entry gives its old result. */
+  /**
+   * The cluster's feature level when this log entry was committed. A decider enables new behaviour
+   * only from a given feature level, so that replaying an old entry gives the original result.
+   */
   readonly level: number;
 }
 
-/** The current state of the record that a command targets, as passed to a decider. */
+/**
+ * The current state of the record that a command targets. It is the input from which the command is
+ * accepted or rejected.
+ */
 export interface RecordState<V extends Value = Value> {
   /** The record's value, or null if the record does not exist. */
   readonly value: V | null;
   /** The record's version, or 0 if the record does not exist. */
   readonly version: number;
   /**
-   * The record's ownership, or null if it has no owner or the ownership lease has run out, even if
-   * the expiry is not in the log yet.
+   * The record's current owner and lease. Null if the record has no owner or if the owner's lease
+   * has expired, even if no log entry has recorded the expiry yet.
    */
   readonly ownership: Ownership | null;
   /** Number of records of other kinds that have this record as their parent. */
@@ -28,7 +37,10 @@ export interface RecordState<V extends Value = Value> {
   readonly hasParent: boolean;
 }
 
-/** A command as passed to a decider. Its structure was validated before it entered the log. */
+/**
+ * A command for one record, as passed to `Decider.decide`. The command's structure was validated
+ * before it was appended to the log.
+ */
 export interface KindCommand<Name extends string = string, Data = unknown> {
   readonly name: Name;
   readonly data: Data;
@@ -41,7 +53,9 @@ export interface DomainEvent<Type extends string = string, Data extends Value = 
   readonly data: Data;
 }
 
-/** The union of event types for an interface that maps each event name to its data. */
+/**
+ * Converts an interface that maps event names to payload types into a union of `DomainEvent` types.
+ */
 export type DomainEventUnion<Events> = {
   [Type in keyof Events & string]: DomainEvent<Type, Events[Type] & Value>;
 }[keyof Events & string];
@@ -57,21 +71,26 @@ export interface Rejection {
   readonly details?: Value;
 }
 
-/** Selects which lease a command renews: the record's own, or the lease on its ownership. */
+/**
+ * Selects the lease that a command renews: `record` is the lease whose expiry deletes the record,
+ * and `ownership` is the lease whose expiry removes the record's owner.
+ */
 export type LeaseTarget = 'record' | 'ownership';
 
 /**
- * A decider's verdict on a command. Acceptance without events changes nothing (`noop`), unless
- * `renews` is set, which restarts a lease without creating a new version.
+ * The result of evaluating a command: accepted with a list of events, or rejected. An accepted
+ * command without events changes nothing, unless `renews` is set. In that case the named lease is
+ * renewed and the record keeps its version.
  */
 export type Decision<E extends DomainEvent = DomainEvent> =
   | { readonly accepted: true; readonly events: readonly E[]; readonly renews: LeaseTarget | null }
   | { readonly accepted: false; readonly rejection: Rejection };
 
 /**
- * The rules of one kind of record. A decider is pure and synchronous, and runs on every replica.
- * The state machine handles versions, fences, leases, preconditions and deduplication for all
- * kinds, so a decider does not.
+ * The business logic of one kind of record: it turns commands into events and applies events to the
+ * record. A decider is pure and synchronous, and runs on every replica. It does not handle
+ * versions, fencing tokens, leases, preconditions or deduplication, because the state machine does
+ * that for all kinds.
  */
 export interface Decider<
   V extends Value = Value,

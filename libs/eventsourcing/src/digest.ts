@@ -3,12 +3,14 @@ import type { ContentHash } from './content-hash.js';
 import type { StoredRecord } from './record.js';
 
 /**
- * Hashes a record for a digest. Lease expiry times are excluded, because renewals change them
- * without creating a new version.
+ * Hashes a record for inclusion in a digest (a checksum over a set of records). Lease expiry times
+ * are excluded, because a renewal changes them without creating a new record version.
  */
 export function recordHash(record: StoredRecord): ContentHash {
   const { kind, namespace, key, version, ownership, value, createdAt, updatedAt, index } = record;
-  // `value` must be the only nested object, so that its hash cached from the command is reused.
+  // `hashContent` caches the hash of the last nested object that it saw, which is usually this
+  // record's `value`, hashed earlier as part of the command. Keep `value` as the only object in
+  // this array, or the cached hash is overwritten.
   const about: unknown[] = [kind, namespace, key, version, createdAt, updatedAt, index, value];
   if (ownership !== null) about.push(ownership.owner, ownership.fence, ownership.lease?.ttlMs);
   return hashContent(about);
@@ -17,9 +19,9 @@ export function recordHash(record: StoredRecord): ContentHash {
 type HashHalves = Pick<ContentHash, 'high' | 'low'>;
 
 /**
- * The order-independent sum of the hashes of a set of records. Adding or removing a record takes
- * constant time. Two replicas, or a replica and its tables, are compared by their digests at the
- * same log index.
+ * A checksum over a set of records, computed as the sum of their hashes, so it does not depend on
+ * order. Adding or removing a record takes constant time. Comparing digests at the same log index
+ * shows whether two replicas, or a replica and its SQL tables, hold the same records.
  */
 export class Digest {
   private high = 0;

@@ -26,7 +26,8 @@ export function parseIsoTime(text: string): number | null {
   return days * DAY_MS + seconds * 1_000 + millis - offsetMs(match[8] as string);
 }
 
-// Caches the last formatted time, because one entry's timestamp is formatted several times.
+// Caches the last formatted time, because the timestamp of a log entry is usually formatted several
+// times in a row.
 let lastMillis = -1;
 let lastIso = '';
 

@@ -3,19 +3,26 @@ import type { LogAge, LogIndex, LogTime } from '@metad/foundation';
 /** The data of a record or event. It contains only JSON values and is never mutated. */
 export type Value = Readonly<Record<string, unknown>>;
 
-/** A running time to live, either of a record or of its ownership. */
+/**
+ * An active lease (time to live). Depending on where the lease is attached, its expiry either
+ * deletes a record or removes the record's owner.
+ */
 export interface Lease {
   readonly ttlMs: number;
-  /** The partition age (the partition's elapsed-time clock) at which the lease expires. */
+  /**
+   * The time at which the lease expires, measured on the partition's elapsed-time clock instead of
+   * the wall clock.
+   */
   readonly end: LogAge;
   /**
-   * The expiry as a wall-clock time for display, by the clock of the leader that granted the lease.
+   * The wall-clock time at which the lease expires, for display only. It is based on the clock of
+   * the leader that granted the lease.
    */
   readonly endsAt: LogTime;
   /**
-   * The expiry time shown in projection tables, which is never later than the real one. A renewal
-   * advances it only after half of the time to live has passed, so that most heartbeats write no
-   * rows.
+   * The lease expiry time that is written to the projection's SQL tables. It is never later than
+   * the real expiry. A renewal updates it only after half of the time to live has passed, so that
+   * most renewals cause no SQL write.
    */
   readonly shownEnd: LogTime;
 }
@@ -29,7 +36,10 @@ export interface Ownership {
   readonly lease: Lease | null;
 }
 
-/** One record of one kind in a partition's state. Immutable: a change makes a new object. */
+/**
+ * A record as stored in a partition's state machine. The object is immutable: every change creates
+ * a new object.
+ */
 export interface StoredRecord<V extends Value = Value> {
   readonly kind: string;
   readonly namespace: string;
@@ -39,11 +49,11 @@ export interface StoredRecord<V extends Value = Value> {
    */
   readonly key: string;
   /**
-   * The record's version, taken from the partition's change counter. It increases and never repeats
-   * for a key.
+   * The record's version. Versions come from a counter that is shared by the whole partition, so
+   * the version for a given key always increases and is never reused.
    */
   readonly version: number;
-  /** The record's fields, as declared by its kind. */
+  /** The record's user-defined fields, as declared by the record's kind (its type). */
   readonly value: V;
   /** The record's current ownership, or null if it has no owner. */
   readonly ownership: Ownership | null;
@@ -55,19 +65,28 @@ export interface StoredRecord<V extends Value = Value> {
   readonly index: LogIndex;
 }
 
-/** One applied event with the record before and after it, which is all that a projection needs. */
+/**
+ * One applied event, together with the state of the affected record before and after the event.
+ * Projections update their tables from these changes.
+ */
 export interface RecordChange {
-  /** The event type as declared by the kind, such as `ResourceAssigned`. */
+  /** The name of the event, such as `ResourceAssigned`. */
   readonly type: string;
   readonly kind: string;
   readonly namespace: string;
   readonly key: string;
-  /** The version of the record after the change, or the version of its removal. */
+  /**
+   * The version of the record after the change. If the change deleted the record, this is the
+   * version number assigned to the deletion.
+   */
   readonly version: number;
   readonly data: Value;
   readonly before: StoredRecord | null;
   readonly after: StoredRecord | null;
 }
 
-/** The type of a change that only advances the lease expiry shown in tables (`Lease.shownEnd`). */
+/**
+ * The event type used when a lease renewal only updates the expiry time stored in the projection's
+ * SQL tables (`Lease.shownEnd`).
+ */
 export const LEASE_PROLONGED_EVENT = 'LeaseProlonged';

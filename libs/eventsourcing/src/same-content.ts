@@ -32,6 +32,9 @@ function sameObject(left: Properties, right: Properties): boolean {
 
 const isPresent = (value: unknown): boolean => value !== null && value !== undefined;
 
-/** Reads an own property only, because a label may be named `constructor`. */
+/**
+ * Reads a property but ignores inherited ones. Otherwise a user-defined key such as `constructor`
+ * would match a member of `Object.prototype`.
+ */
 const own = (object: Properties, name: string): unknown =>
   Object.hasOwn(object, name) ? object[name] : undefined;

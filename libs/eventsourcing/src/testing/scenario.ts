@@ -47,7 +47,10 @@ export class GivenStep<V extends Value, C extends KindCommand, E extends DomainE
     private readonly context: DecideContext,
   ) {}
 
-  /** Sets the ownership, number of dependents or presence of a parent for the scenario's record. */
+  /**
+   * Sets metadata of the record under test: its owner, its number of child records, or whether its
+   * parent record exists.
+   */
   and(circumstances: Partial<RecordMetadata>): GivenStep<V, C, E> {
     const all = { ...this.circumstances, ...circumstances };
     return new GivenStep(this.decider, this.events, all, this.context);

@@ -23,9 +23,9 @@ export interface Archive {
    */
   ranges(partition: PartitionId): readonly ArchiveRange[];
   /**
-   * Archives consecutive committed entries as one file, which is durable when the promise resolves.
-   * A failed write leaves no file behind; the entries are still in the log and can be written
-   * again.
+   * Writes consecutive committed entries to one archive file, which is durable when the promise
+   * resolves. A failed write leaves no file behind. The entries remain in the log, so the caller
+   * can retry.
    */
   write(partition: PartitionId, runs: AsyncIterable<readonly Entry[]>): Promise<void>;
   /**

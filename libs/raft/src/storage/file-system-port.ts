@@ -4,7 +4,10 @@
  * stalls. Paths are absolute. Errors carry a Node.js `code` such as ENOSPC or EIO.
  */
 export interface FileSystem {
-  /** Creates a directory and its ancestors. Each is durable after `syncDirectory` on its parent. */
+  /**
+   * Creates a directory and any missing ancestors. A new directory survives a crash only after
+   * `syncDirectory` is called on its parent.
+   */
   ensureDirectory(path: string): void;
   /** Returns the sorted names in a directory, or an empty list if the directory does not exist. */
   list(path: string): string[];
@@ -38,11 +41,15 @@ export interface DiskFile {
   size(): number;
   truncate(size: number): void;
   /**
-   * Writes zeros over [0, bytes) and syncs, off the event loop, so that later overwrites change no
-   * metadata and a sync of them costs one device write.
+   * Preallocates the file by writing `bytes` zeros and syncing them, without blocking the event
+   * loop. Later overwrites then change no file metadata, so syncing them takes only one device
+   * write.
    */
   allocate(bytes: number): Promise<void>;
-  /** Makes all earlier writes durable. After a failed sync, never sync the file again. */
+  /**
+   * Makes all earlier writes to the file durable. Do not retry a failed sync: the kernel may have
+   * discarded the unwritten data, and the retry would falsely report success.
+   */
   sync(): Promise<void>;
   /** Syncs the file on the calling thread, which is cheaper than `sync` on a fast device. */
   syncBlocking(): void;
@@ -55,7 +62,7 @@ export class LockedError extends Error {
   override readonly name = 'LockedError';
 }
 
-/** Reads a whole file; null when there is none. */
+/** Reads a whole file. Returns null if the file does not exist. */
 export function readWholeFile(fileSystem: FileSystem, path: string): Uint8Array | null {
   let file: DiskFile;
   try {

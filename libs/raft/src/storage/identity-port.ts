@@ -1,24 +1,33 @@
 /** Maps each node name to the disk id (the identity of the data directory) of that node. */
 export type DiskIdsByNode = Readonly<Record<string, string>>;
 
-/** The members of a cluster and their disk ids, according to the cluster's member records. */
+/**
+ * The members of a cluster, with the disk id (the random id of the data directory) of each member.
+ */
 export interface MemberList {
   readonly disks: DiskIdsByNode;
   /** The log index in partition 0 as of which this member list is current, or 0 if unknown. */
   readonly asOf: number;
-  /** The cluster incarnation to which the index `asOf` belongs, or null if unknown. */
+  /**
+   * The id of the cluster incarnation to which the log index `asOf` belongs, or null if unknown. A
+   * cluster starts a new incarnation when it is restored or recovered.
+   */
   readonly incarnation: string | null;
-  /** The earlier cluster incarnations from which this incarnation descends. */
+  /**
+   * The ids of the cluster's earlier incarnations. A cluster starts a new incarnation when it is
+   * restored or recovered.
+   */
   readonly former: readonly string[];
 }
 
 /**
- * The identity of a data directory: a random id created with the directory, so that a wiped disk
- * returns with a different id. Votes and acknowledgements count for a disk id, never for a node
- * name alone.
+ * The identity of a data directory. Each directory gets a random disk id when it is created, so a
+ * node whose disk was wiped comes back with a different id. Votes and acknowledgements are accepted
+ * only from the expected disk id, never on the node name alone.
  *
- * Once the node has joined a cluster, the disk ids of all members are stored with its own. They
- * determine which peers are accepted until the cluster's member records have been applied.
+ * After the node has joined a cluster, it also stores the disk ids of all members. At startup it
+ * uses them to decide which peers to accept, until it has read the current member list from the
+ * log.
  */
 export interface DiskIdentity {
   readonly own: string;
@@ -30,8 +39,9 @@ export interface DiskIdentity {
    */
   readonly forgotten: ReadonlySet<string>;
   /**
-   * Stores a member list and removed disk ids durably. This must complete before the node's first
-   * vote. A list older than the stored one is ignored, because log replay reports old lists again.
+   * Durably stores the member list and the ids of removed disks. The first call must complete
+   * before the node votes. A member list that is older than the stored list is ignored, because
+   * replaying the log produces old lists again.
    */
   remember(members: MemberList, forgotten?: readonly string[]): Promise<void>;
 }

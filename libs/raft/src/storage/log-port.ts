@@ -11,21 +11,21 @@ import type { LogIndex, PartitionId, Term } from '@metad/foundation';
 import type { Entry, HardState, SnapshotMeta, StoredLog } from '../core/index.js';
 
 /**
- * The damage reason for a partition that is absent from a log that has lost records. The lost
- * records may have belonged to that partition.
+ * The reason given for marking a partition as corrupt when the log has lost records and contains
+ * nothing for that partition. The lost records may have belonged to the partition.
  */
 export const RECORDS_LOST_REASON = 'records of unknown partitions were lost in this log';
 
 /**
- * The damage reason for a replica that joins an existing partition. Such a replica has lost
- * nothing, but its log and membership may be far out of date. This text is stored in the log and
- * compared, so it must not change.
+ * The reason recorded for a new replica that must not vote yet because it is joining an existing
+ * partition. The replica has lost no data, but its log and membership may be far out of date. This
+ * text is stored in the log and compared, so it must not change.
  */
 export const JOINING_REPLICA_REASON = 'new here: it takes in what the others have';
 
 /**
- * One partition's part of a log write, which may be empty. The parts are applied in this order:
- * snapshot, truncation, entries, hard state.
+ * The changes that one log write makes to one partition. All of them are optional. They are applied
+ * in this order: snapshot, truncation, entries, hard state.
  */
 export interface PartitionWrite {
   readonly partition: PartitionId;
@@ -36,7 +36,8 @@ export interface PartitionWrite {
    */
   readonly snapshot: SnapshotMeta | null;
   /**
-   * Consecutive entries to append. Stored entries from their first index on are truncated first.
+   * Consecutive entries to append. Any stored entries at or after the index of the first new entry
+   * are deleted first.
    */
   readonly entries: readonly Entry[];
 }
@@ -47,16 +48,20 @@ export interface RecoveredPartition {
   readonly hardState: HardState;
   readonly snapshot: SnapshotMeta;
   /**
-   * A `sound` partition can serve. For a `corrupt` one, the log holds only the trustworthy entries,
-   * and `hardState` has the highest term seen and no vote. It must not vote or lead until it is
-   * refilled from its peers and `heal` is called.
+   * `sound` if the partition's log is intact, or `corrupt` if it may have lost acknowledged data. A
+   * corrupt partition keeps only its undamaged entries and the highest term seen, and its vote is
+   * cleared. It must not vote or lead until it has fetched the missing entries from its peers and
+   * `heal` is called.
    */
   readonly state: 'sound' | 'corrupt';
   /** Describes the damage, with file and offset. Null if the partition is intact. */
   readonly reason: string | null;
 }
 
-/** The disk locations of a range of one partition's entries, as plain data for another thread. */
+/**
+ * The file locations of a range of one partition's log entries. They are plain data, so they can be
+ * passed to a worker thread that reads the entries.
+ */
 export interface EntryLocations {
   /** The directory that contains the log's segment files. */
   readonly directory: string;
@@ -82,58 +87,70 @@ export interface NodeLog {
   /** Returns what recovery found and repaired when the log was opened. */
   report(): RecoveryReport;
   /**
-   * Creates a partition that recovery did not find, starting at index 0 or at a snapshot. If
-   * `damage` is given, the partition must be refilled from its peers before it votes.
+   * Creates a partition that is not in the log yet, starting at index 0 or at a snapshot. If
+   * `damage` is given, the partition starts as corrupt and must fetch the log from its peers before
+   * it votes.
    */
   create(partition: PartitionId, snapshot: SnapshotMeta, damage?: string | null): void;
   /** Returns why a partition is corrupt and must not vote or lead, or null if it is intact. */
   damageOf(partition: PartitionId): string | null;
   /**
-   * Marks a corrupt partition as repaired. The partition must again hold every entry that it may
-   * have acknowledged, and `hardState.term` must exceed every term in which it may have voted.
+   * Marks a corrupt partition as repaired, which allows it to vote again. The caller must ensure
+   * that the partition has recovered every entry that it may have acknowledged, and that
+   * `hardState.term` is higher than every term in which it may have voted.
    */
   heal(partition: PartitionId, hardState: HardState): Promise<void>;
   /**
-   * Marks a partition as corrupt although its log is readable, so that it must be refilled from its
-   * peers. If `base` is given, all its entries are discarded and the log restarts at that snapshot.
+   * Marks a partition as corrupt, so that it must fetch the log from its peers before it votes
+   * again. If the snapshot `base` is given, all of the partition's entries are discarded and its
+   * log restarts at that snapshot.
    */
   markCorrupt(partition: PartitionId, base: SnapshotMeta | null, reason: string): Promise<void>;
   /**
-   * Returns a durability mark: a signed token that says how far this log is durable. Peers store
-   * the mark and send it back, which reveals a disk that was rolled back.
+   * Returns a durability mark: a signed token that identifies the last write that this log has
+   * fsynced. Peers store the token and later send it back. If the log no longer contains that
+   * write, the node knows that its disk has lost data.
    */
   mark(): Uint8Array;
   /**
-   * Returns true if this log issued the durability mark but no longer contains the marked write.
+   * Returns true if this log has lost a write that it once fsynced. `mark` is the token that this
+   * log issued for the write, as returned by a peer.
    */
   hasLost(mark: Uint8Array): boolean;
   /**
-   * Marks every partition as corrupt, including those created later, because a peer returned a
-   * durability mark for a write that this log has lost. The disk was rolled back or lost synced
-   * data.
+   * Marks every partition as corrupt, including partitions created later. Called when a peer
+   * returns a durability mark (a token for an fsynced write) whose write is missing from this log.
+   * This means that the disk was rolled back or has lost synced data.
    */
   markAllCorrupt(mark: Uint8Array, reason: string): Promise<void>;
-  /** Returns the durability marks of other nodes, as last stored by `keepMarks`. */
+  /**
+   * Returns the durability marks that this node stores for its peers, by node name. Each mark
+   * identifies the last write that the peer is known to have fsynced.
+   */
   keptMarks(): ReadonlyMap<string, Uint8Array>;
   keepMarks(marks: ReadonlyMap<string, Uint8Array>): Promise<void>;
   /** Returns the stored log of one partition. Every call returns the same object. */
   partition(partition: PartitionId): StoredLog;
   /** Returns the disk locations of the entries [from, to], or null for an in-memory log. */
   entryLocations(partition: PartitionId, from: LogIndex, to: LogIndex): EntryLocations | null;
-  /** Writes all partitions' additions with one write and, if `sync`, one fdatasync. */
+  /**
+   * Appends the changes of several partitions to the log in a single write. If `sync` is true, the
+   * write is followed by one fdatasync.
+   */
   append(writes: readonly PartitionWrite[], sync: boolean): Promise<void>;
   /**
-   * Allows the entries up to `upTo` to be discarded, because a durable snapshot covers them. They
-   * are discarded only after they are archived, so `firstIndex` may advance later. Repeat the call
-   * after a restart.
+   * Allows the log to discard the entries up to `upTo`, which a durable snapshot covers. The
+   * entries are archived first, so `firstIndex` may advance only later. A pending compaction is not
+   * persisted, so the caller must repeat it after a restart.
    */
   compact(partition: PartitionId, snapshot: SnapshotMeta, upTo: LogIndex): void;
   /** Returns the term of the partition's last entry, or of its snapshot if it has no entries. */
   lastTerm(partition: PartitionId): Term;
   stats(): LogStats;
   /**
-   * Returns true while the disk's soft limit is exceeded, in which case commands that grow the
-   * state must be rejected. The call is cheap, and the condition clears when space is freed.
+   * Returns true while the log exceeds its size limit or free disk space is below the minimum. The
+   * caller must then reject commands that add data. The check is cheap, and returns false again
+   * after space is freed.
    */
   isStorageFull(): boolean;
   close(): Promise<void>;
@@ -141,15 +158,19 @@ export interface NodeLog {
 
 /** The findings and repairs of log recovery at startup. */
 export interface RecoveryReport {
-  /** True if the data directory was empty. A node that reuses an old name must then not vote. */
+  /**
+   * True if the data directory was empty at startup. If a node with the same name existed before,
+   * its votes are lost, so this node must not vote.
+   */
   readonly fresh: boolean;
   readonly segments: number;
   readonly records: number;
   /** Number of bytes discarded from an incomplete (torn) write at the end of the log. */
   readonly cutBytes: number;
   /**
-   * True if records were lost whose partition is unknown. A partition that recovery did not find
-   * may have existed, so every partition created from now on starts as corrupt.
+   * True if recovery found that log records were lost but cannot tell which partitions they
+   * belonged to. A whole partition may have been lost, so every partition created afterwards starts
+   * as corrupt.
    */
   readonly unattributed: boolean;
   /** Human-readable descriptions of the damage found and the repairs made. */
@@ -166,7 +187,10 @@ export interface LogStats {
   readonly tailBytes: number;
   /** Total size in bytes of the log entries that have not been compacted or truncated. */
   readonly liveBytes: number;
-  /** True while the disk's soft limit is exceeded and commands that grow the state are rejected. */
+  /**
+   * True while disk space is low or the log exceeds its size limit. Commands that add data are then
+   * rejected.
+   */
   readonly storageFull: boolean;
   /**
    * The error that currently prevents archiving or removing old entries, or null if there is none.

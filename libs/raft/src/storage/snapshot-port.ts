@@ -17,8 +17,8 @@ export interface StoredSnapshot {
 export interface SnapshotStore {
   latest(partition: PartitionId): StoredSnapshot | null;
   /**
-   * Returns the newest retained snapshot whose index is at most `atMost`, as the starting point of
-   * a replay. Snapshots that are found to be damaged are skipped.
+   * Returns the newest stored snapshot whose index is at most `atMost`, or null if there is none.
+   * Snapshots that are found to be damaged are skipped.
    */
   newestUpTo(partition: PartitionId, atMost: LogIndex): StoredSnapshot | null;
   /** Writes a snapshot to a temporary file, then publishes it by rename and directory fsync. */
@@ -35,7 +35,8 @@ export interface SnapshotStore {
   /** Returns one verified snapshot chunk for sending to a peer, or null if it does not exist. */
   readChunk(partition: PartitionId, index: LogIndex, chunk: number): Promise<Uint8Array | null>;
   /**
-   * Begins or resumes receiving a snapshot. The result's `held` counts the chunks already stored.
+   * Begins or resumes receiving a snapshot from a peer. The `held` property of the result is the
+   * number of chunks that are already stored.
    */
   receive(partition: PartitionId, snapshot: StoredSnapshot): Promise<IncomingSnapshot>;
   /** Deletes all snapshots of the partition except the newest `keep`. */

@@ -68,7 +68,10 @@ export class SimulatedDisk implements FileSystem {
   /** Duration of a simulated sync, in milliseconds. */
   syncMs = 0;
   capacityBytes: number;
-  /** Number of operations that have modified the disk. Crash tests cut power at each in turn. */
+  /**
+   * Number of operations that have modified the disk so far. Crash tests use this count to repeat a
+   * scenario with a power loss at each operation.
+   */
   steps = 0;
   /** The operation and path during which power was cut, or null while the power is on. */
   cutDuring: { readonly operation: DiskOperation; readonly path: string } | null = null;
@@ -117,8 +120,8 @@ export class SimulatedDisk implements FileSystem {
   }
 
   /**
-   * Returns a view of the disk for the current process. After that process dies, the view throws,
-   * so its leftover background work cannot modify the disk.
+   * Returns a `FileSystem` for the current simulated process. After that process is killed, every
+   * call throws, so that the process's leftover background tasks cannot modify the disk.
    */
   mounted(): FileSystem {
     const { boot } = this;
@@ -261,7 +264,10 @@ export class SimulatedDisk implements FileSystem {
     this.nameChanges.push({ directory: parentDirectory(path), made: null, apply });
   }
 
-  /** Counts a disk operation. If power is cut during it, runs `partly` and throws `PowerLoss`. */
+  /**
+   * Counts one disk operation. If a power loss is scheduled for this operation, calls `partly` to
+   * perform part of the operation and then throws `PowerLoss`.
+   */
   private step(operation: DiskOperation, path: string, partly?: () => void): void {
     if (this.cutDuring !== null) throw new PowerLoss('the power is off');
     this.steps += 1;

@@ -35,7 +35,10 @@ export class SimulatedFile {
     this.pending.push({ position: size, bytes: null });
   }
 
-  /** Starts a sync. The returned function makes durable the writes that preceded the start. */
+  /**
+   * Starts a simulated fsync and returns a function that completes it. Only the writes made before
+   * the start become durable.
+   */
   beginSync(): () => void {
     const covered = this.pending.length;
     return () => {
@@ -101,7 +104,10 @@ function tearAtPrefix(write: PendingWrite, bytes: Uint8Array, random: Random): P
   return [{ position: write.position, bytes: bytes.subarray(0, kept) }];
 }
 
-/** Tears a write by keeping a random subset of its sectors, as a device that reorders them does. */
+/**
+ * Simulates a partial write in which a random subset of the sectors reaches the disk. This happens
+ * on devices that write sectors out of order.
+ */
 function tearBySector(write: PendingWrite, bytes: Uint8Array, random: Random): PendingWrite[] {
   const kept: PendingWrite[] = [];
   let at = 0;

@@ -30,7 +30,10 @@ const MAGIC = Uint8Array.from('METADARC', (letter) => letter.charCodeAt(0));
 
 const padIndex = (value: number): string => String(value).padStart(15, '0');
 
-/** The index range of an archive file, and its write time in milliseconds on the node's clock. */
+/**
+ * The partition and index range of an archive file, and the time at which the file was written, in
+ * milliseconds since the epoch.
+ */
 interface ArchivedRange extends ArchiveRange {
   readonly partition: PartitionId;
   readonly writtenAt: number;

@@ -15,7 +15,7 @@ import {
 } from './archive-file.js';
 
 interface ArchiveOptions {
-  /** The node's data directory; the archive lives in `archive/` below it. */
+  /** The node's data directory. Archive files are stored in its `archive/` subdirectory. */
   readonly directory: string;
   readonly clock: Clock;
   /** How long entries stay in the archive: 'keep' for ever, or a time in milliseconds. */
@@ -30,8 +30,8 @@ interface ArchivedFile extends ArchiveRange {
 }
 
 /**
- * Opens the archive of a data directory. This happens before the log locks the directory, so the
- * archive modifies no file until its first write.
+ * Opens the archive of compacted log entries in a data directory. Opening modifies no file, because
+ * the data directory is not locked yet at that point.
  */
 export function openArchive(options: ArchiveOptions): FileArchive {
   return new FileArchive(options.fileSystem ?? realFileSystem, options);

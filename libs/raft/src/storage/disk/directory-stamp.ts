@@ -9,7 +9,10 @@ export interface DirectoryStamp {
   readonly format: number;
   readonly cluster: string;
   readonly node: string;
-  /** Random seed for this log's checksums, so that records of another log never validate. */
+  /**
+   * Random seed for the checksums of this directory's write-ahead log. It makes records copied from
+   * any other log fail their checksum.
+   */
   readonly salt: number;
 }
 
@@ -59,12 +62,15 @@ function decode(bytes: Uint8Array): DirectoryStamp | null {
 
 interface FoundStamp {
   readonly stamp: DirectoryStamp | null;
-  /** Number of stamp copies that exist. `damaged` counts those that fail their checksum. */
+  /** Number of copies of the stamp file that exist, including damaged ones. */
   readonly present: number;
   readonly damaged: number;
 }
 
-/** Reads the directory's stamp file from the first of its two copies that is intact. */
+/**
+ * Reads the stamp file, which names the cluster and node that own a data directory. The file is
+ * stored in two copies, and the first intact copy is used.
+ */
 export function readDirectoryStamp(fileSystem: FileSystem, directory: string): FoundStamp {
   let stamp: DirectoryStamp | null = null;
   let present = 0;
@@ -93,7 +99,10 @@ export interface DirectoryOwner {
   readonly node: string;
 }
 
-/** Advice appended to errors about lost files in a data directory, which cannot be regenerated. */
+/**
+ * Recovery advice that is appended to error messages when a data directory has lost a file that
+ * cannot be regenerated.
+ */
 export const LOST_FILE_ADVICE =
   'Until then, leave the node stopped; the other nodes keep serving while they are a majority. ' +
   'If you cannot restore it, remove the directory, start the node, and run ' +
@@ -104,8 +113,8 @@ const RESTORE_STAMP_ADVICE =
   `never changes). ${LOST_FILE_ADVICE}`;
 
 /**
- * Creates the error for a directory that has a log but no readable stamp file. The owner of such a
- * log is unknown and must not be guessed.
+ * Creates the error for a data directory that contains a log but no readable stamp file. Only the
+ * stamp file says which cluster and node the log belongs to, so the node must not start without it.
  */
 export function missingStampError(found: FoundStamp, directory: string): DirectoryError {
   if (found.damaged > 0) {
@@ -121,8 +130,8 @@ export function missingStampError(found: FoundStamp, directory: string): Directo
 }
 
 /**
- * Creates the error for a directory that has a stamp file but no log. The stamp is written after
- * the first segment, so the log must have existed.
+ * Creates the error for a data directory that has a stamp file (which names its owner) but no log.
+ * The stamp file is written after the first log segment, so the log existed and has been lost.
  */
 export function missingLogError({ node }: DirectoryStamp, directory: string): DirectoryError {
   return new DirectoryError(
@@ -135,8 +144,8 @@ export function missingLogError({ node }: DirectoryStamp, directory: string): Di
 }
 
 /**
- * Throws `DirectoryError` if the stamp has an unsupported format, or names a different cluster or
- * node than `owner`. Fields that `owner` omits are not checked.
+ * Throws `DirectoryError` if a data directory has an unsupported format, or belongs to a different
+ * cluster or node than `owner`. Fields that `owner` omits are not checked.
  */
 export function checkDirectoryOwner(
   stamp: DirectoryStamp,

@@ -7,16 +7,17 @@ import { realFileSystem } from './real-file-system.js';
 
 const NAME = 'identity';
 /**
- * Name of the file that records the index in partition 0, and the incarnations, to which the stored
- * member list corresponds.
+ * Name of the file that records how recent the stored member list is. It holds a log index of
+ * partition 0, the id of the cluster incarnation to which that index belongs, and the ids of
+ * earlier incarnations.
  */
 const AS_OF = 'identity.as-of';
 const SHAPE = /^[0-9a-f]{24}\n([A-Za-z0-9_-]{1,64} [0-9a-f]{24}\n)*(![0-9a-f]{24}\n)*$/;
 
 /**
- * Stores a disk identity in the data directory's `identity` file. The first line is this disk's id.
- * One line per member follows, then one line starting with `!` per disk that has been removed from
- * the cluster.
+ * Stores disk ids (random ids that identify data directories) in the file `identity`. The first
+ * line is this directory's own id. Each following line holds a member's node name and disk id. The
+ * last lines start with `!` and hold the ids of disks that were removed from the cluster.
  */
 export class FileDiskIdentity implements DiskIdentity {
   private constructor(
@@ -57,9 +58,9 @@ export class FileDiskIdentity implements DiskIdentity {
   }
 
   /**
-   * Creates a random disk identity, which is durable when the promise resolves. Throws
-   * `DirectoryError` if the directory already has a log: the other nodes know that disk by an
-   * identity that must not be guessed.
+   * Generates and durably stores a random disk id for a new data directory. Throws `DirectoryError`
+   * if the directory already contains a log, because the other nodes then know the directory by its
+   * old id, and a new id would not match.
    */
   static async create(
     directory: string,
@@ -90,7 +91,8 @@ export class FileDiskIdentity implements DiskIdentity {
     }
     this.forgotten = gone;
     if (formatListVersion(members) !== formatListVersion(known)) {
-      // Write the index after the member list, so that it never overstates how recent the list is.
+      // Write the member list first and its log index second. A crash in between then makes the
+      // list look older than it is, never newer.
       await writeFileAtomically(
         this.fileSystem,
         this.directory,
@@ -114,7 +116,10 @@ const formatMemberLines = (members: MemberList | null): string =>
     .map((disk) => `${disk.join(' ')}\n`)
     .join('');
 
-/** Formats the index and incarnations of a member list; returns '' if they are unknown. */
+/**
+ * Formats the contents of the file `identity.as-of`, which records how recent the member list is.
+ * Returns '' if the list's log index is unknown.
+ */
 const formatListVersion = (members: MemberList | null): string =>
   members === null || members.asOf === 0
     ? ''

@@ -77,7 +77,10 @@ export function acquireLockFile(path: string): () => void {
   };
 }
 
-/** Acquires the lock by hard-linking our file to its path, which only one process can do. */
+/**
+ * Acquires the lock by hard-linking this process's temporary file to the lock path. Linking fails
+ * if the path exists, so only one process can succeed.
+ */
 function claim(path: string, own: string, nonce: string): void {
   for (let attempt = 0; attempt < 3; attempt += 1) {
     try {

@@ -14,8 +14,9 @@ function promisifyCall(call: (callback: (error: Error | null) => void) => void):
 }
 
 /**
- * An open file on the real file system. Closing it clears the descriptor, because the kernel reuses
- * descriptor numbers and a late call would otherwise write to or close another file.
+ * An open file on the real file system. The object forgets its file descriptor when it is closed.
+ * The kernel reuses descriptor numbers, so a later call could otherwise write to or close an
+ * unrelated file.
  */
 class RealFile implements DiskFile {
   constructor(private held: number | null) {}

@@ -23,15 +23,16 @@ import {
 import { SnapshotWriter } from './snapshot-writer.js';
 
 interface SnapshotStoreOptions {
-  /** The node's data directory; snapshots live in `snapshots/` below it. */
+  /** The node's data directory. Snapshots are stored in its `snapshots/` subdirectory. */
   readonly directory: string;
   readonly fileSystem?: FileSystem;
 }
 
 /**
- * Opens the snapshot store of a data directory that the log has already created and locked. Only
- * headers and footers are read here, so a damaged body is detected later, on reading. A file with a
- * damaged footer is renamed to `<name>.damaged`, and the previous snapshot becomes the latest.
+ * Opens the snapshot store of a data directory. The caller must already have created and locked the
+ * directory by opening the log. Only snapshot headers and footers are checked here; damage in a
+ * body is detected when the snapshot is read. A file with a damaged footer is renamed to
+ * `<name>.damaged`, and the previous snapshot is used instead.
  */
 export function openSnapshotStore(options: SnapshotStoreOptions): FileSnapshotStore {
   return new FileSnapshotStore(options.fileSystem ?? realFileSystem, options.directory);

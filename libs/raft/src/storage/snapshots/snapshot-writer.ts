@@ -13,7 +13,10 @@ import {
   encodeSnapshotHeader,
 } from './snapshot-file.js';
 
-/** A snapshot file is synced after this many bytes, so that the final sync is short. */
+/**
+ * Number of bytes written between two fsyncs of a snapshot file. Syncing periodically keeps the
+ * final fsync short.
+ */
 const SYNC_EVERY_BYTES = 8 * 1024 * 1024;
 
 /** Writes one snapshot to a temporary file, chunk by chunk. */
@@ -50,7 +53,8 @@ export class SnapshotWriter {
     partition: PartitionId,
   ): SnapshotWriter {
     const file = fileSystem.open(`${directory}/${temporary}`, 'write');
-    // A crash may have kept the chunks but lost the header.
+    // Rewrite the file header, because a crash may have lost it even though later chunks reached
+    // the disk.
     file.write(encodeSnapshotHeader(partition), 0);
     const writer = new SnapshotWriter(fileSystem, directory, temporary, file);
     for (;;) {

@@ -79,7 +79,8 @@ export class Archiver {
     const from = logIndex(Math.max(archived + 1, log.firstIndex()));
     if (from <= upTo) await this.archive.write(log.partition, this.runs(log, from, upTo));
     await this.archive.prune();
-    // A snapshot from a peer may have replaced the log meanwhile; then nothing is left to drop.
+    // Skip the compaction if a snapshot from a peer replaced the log during archiving, because the
+    // archived entries are then already gone.
     if (restarts === log.restarts && upTo >= log.firstIndex()) this.release(log, upTo);
   }
 

@@ -2,7 +2,10 @@ import type { Clock } from '@metad/foundation';
 import type { FileSystem } from '../file-system-port.js';
 
 export interface DiskLimits {
-  /** Log size in bytes above which commands that grow the state are rejected. 0 means no limit. */
+  /**
+   * Maximum size of the log in bytes. Above it, commands that add data are rejected. 0 means no
+   * limit.
+   */
   readonly logBytesMax: number;
   /** Minimum number of bytes that must stay free on the file system. */
   readonly freeBytesMin: number;
@@ -10,14 +13,15 @@ export interface DiskLimits {
 
 const MEASURE_EVERY_MS = 1000;
 /**
- * A full disk counts as full until usage falls to this fraction of the limit, to avoid flapping.
+ * After the disk is reported as full, usage must fall to this fraction of the limit before writes
+ * are accepted again. The margin prevents rapid switching between the two states.
  */
 const RESUME_FRACTION = 0.9;
 
 /**
- * Reports the disk as full well before writes fail, so that commands that grow the state can be
- * rejected. The remaining space is for deletes, administration, snapshots and compaction, which
- * free space.
+ * Reports the disk as full well before writes would fail, so that the node can reject commands that
+ * add data. The remaining space is reserved for deletes, administrative commands, snapshots and
+ * compaction.
  */
 export class DiskSpaceMonitor {
   private full = false;

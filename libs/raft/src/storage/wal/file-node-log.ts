@@ -52,13 +52,17 @@ interface LogParts {
 }
 
 /**
- * The write-ahead log on disk. In one synchronous step, `append` encodes records into the open
- * batch and updates each partition's in-memory state. `BatchWriter` then makes the batch durable.
+ * The on-disk implementation of the write-ahead log. `append` synchronously encodes records into a
+ * write buffer and updates each partition's in-memory state. `BatchWriter` then writes and fsyncs
+ * the buffer in the background.
  */
 export class FileNodeLog implements NodeLog {
   private entriesWritten = 0;
   private closed = false;
-  /** True if records of unknown partitions were lost, so that new partitions start as corrupt. */
+  /**
+   * True if the log has lost records and it is unknown which partitions they belonged to. Every
+   * newly created partition then starts as corrupt, because it may have existed before.
+   */
   private mayHaveLost: boolean;
   private readonly archiver: Archiver | null;
   private readonly found: readonly RecoveredPartition[];
@@ -139,8 +143,8 @@ export class FileNodeLog implements NodeLog {
     await Promise.all(
       [...logs.keys()].map((partition) => this.markCorrupt(partition, null, reason)),
     );
-    // Record the loss as handled only after the partitions are marked corrupt. If power fails
-    // before this write, the peers report the loss again.
+    // Record the data loss as handled only after all partitions are durably marked as corrupt. If
+    // power fails in between, the peers report the loss again after the restart.
     await writer.recordHandledLoss(lost);
     marks.recordHandledLoss(lost);
   }

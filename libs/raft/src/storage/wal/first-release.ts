@@ -17,8 +17,9 @@ import {
 /** Body length of a `batch` record in release 12c62f1d. Later releases write a longer body. */
 const OLD_BATCH_BODY_BYTES = 12;
 /**
- * Number of bytes searched in each segment, so that a damaged first batch does not hide the old
- * format.
+ * Number of bytes at the start of each log segment that are searched for records in the first
+ * release's format. The search covers more than the first record, because that record may be
+ * damaged.
  */
 const SEARCHED_BYTES = 64 * 1024;
 

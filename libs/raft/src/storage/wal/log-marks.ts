@@ -2,53 +2,74 @@ import { createHmac, randomInt } from 'node:crypto';
 import { ByteWriter, LOG_MARK_OFFSETS, LOG_MARK_BYTES, u32At, u48At } from '../../codec/index.js';
 
 /**
- * Identifies a log session, which lasts from one opening of the log to the next, and one of its
- * batches. `life` is the session's random id and `from` is the batch number.
+ * Identifies one write batch in the log. `from` is the batch number. `life` is the random id of the
+ * log session that wrote the batch; a new session starts each time the log is opened.
  */
 export interface LogSession {
   readonly from: number;
   readonly life: number;
 }
 
-/** The earlier log sessions that recovery found when the log was opened. */
+/**
+ * The earlier log sessions that recovery found. A session lasts from one opening of the log to the
+ * next, normally one run of the process.
+ */
 export interface LogSessionHistory {
   readonly lastBatch: number;
-  /** The sessions that have batches in the log, each with its first such batch, oldest first. */
+  /**
+   * The log sessions (runs of the process) whose writes are still in the log, oldest first. Each
+   * has the number of its first remaining write batch.
+   */
   readonly lives: LogSession[];
-  /** The lost sessions whose loss has been handled, each with its last known batch. */
+  /**
+   * The losses of fsynced data that the node has already handled. Each item holds the id of the log
+   * session that wrote the data and the number of the last lost write batch.
+   */
   readonly forgiven: LogSession[];
 }
 
-/** Returns a random id for a new log session. */
+/**
+ * Returns a random id for a new log session. A session starts each time the write-ahead log is
+ * opened.
+ */
 export const newLogSessionId = (): number => randomInt(1, 0x1_0000_0000);
 
 /**
- * Creates and checks the durability marks of one log. A mark names a batch and the log session that
- * wrote it, and peers send it back later. If the disk was rolled back or lost synced data, a
- * returned mark names a batch that the log lacks, or that a different session wrote.
+ * Creates and checks durability marks, which let a node detect that its disk was rolled back or has
+ * lost fsynced data. A mark is a token that holds the number of an fsynced write batch and the id
+ * of the log session (one run of the process) that wrote it. Peers store the mark and later send it
+ * back. Data was lost if the log lacks that batch, or if a different session wrote the batch with
+ * that number.
  *
- * Marks are signed with the log's salt, which never leaves the data directory, so a forged mark
- * cannot make a node treat its log as corrupt.
+ * Marks are signed with the log's random salt, which never leaves the data directory. A forged mark
+ * therefore cannot make a node treat its log as corrupt.
  */
 export class DurabilityMarks {
   private newest: { batch: number; mark: Uint8Array } = { batch: -1, mark: new Uint8Array(0) };
 
-  /** `life` is the id of the current log session, which has not written a batch yet. */
+  /**
+   * `life` is the random id assigned to this opening of the log. Nothing must have been written
+   * under that id yet.
+   */
   constructor(
     private readonly salt: number,
     private readonly life: number,
     private readonly past: LogSessionHistory,
   ) {}
 
-  /** Returns the mark which states that the log is durable up to `batch`. */
+  /**
+   * Returns a durability mark: a signed token which states that the log has been fsynced up to
+   * write batch number `batch`.
+   */
   of(batch: number): Uint8Array {
     if (this.newest.batch !== batch) this.newest = { batch, mark: this.make(batch) };
     return this.newest.mark;
   }
 
   /**
-   * Returns the batch that a mark names if this log issued the mark and has lost the batch.
-   * Otherwise returns null.
+   * Checks a durability mark (a token for an fsynced write) that a peer sent back. If this log
+   * issued the mark but no longer contains the write, returns the lost write's batch number and
+   * session id. Otherwise returns null.
    */
   lostBatch(mark: Uint8Array): LogSession | null {
     const [life, from] = [u32At(mark, LOG_MARK_OFFSETS.life), u48At(mark, LOG_MARK_OFFSETS.batch)];
@@ -58,7 +79,8 @@ export class DurabilityMarks {
   }
 
   /**
-   * Records that a loss has been handled, so that marks up to that batch are no longer reported.
+   * Records that the node has handled a loss of fsynced data, so that `lostBatch` does not report
+   * the same loss again.
    */
   recordHandledLoss(lost: LogSession): void {
     this.past.forgiven.push(lost);
@@ -69,7 +91,8 @@ export class DurabilityMarks {
     if (forgiven.some((one) => one.life === life && one.from >= batch)) return true;
     if (batch > lastBatch) return false;
     const writer = lives.findLast(({ from }) => from <= batch);
-    // A batch older than the oldest remaining one was removed by compaction, not lost.
+    // If the batch is older than all remaining batches, compaction removed it, which is not a data
+    // loss.
     return writer === undefined || writer.life === life;
   }
 

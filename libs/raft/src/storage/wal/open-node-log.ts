@@ -44,18 +44,27 @@ import { FsyncStrategy, type SyncMode } from './write/fsync-strategy.js';
 import { EntryCacheBudget } from './partition/entry-cache-budget.js';
 
 export interface NodeLogOptions extends DirectoryOwner {
-  /** The node's data directory; the log lives in `log/` below it. */
+  /** The node's data directory. The log is stored in its `log/` subdirectory. */
   readonly directory: string;
   readonly clock: Clock;
   readonly fileSystem?: FileSystem;
   /** Size of each segment file in bytes. The default is 64 MiB. */
   readonly segmentBytes?: number;
-  /** Bytes of recent entries kept in memory, all partitions together. Default 2 MiB. */
+  /**
+   * Maximum total size in bytes of the recent entries that are cached in memory for all partitions.
+   * The default is 2 MiB.
+   */
   readonly tailBytesMax?: number;
   readonly syncMode?: SyncMode;
-  /** Receives committed entries before compaction. Without an archive they are discarded. */
+  /**
+   * The archive to which committed entries are copied before compaction removes them from the log.
+   * If omitted, compacted entries are discarded.
+   */
   readonly archive?: Archive;
-  /** Limits for reporting `storageFull`. The default is 256 MiB of free space and any log size. */
+  /**
+   * The limits at which the log reports that storage is full. By default, 256 MiB of disk space
+   * must stay free and the log size is unlimited.
+   */
   readonly disk?: Partial<DiskLimits>;
 }
 
@@ -162,8 +171,8 @@ async function openLocked(
 }
 
 /**
- * Finishes the recovery of each partition and returns the partition logs. Newly found damage is
- * recorded in the first batch.
+ * Finishes the recovery of each partition and returns the partition logs. If a partition is newly
+ * found to be damaged, that fact is queued for the next log write.
  */
 function finishRecovery(
   found: Iterable<ReplayedPartition>,
@@ -176,8 +185,9 @@ function finishRecovery(
     const { log } = replayed;
     const damaged = replayed.finish();
     if (replayed.lacksStateRecord) {
-      // Drop a partition whose state record is lost. It is created again later, with a membership
-      // supplied by the caller, and starts as corrupt.
+      // Discard a partition whose metadata record is lost, because its members are unknown. The
+      // caller later creates the partition again and supplies the members. It then starts as
+      // corrupt.
       unattributed = true;
       continue;
     }
@@ -189,13 +199,22 @@ function finishRecovery(
 
 interface StampCheck {
   readonly stamp: DirectoryStamp;
-  /** True if the directory is unused. Its stamp file must be written after the first segment. */
+  /**
+   * True if the data directory has never been used. The caller must then create the first log
+   * segment before it writes `metad.stamp`.
+   */
   readonly isNew: boolean;
-  /** True if a copy of the stamp file is missing or damaged and must be rewritten. */
+  /**
+   * True if one of the two copies of `metad.stamp`, the file that names the directory's owner, is
+   * missing or damaged and must be rewritten.
+   */
   readonly repaired: boolean;
 }
 
-/** Checks the directory's stamp file, or creates a new stamp if the directory is unused. */
+/**
+ * Checks that the data directory belongs to this cluster and node, according to the file
+ * `metad.stamp`. For an unused directory, returns new contents for that file.
+ */
 async function claimDirectory(
   options: NodeLogOptions,
   fileSystem: FileSystem,
@@ -218,13 +237,17 @@ async function claimDirectory(
   return { stamp, isNew: true, repaired: false };
 }
 
-/** Error codes from syncing a directory which imply that this process cannot have modified it. */
+/**
+ * Error codes that are ignored when syncing an ancestor of the data directory. They indicate a
+ * directory that this process cannot have modified, so there is nothing to sync.
+ */
 const UNWRITABLE_DIRECTORY_CODES = new Set(['EACCES', 'EPERM', 'EROFS', 'EINVAL']);
 
 /**
- * Creates the data directory's subdirectories and syncs its ancestors up to the root, because a
- * synced file is lost if its directory's entry was not synced. The subdirectories become durable
- * when the stamp file is written afterwards, so a directory with both stamp copies is complete.
+ * Creates the data directory's subdirectories and fsyncs every ancestor directory. Without this, a
+ * crash could lose a directory entry and all the fsynced files below it. The data directory itself
+ * is fsynced later, when `metad.stamp` is written, so the subdirectories exist whenever both copies
+ * of that file do.
  */
 async function createDurableDirectories(fileSystem: FileSystem, directory: string): Promise<void> {
   for (const folder of DATA_FOLDERS) fileSystem.ensureDirectory(`${directory}/${folder}`);
@@ -237,8 +260,9 @@ async function createDurableDirectories(fileSystem: FileSystem, directory: strin
 }
 
 /**
- * Applies the result of recovery to the segment files: deletes leftover files and syncs the
- * recovered data, because the next batch will declare it durable. Returns the end of the log.
+ * Applies the result of recovery to the segment files and returns the position at which the log
+ * ends. Leftover files are deleted. The recovered data is fsynced, because the header of the next
+ * write will state that all earlier data is durable.
  */
 async function applyRecoveryResult(
   result: ReplayResult,
@@ -246,9 +270,10 @@ async function applyRecoveryResult(
   fileSystem: FileSystem,
   directory: string,
 ): Promise<SegmentPosition> {
-  // Remove the newest first and sync each removal, because a gap would look like a lost segment. In
-  // an empty log, segment 1 stays until it is replaced, because a directory with a stamp file must
-  // always have a segment.
+  // Delete unused segments newest first and sync after each deletion. Otherwise a crash could leave
+  // a gap in the segment numbers, which recovery would treat as data loss. If the log is empty,
+  // keep segment 1, because an initialized directory without any segment is also treated as data
+  // loss.
   const first = result.segments.length > 0 ? null : 1;
   for (const sequence of [...result.leftovers].reverse()) {
     if (sequence === first) continue;

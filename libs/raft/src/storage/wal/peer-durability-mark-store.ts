@@ -6,9 +6,10 @@ const NAME = 'marks';
 const LINE = new RegExp(`^([A-Za-z0-9_-]{1,64}) ([0-9a-f]{${2 * LOG_MARK_BYTES}})$`);
 
 /**
- * Stores the durability marks of other nodes in the file `marks`, one line of node name and mark
- * each. A damaged or lost line is not an error: it only means that this node cannot help to detect
- * a rollback of that peer's disk.
+ * Stores, for each peer, a durability mark: a token that identifies the last write that the peer is
+ * known to have fsynced. The file `marks` has one line per peer, with the node name and the token.
+ * A damaged or missing line is ignored. This node then cannot help that peer to detect a rollback
+ * of its disk.
  */
 export class PeerDurabilityMarkStore {
   marks: ReadonlyMap<string, Uint8Array>;

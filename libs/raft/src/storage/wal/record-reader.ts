@@ -16,24 +16,27 @@ import type { SegmentFiles } from './segments.js';
 
 const WINDOW_BYTES = 256 * 1024;
 /**
- * Largest gap between two records that still triggers read-ahead. Reading this many extra bytes
- * costs about as much as one more system call.
+ * The reader uses read-ahead if the next requested record starts at most this many bytes after the
+ * previous one. Reading this many extra bytes costs about as much as one more system call.
  */
 const GAP_BYTES_MAX = 8 * 1024;
 
 /**
  * Reads log records from disk and verifies their checksums.
  *
- * When consecutive reads are close together, the reader reads ahead into a window. When records of
- * many partitions are interleaved, it reads only the requested record, because otherwise each
- * partition would read the whole log. The window covers only written bytes, which never change.
+ * If successive reads are close together in the file, the reader reads ahead into a buffer.
+ * Otherwise it reads only the requested record. The partitions share one log, so unconditional
+ * read-ahead would make every partition read the whole log. The buffer never becomes stale, because
+ * it holds only bytes that were already written, and those never change.
  */
 export class RecordReader implements LogRecordSource {
   private window = new Uint8Array(0);
   private windowSegment = -1;
   private windowFrom = 0;
   private windowTo = 0;
-  /** Offset in the window's segment at which the last returned record ends. */
+  /**
+   * File offset at which the most recently read record ends. It is used to detect sequential reads.
+   */
   private recordTo = 0;
   private readonly header = new RecordHeader();
   private readonly reader = new ByteReader(new Uint8Array(0));
@@ -67,7 +70,10 @@ export class RecordReader implements LogRecordSource {
     return new LogCorruption(file, slot.offset, 'a record is damaged');
   }
 
-  /** Loads a record into the read window if necessary, and returns its offset in the window. */
+  /**
+   * Loads a log record into the read buffer unless it is already there, and returns the record's
+   * offset in the buffer.
+   */
   private load(slot: RecordLocation): number {
     const held =
       slot.segment === this.windowSegment &&

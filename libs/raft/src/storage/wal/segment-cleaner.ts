@@ -7,20 +7,28 @@ import { RecordLocation } from './partition/record-location-index.js';
 import type { SegmentUsageTracker } from './partition/segment-usage-tracker.js';
 import type { SegmentFiles } from './segments.js';
 
-/** Number of segments of extra space tolerated before live records are copied to free old ones. */
+/**
+ * Extra disk space, in segments, that the log may use beyond twice the size of the records that are
+ * still needed. Above that size, needed records are copied forward so that old segments can be
+ * deleted.
+ */
 const SLACK_SEGMENTS = 4;
 const MOVE_BYTES = 1024 * 1024;
 
 /**
- * Removes old log segments that have no live records. If an idle partition keeps an old segment
- * alive while most of the log is dead data, its live records are copied to the end of the log
- * first. The log therefore takes at most about twice its live bytes plus a few segments.
+ * Deletes old log segments whose records are no longer needed. An idle partition can keep a few
+ * needed records in an old segment. If most of the log is obsolete, those records are copied to the
+ * end of the log so that the segment can be deleted. This limits the log to about twice the size of
+ * the needed records, plus a few segments.
  */
 export class SegmentCleaner {
   private running: Promise<void> | null = null;
   private again = false;
   private readonly slot = new RecordLocation();
-  /** The error that stopped segment cleaning, or null. The log keeps working but is not trimmed. */
+  /**
+   * The error that stopped the deletion of old segments, or null. After such an error the log still
+   * accepts writes, but no longer frees disk space.
+   */
   fault: string | null = null;
 
   constructor(
@@ -65,8 +73,9 @@ export class SegmentCleaner {
   private async cleanOldest(): Promise<void> {
     const oldest = this.segments.oldestSequence();
     for (const log of [...this.partitions.values()]) await this.moveOut(log, oldest);
-    // Before the segment is removed, the records that supersede it must be durable, and so must a
-    // batch which states that it is no longer needed.
+    // Before deleting the segment, fsync the records that were copied out of it. Also fsync a batch
+    // header that marks the segment as no longer needed, so that recovery does not report it as
+    // lost.
     this.segments.neededFrom = oldest + 1;
     await this.writer.confirm();
     if (this.use.isNeeded(oldest)) return;

@@ -78,15 +78,19 @@ export interface Segment {
 const SPARES_MAX = 2;
 
 /**
- * Manages the segment files of one log. The next segment is preallocated, so that rotation does not
- * wait for allocation, and it gets its final name only when its zeros are durable.
+ * Manages the segment files of one log. The next segment is preallocated in the background, so that
+ * switching to it is fast. A preallocated file keeps a temporary name until it is zero-filled and
+ * fsynced.
  *
- * A removed segment of full size is kept as a spare and later renamed to become the next segment,
- * which avoids writing every byte twice. Its old records cannot be mistaken for new ones, because
- * header checksums are seeded with the segment number.
+ * An obsolete full-size segment is kept and later renamed to become the next segment, which saves
+ * zero-filling a new file. Its old records cannot be mistaken for new ones, because record header
+ * checksums are seeded with the segment number.
  */
 export class SegmentFiles {
-  /** Number of the oldest segment that is still needed. Every batch records this number. */
+  /**
+   * Number of the oldest log segment that is still needed. It is stored in the header of every
+   * write, so that recovery can detect missing segments.
+   */
   neededFrom = 0;
   private readonly bySequence = new Map<number, Segment>();
   private prepared: { sequence: number; done: Promise<DiskFile> } | null = null;
@@ -137,7 +141,10 @@ export class SegmentFiles {
     this.bySequence.set(segment.sequence, segment);
   }
 
-  /** Starts creating the next segment file in the background. An error surfaces in `take`. */
+  /**
+   * Starts creating the next segment file in the background. If this fails, `take` retries when the
+   * segment is needed.
+   */
   prepare(sequence: number): Promise<DiskFile> {
     if (this.prepared?.sequence === sequence) return this.prepared.done;
     const done = this.makeFile(sequence);

@@ -12,7 +12,10 @@ import { internalRaftState } from '../simulation/nodes/raft-internals.js';
 import type { ScriptCluster } from './script-cluster.js';
 import type { MessageFilter } from './script-network.js';
 
-/** One command of an interaction script. It changes the scripted cluster and may print output. */
+/**
+ * The implementation of one command in a Raft test script. It acts on the test cluster and may
+ * print output.
+ */
 type Command = (stage: ScriptCluster, args: readonly string[]) => void;
 
 const encoder = new TextEncoder();
@@ -133,7 +136,10 @@ function snapshot(stage: ScriptCluster, [name, trailing]: readonly string[]): vo
   stage.print(`${name} has snapshot ${applied}@${at}, first=${log.firstIndex()}`);
 }
 
-/** Creates a command that acts on one replica or on all, and then processes their pending work. */
+/**
+ * Creates a script command that runs `act` on the named replica, or on all replicas, and then
+ * processes the replicas' pending work.
+ */
 const each =
   (act: (stage: ScriptCluster, name: NodeName, args: readonly string[]) => void): Command =>
   (stage, args) => {

@@ -1,7 +1,8 @@
 import type { ConfChange, ConfState, Entry, Message, ReplicaStatus } from '../../core/index.js';
 
-// Formats the output of interaction scripts. An entry is shown as `index@term` and its content, an
-// append with the entry that precedes it, and a status as one line per replica.
+// Formats the output of Raft test scripts. A log entry is printed as `index@term` followed by its
+// content. An append message also shows the position of the preceding entry. A status is printed as
+// one line per replica.
 
 const decoder = new TextDecoder();
 

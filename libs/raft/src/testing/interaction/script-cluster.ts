@@ -6,7 +6,10 @@ import { ScriptNode } from './script-node.js';
 import { formatMessage, formatReplicaStatus } from './format.js';
 import { ScriptNetwork } from './script-network.js';
 
-/** Number of message delivery rounds after which a script fails for not settling. */
+/**
+ * Maximum number of message delivery rounds. A test script fails if the replicas are still
+ * exchanging messages after this many rounds.
+ */
 const settleRoundsMax = 1_000;
 
 /** The replicas, network and collected output of one interaction script. */

@@ -29,7 +29,10 @@ export class ScriptNetwork {
     this.keeping.push(rule);
   }
 
-  /** Removes all message filters. The next `settle` delivers the messages that were held. */
+  /**
+   * Removes all message filters. Messages that a filter was holding back are delivered by the next
+   * `settle` command.
+   */
   heal(): void {
     this.losing = [];
     this.keeping = [];
@@ -41,14 +44,19 @@ export class ScriptNetwork {
     }
   }
 
-  /** Removes and returns, in order, all queued messages that no filter holds. */
+  /**
+   * Removes and returns, in order, all queued messages except those that a filter is holding back.
+   */
   takeFree(): readonly Message[] {
     const free = this.queue.filter((message) => !this.isKept(message));
     this.queue = this.queue.filter((message) => this.isKept(message));
     return free;
   }
 
-  /** Removes and returns the queued messages that match `rule`, including held ones. */
+  /**
+   * Removes and returns the queued messages that match `rule`, even if a filter is holding them
+   * back.
+   */
   take(rule: MessageFilter): readonly Message[] {
     const taken = this.queue.filter((message) => matchesFilter(rule, message));
     this.queue = this.queue.filter((message) => !matchesFilter(rule, message));

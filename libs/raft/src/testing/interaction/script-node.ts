@@ -16,8 +16,9 @@ import { internalRaftState } from '../simulation/nodes/raft-internals.js';
 const FRESH: HardState = { term: term(0), vote: null, commit: logIndex(0) };
 
 /**
- * One node in an interaction script: its durable state, its pending writes and, while it runs, its
- * Raft replica. Writes complete immediately unless the script holds them.
+ * One node in a scripted Raft test. It holds the durable state, the pending disk writes and, while
+ * the node is running, the Raft replica. Disk writes complete immediately unless the script has
+ * suspended them with `hold-writes`.
  */
 export class ScriptNode {
   replica: Replica | null = null;
@@ -42,9 +43,10 @@ export class ScriptNode {
   }
 
   /**
-   * Restarts the replica as the driver does after log damage. The entries after `last` and the vote
-   * are lost. The replica starts in term `from`, above every term in which it may have voted, and
-   * votes only for logs that reach `floor`.
+   * Simulates a restart after log damage, in which the node loses its vote and all entries after
+   * index `last`. The replica restarts in term `from`, which must be higher than every term in
+   * which it may have voted. It then votes only for candidates whose log is at least as up to date
+   * as position `floor`.
    */
   refill(last: LogIndex, from: Term, floor: LogPosition): void {
     this.crash();
@@ -80,7 +82,10 @@ export class ScriptNode {
     return this.writes.splice(0, count).flatMap((ready) => this.write(ready));
   }
 
-  /** Returns the term at `index`, or null if it is known only to a snapshot still being written. */
+  /**
+   * Returns the term of the log entry at `index`. Returns null if the term is not available, as
+   * when only a snapshot that is still being written covers the index.
+   */
   termAt(index: LogIndex): Term | null {
     const pending = this.replica && internalRaftState(this.replica).log.lastPending();
     return pending?.index === index ? pending.term : this.log.termAt(index);

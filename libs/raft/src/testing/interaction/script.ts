@@ -38,7 +38,8 @@ function perform(stage: ScriptCluster, line: string): void {
 }
 
 /**
- * Runs an interaction script and returns its text with the actual output in place of the expected.
+ * Runs a Raft test script. Returns the script's text with each block of expected output replaced by
+ * the actual output, so that the caller can compare the two texts.
  */
 export function runInteractionScript(text: string): string {
   const stage = new ScriptCluster();

@@ -23,7 +23,10 @@ import type {
 } from '../../storage/log-port.js';
 import { DurabilityMarks, newLogSessionId, type LogSession } from '../../storage/wal/log-marks.js';
 
-/** One partition's log as a plain array. It is the reference model for the log on disk. */
+/**
+ * One partition's log, stored in a plain array. Tests compare the on-disk log with this simple
+ * implementation.
+ */
 class MemoryPartition implements StoredLog {
   hardState: HardState = { term: term(0), vote: null, commit: logIndex(0) };
   damage: string | null = null;
@@ -95,10 +98,13 @@ class MemoryPartition implements StoredLog {
   }
 }
 
-/** The contents of a `MemoryNodeLog`. Pass them to a new log to simulate a restart of the node. */
+/**
+ * The data of a `MemoryNodeLog`. To simulate a node restart, pass the same object to a new
+ * `MemoryNodeLog`.
+ */
 export class MemoryLogContent {
   readonly partitions = new Map<PartitionId, MemoryPartition>();
-  /** Number of batches written so far. */
+  /** Number of log writes so far. */
   batches = 0;
   readonly lives: LogSession[] = [];
   readonly salt = randomInt(0x1_0000_0000);
@@ -116,7 +122,8 @@ export class MemoryNodeLog implements NodeLog {
     const life = newLogSessionId();
     const past = { lives: [...content.lives], forgiven: [], lastBatch: content.batches };
     this.marks = new DurabilityMarks(content.salt, life, past);
-    // As on disk, each log session starts with a batch, so its marks name a batch of its own.
+    // Count one write when the log is opened, as the on-disk log does. A durability mark (a token
+    // for the last fsynced write) then always refers to a write made since this opening.
     content.batches += 1;
     content.lives.push({ from: content.batches, life });
     this.fresh = content.partitions.size === 0;

@@ -35,7 +35,10 @@ export class MemoryNetwork {
     this.frameBytesMax = options.frameBytesMax ?? 1024 * 1024;
   }
 
-  /** Creates a node's transport. A later one with the same name replaces it, as after a restart. */
+  /**
+   * Creates a node's transport. A transport that is created later for the same node name replaces
+   * this one, which simulates a restart.
+   */
   transport(self: NodeName, membership: Membership = {}): Transport {
     return new MemoryTransport(this, self, membership);
   }
@@ -53,7 +56,10 @@ export class MemoryNetwork {
     return this.listening.get(node);
   }
 
-  /** Calls `deliver` once for each copy of a frame that `route` lets through, after its delay. */
+  /**
+   * Schedules the delivery of a frame. `route` returns one delay per copy of the frame, and
+   * `deliver` is called after each delay. If `route` returns no delays, the frame is dropped.
+   */
   carry(from: NodeName, to: NodeName, bytes: number, deliver: () => void): void {
     for (const delayMs of this.route(from, to, bytes)) this.clock.after(delayMs, deliver);
   }

@@ -19,8 +19,9 @@ import { FAULT_FREE_LINKS, SimulatedNetwork } from './world/network.js';
 import { SimulationScheduler } from './world/world.js';
 
 /**
- * The kind of nodes in a simulation run: `core` (Raft cores only, much faster), `whole` (production
- * nodes) or `members` (production nodes that an operator adds, removes and replaces).
+ * Selects what a simulation runs. `core` runs only the Raft core and is much faster. `whole` runs
+ * production nodes. `members` runs production nodes and a simulated operator who adds, removes and
+ * replaces them.
  */
 export type SimulationDetailLevel = 'core' | 'whole' | 'members';
 
@@ -35,7 +36,7 @@ export interface SimulationReport {
 }
 
 const FAULT_FREE_DISK: DiskFaults = { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 };
-/** Number of events between two pairwise comparisons of all logs. */
+/** Number of simulation events between two checks that the logs of all nodes match. */
 const compareEvery = 500;
 
 class Run {
@@ -81,7 +82,8 @@ class Run {
       else world.after(world.random.below(this.staggerMs), () => node.start());
     }
     this.makeClients().forEach((client) => client.start(() => this.over));
-    // Runs with an operator bootstrap without faults; the other levels test bootstrap under faults.
+    // If the run simulates an operator, wait until the cluster has bootstrapped before injecting
+    // faults. Runs without an operator already test bootstrapping under faults.
     const hasBegun = (): boolean => nodes.some((node) => (node.status()?.commit ?? 0) > 0);
     if (this.operator !== null) await world.runUntil(plan.recoveryMs, hasBegun);
     network.faults = plan.links;
@@ -178,7 +180,8 @@ class Run {
       const member = this.nodes.find((node) => node.name === name);
       const known = member?.status() ?? null;
       if (known !== null) return known.applied === status.lastIndex;
-      // A damaged node that has also lost its membership correctly stays out until it is replaced.
+      // Do not wait for a damaged node in a run without an operator. If the damage destroyed the
+      // node's Raft configuration, the node correctly stays out until an operator replaces it.
       return this.operator === null && member?.damaged === true;
     });
   }

@@ -5,10 +5,10 @@ import { readSnapshotMeta, writeSnapshotMeta } from '../../../codec/index.js';
 import type { ByteReader, ByteWriter } from '../../../codec/index.js';
 
 /**
- * The complete state of a partition's log apart from its entries, as stored in a `standing` record.
- * The record is written when the partition is created, takes a snapshot, is compacted, or is marked
- * corrupt or repaired. It is also rewritten before the segment that holds the latest one is
- * removed.
+ * The metadata of a partition's log: index bounds, snapshot, hard state and damage. It is stored in
+ * a partition state record (record type `standing`). A new state record is written when the
+ * partition is created, takes a snapshot, is compacted, or is marked corrupt or repaired. One is
+ * also written before the segment that holds the latest state record is deleted.
  */
 export interface PartitionLogState {
   readonly first: LogIndex;
@@ -35,7 +35,10 @@ export function readVote(reader: ByteReader, termOf: number, commit: number): Ha
   };
 }
 
-/** Encodes the body of a partition state record. The last index and term go in the header. */
+/**
+ * Encodes the body of the log record that stores a partition's metadata. The last index and last
+ * term are omitted, because the record header holds them.
+ */
 export function writePartitionLogState(writer: ByteWriter, standing: PartitionLogState): void {
   writer.varint(standing.first);
   writer.varint(standing.termBefore);

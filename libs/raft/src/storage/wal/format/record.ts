@@ -53,8 +53,9 @@ export const RecordType = {
 /** Flag on `entries` and `moved` records: every entry has the term given in the header. */
 export const FLAG_SINGLE_TERM = 1;
 /**
- * Flag on a `standing` (partition state) record that was written after damage. Recovery accepts a
- * gap in the sequence numbers before such a record.
+ * Flag on a partition state record (type `standing`) that was written after log damage was found or
+ * repaired. It tells recovery to accept a gap in the partition's record sequence numbers before
+ * this record.
  */
 export const FLAG_SEQUENCE_RESET = 1;
 
@@ -145,22 +146,35 @@ export function isRecordBodyIntact(
   return to <= end && checksum(bytes, from, to) === header.bodyChecksum;
 }
 
-/** The fields of the `batch` record that begins every batch in the log. */
+/**
+ * The header of a batch, which is a group of log records written to disk in one write. The header
+ * is stored as a record of type `batch`.
+ */
 export class BatchHeader {
   number = 0;
-  /** Total size in bytes of the records that follow the `batch` record. */
+  /** Total size in bytes of the batch's records, excluding the batch header. */
   bytes = 0;
-  /** The log was durable up to this segment and offset when the batch was written. */
+  /**
+   * Together with `durableOffset`, the position up to which the log had been fsynced when this
+   * batch was written.
+   */
   durableSegment = 0;
   durableOffset = 0;
-  /** The oldest segment that was still needed when the batch was written. */
+  /**
+   * Number of the oldest log segment that was still needed when this batch was written. Recovery
+   * uses it to detect missing segment files.
+   */
   oldestSegment = 0;
   /**
    * Id of the log session (the period from one opening of the log to the next) that wrote the
    * batch.
    */
   life = 0;
-  /** Id of a lost log session whose loss, up to `forgivenBatch`, has been handled; 0 for none. */
+  /**
+   * If not 0, this batch records that the node has already handled a loss of fsynced data. The
+   * field holds the id of the log session (one run of the process) that wrote the lost data, and
+   * `forgivenBatch` holds the number of the last lost batch.
+   */
   forgivenLife = 0;
   forgivenBatch = 0;
 }
@@ -185,7 +199,10 @@ export function writeBatchHeader(writer: ByteWriter, claim: BatchHeader, seed: n
 
 const probe = new RecordHeader();
 
-/** Reads the `batch` record at offset `at`. Returns false if no intact one starts there. */
+/**
+ * Reads the batch header at offset `at` of a log segment. Returns false if there is no intact batch
+ * header at that offset.
+ */
 export function readBatchHeader(
   bytes: Uint8Array,
   at: number,

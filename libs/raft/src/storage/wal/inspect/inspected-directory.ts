@@ -24,14 +24,17 @@ interface InspectedDirectory {
   readonly fileSystem: FileSystem;
   readonly logDirectory: string;
   readonly stamp: DirectoryStamp;
-  /** True if a copy of the stamp file is missing or damaged. Starting the node rewrites it. */
+  /**
+   * True if one of the two copies of `metad.stamp`, the file that names the directory's owner, is
+   * missing or damaged. The node rewrites the copy at startup.
+   */
   readonly stampNeedsRepair: boolean;
   readonly segments: readonly number[];
 }
 
 /**
- * Checks a data directory's stamp file and lists its segments. Throws `DirectoryError` if a node
- * would refuse to start on the directory or would treat it as empty.
+ * Checks a data directory's owner and format, and lists its log segments. Throws `DirectoryError`
+ * if a node would refuse to start on the directory or would treat it as empty.
  */
 export function inspectDirectory(options: InspectOptions): InspectedDirectory {
   const { directory } = options;

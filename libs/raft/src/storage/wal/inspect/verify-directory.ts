@@ -26,9 +26,9 @@ export interface DirectoryVerificationResult extends LogVerificationResult {
 }
 
 /**
- * Verifies every byte of a data directory without modifying it. Throws `DirectoryError` or
- * `UnknownLogFormat` where node startup would. If a node is running on the directory, the result
- * names that process and is unreliable, because the node keeps writing.
+ * Verifies all files of a data directory without modifying them. Throws `DirectoryError` or
+ * `UnknownLogFormat` in the same cases as node startup. If a node is running on the directory, its
+ * writes make the result unreliable, and `heldBy` in the result names its process.
  */
 export async function verifyDirectory(
   options: InspectOptions,
@@ -101,7 +101,10 @@ async function verifyContents(options: InspectOptions): Promise<DirectoryVerific
   return { ...verdict, advice: adviceFor(verdict) };
 }
 
-/** Returns, as corrupt, the partitions that have snapshot files but no record in the log. */
+/**
+ * Finds the partitions that have snapshot files but no record in the log, and reports them as
+ * corrupt.
+ */
 function partitionsWithoutLog(
   { partitions }: LogVerificationResult,
   snapshots: readonly VerifiedSnapshot[],
@@ -126,8 +129,9 @@ function partitionsWithoutLog(
 }
 
 /**
- * Checks that a partition's newest readable snapshot reaches the first entry of its log, as node
- * startup does. Returns the partition marked as corrupt if there is a gap.
+ * Checks that there is no gap between a partition's newest readable snapshot and the first entry of
+ * its log. Node startup performs the same check. If there is a gap, the returned partition is
+ * marked as corrupt.
  */
 function checkSnapshotReachesLog(
   found: VerifiedPartition,

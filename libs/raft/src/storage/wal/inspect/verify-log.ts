@@ -27,7 +27,7 @@ export interface LogVerificationResult {
   readonly sound: boolean;
   readonly segments: readonly { readonly file: string; readonly bytes: number }[];
   readonly records: number;
-  /** True if records were lost whose partition is unknown. */
+  /** True if log records were lost and it is unknown which partitions they belonged to. */
   readonly unattributed: boolean;
   readonly partitions: readonly VerifiedPartition[];
   readonly findings: readonly string[];
@@ -48,13 +48,16 @@ export function replayLogReadOnly(options: InspectOptions) {
   return { fileSystem, logDirectory, stamp, segments, found, result };
 }
 
-/** Verifies every log record without modifying any file. Throws where `openNodeLog` would. */
+/**
+ * Verifies every log record without modifying any file. Throws the same errors for an unusable data
+ * directory as `openNodeLog`.
+ */
 export function verifyLog(options: InspectOptions): LogVerificationResult {
   const { stamp, found, result } = replayLogReadOnly(options);
   const partitions = [...found.values()].map(verifyPartition);
   partitions.sort((a, b) => a.partition - b.partition);
-  // Startup drops a partition that has no state record, and then treats every new partition as
-  // corrupt.
+  // A partition whose metadata record is lost counts as a loss of unknown extent. At startup the
+  // node discards such a partition and marks every partition that it creates afterwards as corrupt.
   const unattributed =
     result.unattributed || [...found.values()].some((one) => one.lacksStateRecord);
   const actions: string[] = [];

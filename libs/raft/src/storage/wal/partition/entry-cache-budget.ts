@@ -1,13 +1,22 @@
 import type { PartitionLog } from './partition-log.js';
 
 const INITIAL_ROWS = 64;
-/** Column offsets in a row of the ring buffer. Each row describes one append. */
+/**
+ * Offsets of the fields within one row of the ring buffer. Each row describes the entries added by
+ * one log append.
+ */
 const LAST = 0;
 const COUNT = 1;
 const BYTES = 2;
-/** Column for the partition's truncation count at the time of the append. */
+/**
+ * Offset of the field that holds how often the partition's log had been truncated when the entries
+ * were appended.
+ */
 const EPOCH = 3;
-/** Column for the append's batch number. Entries can be evicted once their batch is written. */
+/**
+ * Offset of the field that holds the number of the write batch that contains the entries. The
+ * entries may be evicted from memory only after that batch is written to disk.
+ */
 const BATCH = 4;
 const COLUMNS = 5;
 
@@ -30,13 +39,19 @@ export class EntryCacheBudget {
 
   constructor(private readonly bytesMax: number) {}
 
-  /** Accounts for an append of `count` entries, which use `bytes` and belong to `batch`. */
+  /**
+   * Adds `count` newly appended entries, which use `bytes` of memory, to the cache size and to the
+   * eviction queue. `batch` is the number of the disk write that contains them.
+   */
   admit(log: PartitionLog, count: number, bytes: number, batch: number): void {
     this.bytes += bytes;
     this.enqueue(log, count, bytes, batch);
   }
 
-  /** Queues the entries that survived a truncation for eviction, as if they were just appended. */
+  /**
+   * After a log truncation, puts the partition's remaining cached entries at the end of the
+   * eviction queue, as if they had just been appended.
+   */
   readmit(log: PartitionLog, count: number, bytes: number, batch: number): void {
     if (count > 0) this.enqueue(log, count, bytes, batch);
   }
@@ -56,7 +71,8 @@ export class EntryCacheBudget {
   }
 
   /**
-   * Evicts the oldest entries until the limit is met, but none from a batch after `writtenBatch`.
+   * Evicts the oldest entries from memory until the cache is within its size limit. Entries that
+   * are not on disk yet (their batch number is above `writtenBatch`) are never evicted.
    */
   evict(writtenBatch: number): void {
     const { logs, rows } = this;
@@ -64,8 +80,9 @@ export class EntryCacheBudget {
       const row = this.head * COLUMNS;
       if ((rows[row + BATCH] as number) > writtenBatch) break;
       const log = logs[this.head] as PartitionLog;
-      // Skip rows queued before a truncation. Their indexes may now hold newer entries, and both
-      // those and the surviving entries have rows of their own.
+      // Skip this eviction if the log was truncated after it was queued, because its indexes may
+      // now refer to different entries. The entries that remained after the truncation were queued
+      // again separately.
       if (rows[row + EPOCH] === log.truncations) {
         const count = rows[row + COUNT] as number;
         log.evict(rows[row + LAST] as number, count, rows[row + BYTES] as number);

@@ -7,9 +7,9 @@ import { RecordLocationIndex, RecordLocation } from './record-location-index.js'
 import { SegmentUsageTracker } from './segment-usage-tracker.js';
 
 /**
- * Reads the entries at the given disk locations, one record at a time. It is safe in any thread
- * while another thread writes the log. Throws `LogCorruption` if a record is damaged or its segment
- * was reused.
+ * Reads log entries from the given disk locations, one log record at a time. A worker thread may
+ * call this function while another thread writes to the log. Throws `LogCorruption` if a record is
+ * damaged or its segment file has been recycled.
  */
 export function* readEntriesAtLocations(
   { directory, salt, partition, records }: EntryLocations,

@@ -26,7 +26,10 @@ const EMPTY_SNAPSHOT: SnapshotMeta = {
   conf: { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
 };
 
-/** Reads the entries of one record back from its segment. Throws `LogCorruption`. */
+/**
+ * Reads the entries of one log record from its segment file. Throws `LogCorruption` if the record
+ * is damaged.
+ */
 export interface LogRecordSource {
   entriesAt(slot: RecordLocation, partition: PartitionId): readonly Entry[];
 }
@@ -35,8 +38,8 @@ const slot = new RecordLocation();
 
 /**
  * The in-memory state of one partition's log: index bounds, terms, the disk location of each entry,
- * the newest entries, and the hard state. `BatchWriter`, not this class, provides durability. An
- * idle partition uses about 1 KiB.
+ * a cache of the newest entries, and the hard state. This class writes nothing to disk;
+ * `BatchWriter` does that. An idle partition uses about 1 KiB of memory.
  */
 export class PartitionLog implements StoredLog {
   private first = logIndex(1);
@@ -53,7 +56,8 @@ export class PartitionLog implements StoredLog {
   /** Sequence number of this partition's newest log record, modulo 2³². */
   sequence = 0;
   /**
-   * Number of the segment that holds this partition's newest state record, or −1 if there is none.
+   * Number of the log segment that holds this partition's newest metadata record
+   * (`PartitionLogState`), or −1 if there is none.
    */
   standingSegment = -1;
   /** Number of truncations so far, used to detect cache evictions queued before a truncation. */
@@ -190,8 +194,8 @@ export class PartitionLog implements StoredLog {
   }
 
   /**
-   * Evicts the entries of one append from memory: `count` entries that end at index `last` and use
-   * `bytes` if all are still cached.
+   * Evicts from the memory cache the `count` entries that end at index `last`. `bytes` is their
+   * total size, which is used only if all of them are still cached.
    */
   evict(last: number, count: number, bytes: number): void {
     if (this.tail.first !== last - count + 1) {
@@ -219,7 +223,10 @@ export class PartitionLog implements StoredLog {
     };
   }
 
-  /** During recovery, appends the entries of the record at location `at`, all with `lastTerm`. */
+  /**
+   * During recovery, appends the entries of the log record at location `at`. All of them are
+   * assigned the term `lastTerm`; `replayTerm` corrects those that have an earlier term.
+   */
   replayEntries(at: RecordLocation, lastTerm: number): void {
     this.slots.cutAfter(at.first - 1);
     this.terms.cutAfter(at.first - 1);
@@ -241,7 +248,8 @@ export class PartitionLog implements StoredLog {
   }
 
   /**
-   * During recovery, truncates the log without bounds checks, as its first index may be unknown.
+   * During recovery, discards the entries after index `last`. The index is not checked against the
+   * log's bounds, because the log's first index may not be known yet.
    */
   replayTruncate(last: number): void {
     this.slots.cutAfter(last);

@@ -16,8 +16,8 @@ export class RecentEntryCache {
   private head = 0;
   count = 0;
   /**
-   * Log index of the oldest cached entry. It is stored separately because reading it from that
-   * entry, which was last used long ago, would cause a CPU cache miss.
+   * Log index of the oldest cached entry. The index is kept in this field because the entry object
+   * is unlikely to be in the CPU cache, which makes reading it slow.
    */
   private oldest = 0;
 

@@ -50,7 +50,10 @@ export class RecordLocationIndex {
     this.use.addRecord(slot.segment, slot.length);
   }
 
-  /** Inserts the location of a rewritten record, replacing any locations known for its entries. */
+  /**
+   * Stores the new disk location of a log record that was copied to a newer segment. It replaces
+   * the old locations of the record's entries.
+   */
   replace(slot: RecordLocation): void {
     const last = slot.first + slot.count - 1;
     let at = this.upper(last);
@@ -70,13 +73,19 @@ export class RecordLocationIndex {
     this.use.addRecord(slot.segment, slot.length);
   }
 
-  /** Returns a copy of the rows for the records that hold entries [first, last]. See `adopt`. */
+  /**
+   * Returns a copy of the disk locations of the log records that hold entries [first, last].
+   * Another instance can load the copy with `adopt`.
+   */
   copyOf(first: number, last: number): Uint32Array {
     const from = Math.max(this.start, this.upper(first) - 1);
     return this.words.slice(from * WORDS, this.upper(last) * WORDS);
   }
 
-  /** Replaces all rows with rows that `copyOf` returned from another instance. */
+  /**
+   * Replaces all record locations in this index with an array that `copyOf` returned on another
+   * instance.
+   */
   adopt(records: Uint32Array): void {
     this.words = records;
     this.start = 0;
@@ -125,8 +134,8 @@ export class RecordLocationIndex {
   }
 
   /**
-   * Returns the highest index up to which all entries from `first` on have a known location, or
-   * first − 1 if the entry `first` has none.
+   * Returns the end of the unbroken range of log entries, starting at index `first`, whose disk
+   * locations are known. Returns `first - 1` if the location of entry `first` is unknown.
    */
   coveredFrom(first: number): number {
     let covered = first - 1;

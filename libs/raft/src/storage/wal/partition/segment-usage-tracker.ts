@@ -5,15 +5,19 @@ interface SegmentUsage {
 }
 
 /**
- * Counts the live records in each segment: entry records that a partition may still read, and each
- * partition's newest state record. Segments without live records can be removed, oldest first.
+ * Counts the records in each log segment that are still needed: records with entries that have not
+ * been compacted or truncated, and each partition's newest metadata record. A segment without such
+ * records can be deleted, oldest segment first.
  */
 export class SegmentUsageTracker {
   private readonly uses = new Map<number, SegmentUsage>();
-  /** Caches the segment that received the last record, which usually receives the next one too. */
+  /**
+   * The number of the segment to which a record was last added. Its counters are cached, because
+   * the next record usually goes to the same segment.
+   */
   private newestSegment = -1;
   private newest: SegmentUsage | null = null;
-  /** Bytes of all live entry records. */
+  /** Total size in bytes of the log records whose entries have not been compacted or truncated. */
   liveBytes = 0;
 
   addRecord(segment: number, bytes: number): void {
@@ -35,7 +39,8 @@ export class SegmentUsageTracker {
   }
 
   /**
-   * Notes that a partition's newest state record moved to segment `to`. `from` is −1 for the first.
+   * Updates the counts when a partition's newest metadata record is now in segment `to` instead of
+   * segment `from`. `from` is −1 if the partition had no such record before.
    */
   moveStanding(from: number, to: number): void {
     if (from >= 0) this.of(from).standings -= 1;

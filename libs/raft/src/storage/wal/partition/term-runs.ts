@@ -1,11 +1,15 @@
 /**
- * Maps log indexes to terms as runs of equal terms, using two numbers per term change and none per
- * entry. Results outside the assigned range are not meaningful, so callers check the bounds.
+ * Maps log indexes to terms using run-length encoding: it stores only the first index and the term
+ * of each run of entries with the same term. Lookups are not bounds-checked, so the caller must
+ * pass an index that is in the log.
  */
 export class RunLengthTermIndex {
   /** Pairs of start index and term, flattened into one array in ascending index order. */
   private runs: number[] = [];
-  /** Caches the start and term of the last run, which answers nearly all lookups. */
+  /**
+   * The first index and the term of the newest run of same-term entries. They are cached because
+   * nearly all lookups fall in that run.
+   */
   private newestStart = Infinity;
   private newestTerm = 0;
 

@@ -19,13 +19,19 @@ interface ReplayedSegment {
 export interface ReplayResult {
   /** Segments with records, oldest first. */
   readonly segments: readonly ReplayedSegment[];
-  /** Segments without acknowledged data, to be deleted: unused ones, or those of a torn tail. */
+  /**
+   * Numbers of the log segments to delete. They are unused or contain only an incomplete final
+   * write, so they hold no acknowledged data.
+   */
   readonly leftovers: readonly number[];
   readonly lastBatch: number;
-  /** True if records were lost whose partition is unknown. */
+  /** True if log records were lost and it is unknown which partitions they belonged to. */
   readonly unattributed: boolean;
   readonly past: LogSessionHistory;
-  /** The oldest segment that is still needed, according to the last intact batch. */
+  /**
+   * Number of the oldest log segment that is still needed, as recorded in the header of the last
+   * intact write.
+   */
   readonly neededFrom: number;
   readonly cutBytes: number;
   readonly records: number;
@@ -36,15 +42,18 @@ export interface ReplayResult {
 type PartitionLookup = (partition: number) => ReplayedPartition;
 
 /**
- * Reads all log segments in order and applies the records that can be trusted.
+ * Reads all log segments in order at startup and applies the intact records.
  *
- * An unreadable batch is corruption if a later batch states that the log was durable beyond it. The
- * damage is attributed to the partitions named in intact record headers, and to every partition
- * whose sequence numbers do not prove that it lost nothing. Without such a later batch, the
- * unreadable batch is a torn tail that was never acknowledged, and it is discarded.
+ * The log consists of batches, one per write. Each batch header states how far the log had been
+ * fsynced at the time. An unreadable batch is handled in one of two ways:
  *
- * A segment is created only after the previous one holds a durable batch. An empty segment that is
- * followed by another has therefore lost its contents.
+ * - If a later header shows that the batch had been fsynced, the log is corrupt. A partition is
+ *   marked as corrupt if one of its records is damaged, or if its record sequence numbers cannot
+ *   rule out a lost record.
+ * - Otherwise a crash interrupted the write. The batch was never acknowledged and is discarded.
+ *
+ * A segment is created only after the previous segment holds an fsynced batch. An empty segment
+ * that is followed by another segment has therefore lost its contents.
  */
 export class LogReplayer {
   private readonly segments: ReplayedSegment[] = [];
@@ -82,7 +91,7 @@ export class LogReplayer {
     }
     const first = sequences[0] ?? 0;
     if (first > this.neededFrom && this.neededFrom > 0) {
-      this.unattributed = true; // Each affected partition detects its own missing entries later.
+      this.unattributed = true; // Missing entries are detected later, per partition.
       const missing = [this.neededFrom, first - 1].map(segmentFileName).join(' … ');
       this.findings.push(`the oldest segments are missing: ${missing}`);
     }
@@ -105,7 +114,8 @@ export class LogReplayer {
   }
 
   /**
-   * Loads a later segment. The result is valid only until the next call, which reuses the buffer.
+   * Loads a later log segment while the current one is being replayed. The result is valid only
+   * until the next call, which reuses the buffer.
    */
   private lookAhead(sequence: number, bytesMax?: number): SegmentScanner {
     return this.load(sequence, this.memoryAhead, bytesMax);
@@ -161,8 +171,10 @@ export class LogReplayer {
   }
 
   /**
-   * Returns true if this segment ends normally at the current offset: the next segment continues
-   * the batch numbering, is missing, or has lost its first batch.
+   * Returns true if replay should continue in the next log segment. That is the case if the next
+   * segment starts with the expected batch number. It is also the case if no batch starts at the
+   * current offset and the next segment is missing or has lost its first batch; that loss is
+   * reported later.
    */
   private nextFollows(
     verdict: BatchIntegrity,
@@ -175,7 +187,10 @@ export class LogReplayer {
     return next.claim.number === Math.max(0, this.lastBatch) + 1;
   }
 
-  /** Returns true if later data in the log proves that it was durable beyond `offset`. */
+  /**
+   * Returns true if a later write in the log proves that the data at `offset` had been fsynced.
+   * Invalid data at that offset is then corruption, not an interrupted write.
+   */
   private wasConfirmed(scan: SegmentScanner, offset: number, later: readonly number[]): boolean {
     if (offset === SEGMENT_HEADER_BYTES && later.length > 0) return true;
     const beyond = ({ claim }: SegmentScanner): boolean =>
@@ -201,12 +216,16 @@ export class LogReplayer {
       this.cutBytes = Math.min(scan.bytes.length, scan.batchEnd(offset)) - offset;
       this.findings.push(`a torn tail at ${this.describeLocation(scan, offset)} is cut off`);
     }
-    // Keep a blank segment that follows a gap, as evidence that a segment is missing.
+    // If the preceding segment file is missing, keep this segment even if it is empty. The gap in
+    // the segment numbers lets the next recovery detect the loss too.
     const isEvidence = this.gapBefore === scan.sequence;
     if (isEvidence || offset > SEGMENT_HEADER_BYTES) this.keep(scan, offset);
   }
 
-  /** Applies the intact records of a damaged batch. Returns the next batch's offset, or −1. */
+  /**
+   * Applies the intact records of a damaged write batch. Returns the offset of the next batch, or
+   * −1 if the segment has no further batch.
+   */
   private salvageDamagedBatch(
     scan: SegmentScanner,
     offset: number,

@@ -26,28 +26,33 @@ const describeRecordLocation = (record: FoundRecord): string =>
   `${segmentFileName(record.segment)} offset ${record.offset}`;
 
 /**
- * Rebuilds one partition's log during recovery. It applies records until one is missing, and
- * remembers the reason for stopping. Older segments may have been removed, so the partition's first
- * index is unknown until a partition state record is read.
+ * Rebuilds one partition's log from its records during recovery. If a record is missing, it stops
+ * applying records and keeps the reason. Old segments may have been deleted, so the partition's
+ * first index is unknown until a record with the partition's metadata is read.
  */
 export class ReplayedPartition {
   private hasStateRecord = false;
   private started = false;
   private doubted: string | null = null;
   /**
-   * Why records are missing. While set, records are skipped until one has `FLAG_SEQUENCE_RESET`.
+   * Describes why some of this partition's records are missing, or null if none are. While it is
+   * set, recovery skips the partition's records until it reaches a record with
+   * `FLAG_SEQUENCE_RESET`.
    */
   private loss: string | null = null;
   private termSeen = 0;
   /**
-   * The reader is per instance so that the last segment it references, which may be large, is freed
-   * with this object.
+   * Decodes record bodies. The reader keeps a reference to a whole segment's data. It is an
+   * instance field, not a module-level constant, so that this memory is freed after recovery.
    */
   private readonly reader = new ByteReader(new Uint8Array(0));
 
   constructor(readonly log: PartitionLog) {}
 
-  /** True if no state record was found, so the partition's members and first index are unknown. */
+  /**
+   * True if recovery found no metadata record for this partition, so its members and first log
+   * index are unknown.
+   */
   get lacksStateRecord(): boolean {
     return !this.hasStateRecord;
   }
@@ -61,8 +66,8 @@ export class ReplayedPartition {
   }
 
   /**
-   * Notes that records of unknown partitions were lost. The sequence number of this partition's
-   * next record shows whether it is affected.
+   * Notes that some log records were lost and may have belonged to this partition. If this
+   * partition's next record has the expected sequence number, the partition lost nothing.
    */
   notePossibleLoss(reason: string): void {
     this.doubted ??= reason;
@@ -135,15 +140,16 @@ export class ReplayedPartition {
   }
 
   /**
-   * Completes the partition's recovery and discards entries that cannot be trusted. Returns true if
-   * new damage was found, in which case the caller must write a new partition state record.
+   * Completes the partition's recovery and discards the entries that follow any damage. Returns
+   * true if new damage was found. The caller must then persist the partition's metadata, which
+   * records the damage.
    */
   finish(): boolean {
     const { log } = this;
-    if (!this.hasStateRecord) this.fail('the segments with its beginning are missing');
+    if (!this.hasStateRecord) this.fail("the partition's oldest log files are missing");
     const covered = log.slots.coveredFrom(log.firstIndex());
     if (covered < log.lastIndex()) {
-      this.fail(`entries ${covered + 1} … ${log.lastIndex()} are in no segment`);
+      this.fail(`entries ${covered + 1} … ${log.lastIndex()} were not found in any log file`);
     }
     this.loss ??= this.doubted;
     if (this.loss === null) return false;

@@ -25,8 +25,8 @@ export class UnknownLogFormat extends Error {
 }
 
 /**
- * A buffer that is reused for reading one segment after another. Allocating fresh pages for the
- * whole log would cost several times as much as reading it.
+ * A buffer that is reused for reading one log segment after another. Allocating a new buffer for
+ * each segment would take several times as long as reading the data.
  */
 export class SegmentReadBuffer {
   private bytes = new Uint8Array(0);
@@ -37,7 +37,10 @@ export class SegmentReadBuffer {
   }
 }
 
-/** Reads up to `bytesMax` bytes from the start of a segment. Throws `UnknownLogFormat`. */
+/**
+ * Reads up to `bytesMax` bytes from the start of a log segment. Throws `UnknownLogFormat` if the
+ * segment's format version is not supported.
+ */
 export function loadSegment(
   fileSystem: FileSystem,
   directory: string,
@@ -75,7 +78,10 @@ export class SegmentScanner {
     private readonly seed: number,
   ) {}
 
-  /** Checks the batch at `offset`. If a batch starts there, its header is stored in `claim`. */
+  /**
+   * Checks whether an intact write batch starts at `offset`. If a batch header is found there, it
+   * is decoded into `this.claim`.
+   */
   batchAt(offset: number): BatchIntegrity {
     if (!readBatchHeader(this.bytes, offset, this.bytes.length, this.seed, this.claim))
       return 'none';
@@ -84,15 +90,19 @@ export class SegmentScanner {
     return sound && whole ? 'sound' : 'damaged';
   }
 
-  /** Returns the end offset of the batch that starts at `offset` and whose header is in `claim`. */
+  /**
+   * Returns the offset at which the write batch that starts at `offset` ends. The batch's header
+   * must already have been read by `batchAt` or `nextBatch`.
+   */
   batchEnd(offset: number): number {
     return offset + BATCH_RECORD_BYTES + this.claim.bytes;
   }
 
   /**
-   * Calls `visitor` for each record of the batch whose header is in `claim`. Returns false if a
-   * damaged record header makes the rest of the batch unreadable. Pass `isSound` to skip the body
-   * checksums of a batch that is already verified.
+   * Calls `visitor` for each record of the write batch at `offset`. The batch's header must already
+   * have been read by `batchAt` or `nextBatch`. Returns false if a damaged record header makes the
+   * rest of the batch unreadable. Pass `isSound` to skip the body checksums of a batch that was
+   * already verified.
    */
   visit(offset: number, visitor: RecordVisitor, isSound = false): boolean {
     const { bytes, header } = this;
@@ -112,7 +122,8 @@ export class SegmentScanner {
   }
 
   /**
-   * Returns the offset of the first batch at or after `from`, or −1. Stores its header in `claim`.
+   * Returns the offset of the first write batch at or after `from`, or −1 if there is none. The
+   * batch's header is decoded into `this.claim`.
    */
   nextBatch(from: number): number {
     const { bytes, seed, claim } = this;

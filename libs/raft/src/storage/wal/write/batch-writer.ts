@@ -11,9 +11,16 @@ import type { LogSession } from '../log-marks.js';
 import { SEGMENT_HEADER_BYTES, type Segment, type SegmentFiles } from '../segments.js';
 import type { FsyncStrategy } from './fsync-strategy.js';
 
-/** Size at which a batch is closed and a new one is started, which bounds the write buffers. */
+/**
+ * Maximum size in bytes of one batch of log records. Further records go into a new batch, which
+ * limits the size of the write buffers.
+ */
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
-/** Idle time after a write before the log writes an empty batch to confirm that write. */
+/**
+ * Idle time in milliseconds after which an empty batch is appended to the log. The empty batch
+ * records that the last write was fsynced, so that recovery can tell later damage from an
+ * interrupted write.
+ */
 const SEAL_AFTER_MS = 100;
 
 export interface SegmentPosition {
@@ -22,15 +29,16 @@ export interface SegmentPosition {
 }
 
 /**
- * Implements group commit: collects records while the previous write is in progress, then writes
- * them with one write and one sync. A record's location is known when it is encoded, because
- * batches are laid out consecutively and a batch that does not fit in its segment starts the next
- * segment.
+ * Implements group commit for the write-ahead log. Records are collected into a batch while the
+ * previous write is in progress, and are then written with one write and one fsync. A record's file
+ * position is known as soon as it is encoded, because batches are stored consecutively and never
+ * span two segments.
  *
- * Every batch confirms how far the log before it is durable. When the log becomes idle or is
- * closed, it adds an empty batch, the seal, to confirm the last one. An invalid batch that is
- * confirmed was therefore damaged after it was acknowledged. An invalid batch that is not confirmed
- * was torn by a crash, and recovery discards it.
+ * Each batch header states how far the log had been fsynced before that batch. When the log becomes
+ * idle or is closed, an empty batch (the seal) is appended to state this for the last write.
+ * Recovery uses these headers to classify an invalid batch. If a later header covers the batch, it
+ * was damaged after it was acknowledged. Otherwise a crash interrupted its write, and it is
+ * discarded.
  */
 export class BatchWriter {
   private open: WriteBatch | null = null;
@@ -75,7 +83,10 @@ export class BatchWriter {
     this.nextOffset = SEGMENT_HEADER_BYTES;
   }
 
-  /** Returns a batch with room for `bytes` more bytes of records, starting a new one if needed. */
+  /**
+   * Returns a write buffer (batch) with room for `bytes` more bytes of log records. Starts a new
+   * batch if the current one is too full.
+   */
   batchWithRoom(bytes: number): WriteBatch {
     const { open } = this;
     if (open !== null && open.isEmpty) {
@@ -99,7 +110,10 @@ export class BatchWriter {
     );
   }
 
-  /** Positions a batch after the previous one, or in the next segment if `bytes` do not fit. */
+  /**
+   * Assigns a write batch its position in the log: directly after the previous batch, or at the
+   * start of the next segment if `bytes` would not fit.
+   */
   private place(batch: WriteBatch, bytes: number): void {
     const end = this.nextOffset + BATCH_RECORD_BYTES + bytes;
     if (end > this.segments.bytesPerSegment && this.nextOffset > SEGMENT_HEADER_BYTES) {
@@ -129,14 +143,20 @@ export class BatchWriter {
     return flushed;
   }
 
-  /** Writes and syncs a batch, empty if necessary, to confirm that earlier batches are durable. */
+  /**
+   * Writes and fsyncs a batch, even if no records are pending. The batch's header records how far
+   * the log has been fsynced, which recovery needs to detect damage.
+   */
   async confirm(): Promise<void> {
     const first = this.batchWithRoom(0);
     if (first.isEmpty) this.sealedBatch = first.number;
     await this.flushed(true);
   }
 
-  /** Durably records that the loss of another log session's batches has been handled. */
+  /**
+   * Durably records that the node has handled a loss of previously fsynced data, so that the same
+   * loss is not reported again after a restart.
+   */
   recordHandledLoss(lost: LogSession): Promise<void> {
     if (this.open !== null) this.close(this.open);
     this.forgiven = { by: this.batchWithRoom(0).number, ...lost };
@@ -151,8 +171,8 @@ export class BatchWriter {
   }
 
   /**
-   * Writes an empty batch (the seal) to confirm the last write, unless the log is already sealed or
-   * more writes are pending.
+   * Appends an empty batch whose header records that the last write was fsynced. Does nothing if
+   * such a batch was already written or if more writes are pending.
    */
   seal(): Promise<void> {
     this.sealTimer?.();
@@ -249,13 +269,15 @@ export class BatchWriter {
     this.syncs += 1;
     this.durable = { segment: active.sequence, offset: end };
     this.durableBatch = this.writtenBatch;
-    // Create the next segment only after this one holds a durable batch, so that recovery can treat
-    // an empty segment that has a successor as damaged.
+    // Create the next segment file only after the current segment holds fsynced data. Recovery
+    // relies on this order: an empty segment that is followed by another segment must have lost its
+    // contents.
     void this.segments.prepare(active.sequence + 1);
   }
 
   /**
-   * Switches to the next segment. The current one is synced first, so only the last can be torn.
+   * Switches to the next log segment. The current segment is fsynced first, so that a crash can
+   * leave an incomplete write only in the last segment.
    */
   private async rotate(sequence: number): Promise<void> {
     await this.sync();
@@ -264,7 +286,9 @@ export class BatchWriter {
   }
 
   /**
-   * Stops all further writes because encoding left a partial record in a batch. Returns the error.
+   * Puts the log into a failed state in which all further writes are rejected, and returns the
+   * resulting error. Called when an encoding error has left an incomplete record in the write
+   * buffer.
    */
   abort(fault: unknown): LogFailure {
     this.fail(fault, []);

@@ -9,10 +9,11 @@ const STALL_MS = 5;
 const PENALTY_SYNCS = 2000;
 
 /**
- * Chooses whether the next fsync blocks the calling thread or uses the thread pool. Blocking costs
- * a third less on a fast device, but delays heartbeats on a slow one. Mode `adaptive` therefore
- * blocks only while syncs are fast, and uses the pool for 2,000 syncs after a stall. An unexpected
- * stall still blocks the event loop once, for its full duration.
+ * Chooses whether the next fsync blocks the calling thread or runs in the thread pool. On a fast
+ * device, a blocking fsync costs about a third less than one in the pool. On a slow device, it
+ * delays Raft heartbeats. Mode `adaptive` therefore blocks only while fsyncs are fast, and uses the
+ * pool for 2,000 fsyncs after a slow one. The first slow fsync still blocks the event loop for its
+ * full duration.
  */
 export class FsyncStrategy {
   private averageMs = FAST_MS * 2;

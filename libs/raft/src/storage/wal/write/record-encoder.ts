@@ -16,7 +16,10 @@ import {
 import { RecordLocation } from '../partition/record-location-index.js';
 import { writePartitionLogState, writeVote } from '../format/partition-log-state.js';
 
-/** Size at which a record of entries is closed, so that reading a single entry stays cheap. */
+/**
+ * Size in bytes at which a run of entries is split into a new log record. Reading one entry
+ * requires reading its whole record, so records are kept small.
+ */
 const RECORD_BYTES_MAX = 128 * 1024;
 const RECORD_ENTRIES_MAX = 4096;
 /** Upper bounds on the encoding overhead, used to reserve space in a batch. */
@@ -25,9 +28,10 @@ const STANDING_BYTES = 512;
 const NAME_BYTES = 256;
 
 /**
- * Encodes a partition's writes as records in the open batch and updates the partition's in-memory
- * state. One partition's write never spans two batches, so it survives a crash completely or not at
- * all. An encoding error leaves a partial record in the batch and is fatal to the log.
+ * Encodes a partition's changes as log records in the current write batch, and updates the
+ * partition's in-memory state. The records of one `PartitionWrite` always go into the same batch,
+ * so a crash keeps all of them or none. An encoding error leaves an incomplete record in the batch,
+ * so the log then rejects all further writes.
  */
 export class RecordEncoder {
   private readonly header = new RecordHeader();
@@ -43,7 +47,11 @@ export class RecordEncoder {
     }
   }
 
-  /** Writes a record with the partition's full state. Set `restated` after damage or repair. */
+  /**
+   * Writes a log record with the partition's metadata: index bounds, snapshot, hard state and
+   * damage. Pass `restated` after damage was found or repaired, so that recovery accepts missing
+   * records before this one.
+   */
   writeStateRecord(log: PartitionLog, restated: boolean): void {
     try {
       this.standing(this.writer.batchWithRoom(confBytes(log) + STANDING_BYTES), log, restated);

@@ -26,7 +26,8 @@ export class FaultInjector {
     private readonly nodes: readonly SimulatedNode[],
     private readonly plan: SimulationPlan,
     /**
-     * The simulated operator, if the run has one. Only the operator then changes the membership.
+     * The simulated operator that adds, removes and replaces nodes, or null if the run has none. If
+     * there is an operator, the fault injector makes no membership changes itself.
      */
     private readonly operator: SimulatedOperator | null,
   ) {
@@ -60,7 +61,8 @@ export class FaultInjector {
       this.world.after(delay, () => {
         if (!this.active) return;
         const [kind, act] = this.pick(this.acts);
-        // File faults are counted by the nodes themselves, because only full nodes have files.
+        // Do not count file faults here. They have no effect on nodes without files, so each node
+        // counts the file faults that affect it.
         if (!FILE_FAULTS.has(kind)) this.counts[kind] = (this.counts[kind] ?? 0) + 1;
         act();
         next();
@@ -188,7 +190,10 @@ export class FaultInjector {
     return { action: this.world.random.below(2) > 0 ? 'remove' : 'addLearner', node };
   }
 
-  /** Tells the other nodes that the leader's node is gone, usually after disconnecting it. */
+  /**
+   * Notifies the other nodes that the leader is down. In most cases the leader is really
+   * disconnected first; otherwise the notification is a false alarm.
+   */
   private signalDeadLeader(): void {
     const leader = this.leader()?.name;
     if (leader === undefined) return;
@@ -206,8 +211,9 @@ export class FaultInjector {
   }
 
   /**
-   * Crashes the leader and makes two other nodes campaign at once. The old leader restarts and is
-   * crashed again while it votes.
+   * Provokes a contested election: crashes the leader and makes two other nodes campaign at the
+   * same time. The old leader is restarted and crashed again during the election, to test that its
+   * vote is persisted.
    */
   private duel(): void {
     const old = this.leader() ?? this.pick(this.nodes);
@@ -247,7 +253,10 @@ export class FaultInjector {
     this.crashFor(node, 30);
   }
 
-  /** Picks a running voter that can lose data while a quorum still holds every entry, or null. */
+  /**
+   * Picks a running voter whose data can be destroyed without losing committed entries. Returns
+   * null if there is no such voter.
+   */
   private pickSound(): SimulatedNode | null {
     if (this.operator !== null) {
       const expendable = this.operator.expendable();
@@ -255,7 +264,8 @@ export class FaultInjector {
     }
     const { membership } = this.plan.mischief;
     if (membership || this.nodes.some((node) => node.damaged)) return null;
-    // Before the first commit, an empty disk is indistinguishable from the original one.
+    // Do not destroy a disk before the first entry is committed, because the cluster cannot yet
+    // distinguish an empty replacement disk from the original.
     if (!this.nodes.some((node) => (node.status()?.commit ?? 0) > 0)) return null;
     const node = this.pick(this.nodes.slice(0, this.plan.voters));
     return node.host.up ? node : null;
@@ -271,7 +281,10 @@ export class FaultInjector {
     });
   }
 
-  /** Rolls a voter's disk back to an earlier copy. If no copy is usable, takes one for later. */
+  /**
+   * Rolls a voter's disk back to an earlier copy. If no voter has a usable copy, makes a copy of
+   * one voter's disk for a later rollback.
+   */
   private putDiskBack(): void {
     const node = this.pickSound();
     if (node === null) return;

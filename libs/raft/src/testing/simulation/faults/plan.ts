@@ -36,10 +36,14 @@ export interface EnabledFaults {
   /** All nodes lose power at once. */
   readonly blackouts: boolean;
   /**
-   * Enables damaging one node's log and restarting it. Not combined with the `membership` fault.
+   * Enables the fault that damages one node's log and restarts the node. The fault is skipped in
+   * runs that also inject random membership changes.
    */
   readonly bitRot: boolean;
-  /** Enables restarting a node with an empty disk, and possibly later with its original disk. */
+  /**
+   * Enables the fault that restarts a node with an empty disk. The node may get its original disk
+   * back later.
+   */
   readonly lostDisks: boolean;
   /** Enables restarting a node with an earlier copy of its disk. */
   readonly disksPutBack: boolean;
@@ -69,7 +73,10 @@ export interface SimulationPlan {
   /** Maximum clock drift: each node's clock rate is in [1 − drift, 1 + drift]. */
   readonly drift: number;
   readonly snapshotEntries: number;
-  /** If true, a core-only node gets all the ticks that it missed during a pause, instead of one. */
+  /**
+   * Controls how a simulated Raft core resumes after a process pause. If true, it receives every
+   * clock tick that it missed. If false, it receives a single tick.
+   */
   readonly makesUpTicks: boolean;
   readonly appendBytesMax: number;
   readonly inflightAppendsMax: number;
@@ -124,7 +131,8 @@ export function generateSimulationPlan(seed: number, faultsMs = 6_000): Simulati
   const drift = withProbability(random, 0.3) ? random.fraction() * 0.3 : 0;
   return {
     seed,
-    // Three voters are the most common choice, because every quorum then depends on one replica.
+    // Prefer three voters, because a single replica's mistake is then enough to break a quorum,
+    // which exposes bugs sooner.
     voters: 3 + Math.max(0, random.below(5) - 2),
     spares: random.below(3),
     links: drawLinks(random),

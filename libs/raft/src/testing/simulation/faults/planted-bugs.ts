@@ -17,24 +17,39 @@ export interface PlantedBug {
   readonly name: string;
   /** A one-sentence description of the bug. */
   readonly bug: string;
-  /** The simulation levels that must detect the bug. The default is `core`. */
+  /**
+   * The simulation modes (`core`, `whole` or `members`) in which the bug must be detected. The
+   * default is `core`.
+   */
   readonly levels?: readonly SimulationDetailLevel[];
   /** Number of seeds within which the bug must be detected. The default is 100. */
   readonly seedsMax?: number;
-  /** The faults and settings that expose the bug, for bugs that random plans expose too rarely. */
+  /**
+   * Restricts the simulation to the faults and settings that trigger the bug. It is needed for bugs
+   * that fully random runs trigger too rarely.
+   */
   readonly focus?: PlanRestriction;
   plant?(replica: Replica, raft: RaftState): void;
-  /** If true, peers are accepted by node name alone, without checking their disk id. */
+  /**
+   * Enables a deliberate bug: peers are accepted by node name alone, without checking the id of
+   * their data directory.
+   */
   readonly trustsNames?: boolean;
-  /** If true, a new disk is admitted under a node name while the old disk is still a member. */
+  /**
+   * Enables a deliberate bug: a node may rejoin with an empty disk before its old disk has been
+   * removed from the cluster's member list.
+   */
   readonly admitsHastily?: boolean;
   /** If true, a joining node votes before it has caught up. */
   readonly newcomersVote?: boolean;
-  /** If true, leaders change all members at once, without waiting for new voters to catch up. */
+  /**
+   * Enables a deliberate bug: the leader changes all members at once, without waiting for new
+   * voters to catch up.
+   */
   readonly rushes?: boolean;
-  /** Injects the bug into a full node's write-ahead log. */
+  /** Injects the bug by patching the write-ahead log of a simulated node. */
   readonly spoil?: (log: NodeLog) => void;
-  /** Wraps the file system that a full node's write-ahead log uses. */
+  /** Injects the bug by wrapping the file system that a simulated node's write-ahead log uses. */
   readonly fileSystem?: (disk: FileSystem) => FileSystem;
   readonly machine?: KvStateMachineBugs;
 }

@@ -5,12 +5,15 @@ import type { DiskIdsByNode } from '../../../storage/identity-port.js';
 /** A node that belongs to the cluster. */
 export interface Member {
   readonly node: NodeName;
-  /** The only disk id accepted for this node name. Null until the node joins with an empty disk. */
+  /**
+   * The id of the only data directory with which this node may participate. Null while the cluster
+   * is waiting for the node to join with an empty directory.
+   */
   readonly disk: string | null;
   readonly leaving?: 'forGood' | 'toReturn';
 }
 
-/** One version of the simulated cluster's member records. */
+/** One version of the simulated cluster's member list and desired voters. */
 export interface MemberRecordsVersion {
   readonly version: number;
   readonly members: readonly Member[];
@@ -18,25 +21,35 @@ export interface MemberRecordsVersion {
 }
 
 /**
- * Simulates the member records of partition 0, following the rules of `member-rules.ts` in
- * `libs/state-machine`. The records change in one place, and nodes may read the changes late.
+ * Simulates the cluster's member list, which production stores in partition 0. It follows the rules
+ * of `member-rules.ts` in `libs/state-machine`. All nodes share one instance and poll it, so a node
+ * may see a change late.
  */
 export class MemberRecords {
   /** The current member records, or null until the cluster has been bootstrapped. */
   latest: MemberRecordsVersion | null = null;
-  /** The last few desired voter sets. A leader with stale records may still act on any of them. */
+  /**
+   * The most recent few sets of desired voters. A leader that has read an outdated member list may
+   * still change the Raft configuration to any of these sets.
+   */
   votersLately: readonly (readonly NodeName[])[] = [];
   readonly counts = { admittedDisks: 0, forgottenDisks: 0 };
   /** The disk ids with which the cluster was bootstrapped, or null before the bootstrap. */
   began: DiskIdsByNode | null = null;
-  /** For each node, the version of the member records that removed its previous disk. */
+  /**
+   * For each node name, the version of the member list in which the node's previous disk id was
+   * removed.
+   */
   private readonly forgottenIn = new Map<NodeName, number>();
-  /** For each disk, the version of the member records that is stored on it. */
+  /** For each disk id, the version of the member list that the node has stored on that disk. */
   private readonly writtenOn = new Map<string, number>();
 
   constructor(
     private readonly random: Random,
-    /** Enables the planted bug that admits a new disk before the old one is removed. */
+    /**
+     * Enables a deliberate bug: a node may rejoin with an empty disk before its old disk has been
+     * removed from the member list.
+     */
     private readonly isHasty: boolean,
   ) {}
 
@@ -48,7 +61,7 @@ export class MemberRecords {
     this.latest = { version: 0, members, voters: members.map(({ node }) => node) };
   }
 
-  /** Returns true if this disk joined after the cluster was bootstrapped. */
+  /** Returns true if the node joined with this disk id after the cluster was bootstrapped. */
   isNewcomer(node: NodeName, disk: string): boolean {
     return this.latest !== null && this.began?.[node] !== disk;
   }
@@ -67,8 +80,9 @@ export class MemberRecords {
   }
 
   /**
-   * Admits a node with an empty disk, once all other members have stored the removal of its
-   * previous disk. A member that has not stored the removal would still count the old disk's votes.
+   * Admits a node that has an empty disk. The node is admitted only after all other members have
+   * stored a member list without the node's previous disk id. Until then, a member could count
+   * votes from both the old and the new disk.
    */
   admit(node: NodeName, disk: string): void {
     const known = this.find(node);
@@ -80,8 +94,8 @@ export class MemberRecords {
     if (!isFree && !(this.isHasty && known?.leaving === 'toReturn')) return;
     this.counts.admittedDisks += 1;
     this.put(node, { node, disk });
-    // The new disk participates only after it learns of its admission, and so of all earlier
-    // changes.
+    // Treat the admitted node as having stored the current member list. It participates only after
+    // it has read the list that admits it, which includes all earlier changes.
     this.recordStoredVersion(disk, this.latest?.version ?? 0);
   }
 
@@ -102,7 +116,10 @@ export class MemberRecords {
     return this.writtenOn.get(disk) ?? 0;
   }
 
-  /** Removes a leaving member's disk, once no partition's configuration includes the member. */
+  /**
+   * Removes a leaving member's disk id from the member list. Call this only when no partition's
+   * Raft configuration includes the member.
+   */
   forget(node: NodeName, disk: string): void {
     const known = this.find(node);
     if (known?.disk !== disk || known.leaving === undefined) return;
@@ -144,7 +161,8 @@ export function desiredReplicasOf({ members, voters }: MemberRecordsVersion): Wa
 }
 
 /**
- * Returns the disk ids whose votes and acknowledgements count, including those of leaving members.
+ * Returns the disk id of each member, including members that are leaving. Votes and
+ * acknowledgements are accepted only from these disk ids.
  */
 export const memberDiskIds = ({ members }: MemberRecordsVersion): DiskIdsByNode =>
   Object.fromEntries(members.flatMap(({ node, disk }) => (disk === null ? [] : [[node, disk]])));

@@ -12,9 +12,15 @@ import type { MemberRecords, MemberRecordsVersion } from './member-records.js';
 /** The membership state and callbacks shared by all nodes of a simulation run. */
 export interface SharedMembership {
   readonly records: MemberRecords;
-  /** Enables the planted bug in which leaders change all members at once, without waiting. */
+  /**
+   * Enables a deliberate bug: the leader changes all members at once, without waiting for new
+   * voters to catch up.
+   */
   readonly rushes: boolean;
-  /** Reads the member records with a network delay. Resolves to null if none are available. */
+  /**
+   * Reads the cluster's member list after a simulated network delay. Resolves to null if the
+   * cluster has not been bootstrapped yet.
+   */
   consult(from: NodeName): Promise<MemberRecordsVersion | null>;
   onViolation(fault: Violation): void;
   /** Called when a leader has proposed a new Raft configuration. */
@@ -44,8 +50,8 @@ export class MembershipTracker {
   readonly isMember = (node: NodeName, disk: string): boolean => this.disks?.[node] === disk;
 
   /**
-   * True if this disk is a member according to the latest records, which the node may not have
-   * read.
+   * True if the latest member list contains this node with its current disk id. The node itself may
+   * not have read that list yet.
    */
   get isMemberNow(): boolean {
     const member = this.group?.records.find(this.self) ?? null;
@@ -58,7 +64,10 @@ export class MembershipTracker {
 
   readonly names = (): readonly NodeName[] => Object.keys(this.disks ?? {}) as NodeName[];
 
-  /** Returns the peers that a starting node contacts: the initial members and all current ones. */
+  /**
+   * Returns the names of the nodes that a starting node contacts: the cluster's initial members and
+   * its current members.
+   */
   peersOr(initial: readonly NodeName[]): readonly NodeName[] {
     const known = this.group?.records.latest?.members ?? [];
     return [...new Set([...initial, ...known.map(({ node }) => node), this.self])];
@@ -81,8 +90,8 @@ export class MembershipTracker {
   }
 
   /**
-   * Joins the cluster and resolves when the node may participate. A node with an empty disk
-   * requests admission whenever a member answers it.
+   * Joins the cluster and resolves when the node may participate. If the node has an empty disk, it
+   * requests admission each time an existing member replies to its handshake.
    */
   async join(
     hello: JoinHandshake,
@@ -102,14 +111,20 @@ export class MembershipTracker {
     group?.records.begin(members.disks);
   }
 
-  /** Joins by node name without a disk check. Used only by the planted bug `names-are-disks`. */
+  /**
+   * Joins the cluster by node name alone, without checking disk ids. Only the deliberately injected
+   * bug `names-are-disks` uses this method.
+   */
   async joinByName(): Promise<void> {
     if (this.identity.members !== null) return;
     const disks = { [this.self]: this.identity.own };
     await this.identity.remember({ disks, asOf: 0, incarnation: null, former: [] });
   }
 
-  /** Polls the member records and acts on them until the simulated process exits. */
+  /**
+   * Polls the cluster's member list until the simulated process exits. While the node is the
+   * leader, it changes the Raft configuration to match the list.
+   */
   follow(node: RaftNode, clock: Clock, onDismissed: () => void): void {
     if (this.group === null) return;
     const { group } = this;
@@ -122,8 +137,8 @@ export class MembershipTracker {
           if (roster === null) return;
           await this.learn(roster);
           if (memberDiskIds(roster)[this.self] !== this.identity.own) onDismissed();
-          // A leader acts only on records read in its current term, because older ones may be
-          // obsolete.
+          // Change the Raft configuration only if this node was leader in the same term before and
+          // after it read the member list. Otherwise another leader may have acted on a newer list.
           else if (term !== null && this.termLed(node) === term)
             await this.move(node, roster, term);
         })
@@ -156,7 +171,8 @@ export class MembershipTracker {
       group?.onProposed(this.self, after);
     for (const { node: name, disk, leaving } of roster.members) {
       if (leaving === undefined || disk === null || this.countsOn(node, name)) continue;
-      // Confirm leadership, which proves that no other leader has re-added the old disk meanwhile.
+      // Confirm leadership with a quorum before removing the member's disk id. This proves that no
+      // newer leader has added the member back to the Raft configuration.
       await node.readIndex(partition, 1_000);
       if (this.termLed(node) !== term || this.countsOn(node, name)) return;
       group?.records.forget(name, disk);

@@ -47,9 +47,10 @@ export class SimulatedOperator {
   }
 
   /**
-   * Returns true if this node can safely lose its data: every voter set that any node may be using
-   * keeps an intact majority without it. Otherwise even a correct implementation would lose
-   * entries.
+   * Returns true if this node's data can be destroyed without losing committed entries. That
+   * requires a majority of undamaged nodes, not counting this node, in every voter set that may
+   * still be in use. Without this check, even a correct Raft implementation would fail the
+   * simulation.
    */
   private isExpendable(node: FullNode): boolean {
     const isWhole = (name: NodeName): boolean =>
@@ -65,7 +66,8 @@ export class SimulatedOperator {
   }
 
   /**
-   * Returns true if no member is joining or leaving and the Raft configuration matches the records.
+   * Returns true if no member is joining or leaving, and the Raft configuration has the desired
+   * voters and learners.
    */
   isSettled({ conf }: ReplicaStatus): boolean {
     const { latest } = this.records;
@@ -79,8 +81,9 @@ export class SimulatedOperator {
   }
 
   /**
-   * Gives one node its old, replaced disk again while other members exist. Returns that node, or
-   * null.
+   * Simulates an operator mistake by mounting a node's old disk, which was replaced earlier. The
+   * cluster must have at least one other member. Returns the affected node, or null if no node
+   * qualifies.
    */
   bringOldDiskBack(): FullNode | null {
     const isMissed = (node: FullNode): boolean => this.members().some((other) => other !== node);

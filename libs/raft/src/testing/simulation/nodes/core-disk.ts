@@ -14,13 +14,14 @@ interface QueuedWrite {
 }
 
 /**
- * The simulated disk of a core-only node. It performs one write at a time, each durable after a
- * delay. A crash keeps a prefix of the pending writes and may tear the next one.
+ * The simulated disk of a node that runs only the Raft core. It performs one write at a time, and
+ * each write becomes durable after a delay. A crash keeps the first few pending writes, may keep
+ * part of the next write, and loses the rest.
  */
 export class CoreOnlyNodeDisk {
   readonly log: MemoryLog;
   hardState: HardState = { term: term(0), vote: null, commit: logIndex(0) };
-  /** The serialized state machine that belongs to the log's snapshot. */
+  /** The serialized state machine data of the latest snapshot, or null if there is no snapshot. */
   image: Uint8Array | null = null;
   readonly counts = { writes: 0, stalls: 0, lostWrites: 0, tornWrites: 0 };
   faults: DiskFaults = { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 };
@@ -56,7 +57,8 @@ export class CoreOnlyNodeDisk {
     this.counts.tornWrites += 1;
     const { entries } = torn.ready;
     const prefix = entries.slice(0, random.below(entries.length + 1));
-    // Entries never have a higher term than the stored hard state, which would be written first.
+    // Keep the partly written entries only if their term does not exceed the stored term. A real
+    // log would have persisted the higher term before those entries.
     const last = prefix[prefix.length - 1];
     if (last !== undefined && last.term <= this.hardState.term) this.log.write(prefix, null);
   }

@@ -19,7 +19,7 @@ import { PendingOutcomes } from './pending-outcomes.js';
 import { internalRaftState } from './raft-internals.js';
 import type { ProposalOutcome, SimulatedNode } from './sim-node.js';
 
-/** The settings and callbacks shared by all core-only nodes of a simulation run. */
+/** The settings and callbacks shared by all nodes of a simulation that runs only the Raft core. */
 interface CoreGroup {
   readonly oracle: Oracle;
   readonly bootstrap: ConfState;
@@ -35,7 +35,8 @@ interface CoreGroup {
 
 /**
  * A simulated node that consists of the Raft core, a minimal driver and a simulated disk. It runs
- * many times faster than a full node, so bugs in the core usually appear here first.
+ * many times faster than `FullNode`, which uses the production driver and log, so it finds bugs in
+ * the core sooner.
  */
 export class CoreOnlyNode implements SimulatedNode {
   readonly name: NodeName;
@@ -46,7 +47,7 @@ export class CoreOnlyNode implements SimulatedNode {
   private machine: KvStateMachine;
   private outcomes = new PendingOutcomes();
   private snapshotAt = logIndex(0);
-  /** The time on this node's clock up to which the Raft core has received its ticks. */
+  /** The time, on this node's clock, of the last tick that was delivered to the Raft core. */
   private tickedUntil = 0;
   /** Snapshot data that was received but is not yet installed, by log index. */
   private images = new Map<LogIndex, Uint8Array>();
@@ -151,7 +152,8 @@ export class CoreOnlyNode implements SimulatedNode {
     this.disk.faults = faults;
   }
 
-  // A core-only node has no files, so file faults do nothing here. `FullNode` implements them.
+  // This node runs only the Raft core and has no files, so the following file faults do nothing.
+  // `FullNode` implements them.
   fullDisk(): void {}
   failSync(): void {}
   rot(): void {}
@@ -200,7 +202,8 @@ export class CoreOnlyNode implements SimulatedNode {
   private ticking(): void {
     this.host.clock.after(this.group.tickMs, () => this.ticking());
     if (this.group.makesUpTicks) this.catchUp();
-    // A whole pause counts as one tick, so that it does not trigger an election.
+    // Deliver one tick even after a long process pause, so that the pause does not trigger an
+    // election.
     else this.replica?.tick();
     this.work();
   }

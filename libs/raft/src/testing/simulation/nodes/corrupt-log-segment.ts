@@ -2,12 +2,12 @@ import type { Random } from '@metad/foundation';
 import type { SimulatedDisk } from '../../simulated-disk.js';
 
 /**
- * Damages a node's log with a flipped bit or a misdirected write, which the node finds at its next
- * start. Returns the names of the faults injected.
+ * Damages a node's log with a flipped bit or a misdirected write. The node detects the damage at
+ * its next start. Returns the names of the injected faults.
  *
- * Half of the time it targets the newest confirmed records, in the segment before the current one.
- * It avoids unconfirmed records, because damage there looks like a torn write, which crashes
- * already test.
+ * The newest written segment is never damaged, because recovery could mistake damage there for an
+ * interrupted write, which the crash faults already test. Half of the calls damage the last records
+ * of the preceding segment.
  */
 export function corruptLogSegment(
   disk: SimulatedDisk,

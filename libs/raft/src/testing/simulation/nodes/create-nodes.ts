@@ -29,7 +29,10 @@ interface SimulationContext {
   readonly network: SimulatedNetwork;
   readonly oracle: Oracle;
   readonly sabotage: PlantedBug | null;
-  /** The simulated member records, or null if the run has no operator. */
+  /**
+   * The simulated cluster's member list, or null if the run does not simulate an operator who adds
+   * and removes nodes.
+   */
   readonly records: MemberRecords | null;
 }
 
@@ -85,7 +88,8 @@ export function createFullNodes(cast: SimulationContext): readonly FullNode[] {
       world.after(1_000, () => resolve(null));
       network.send(from, to, () => {
         const hello = nodes.get(to)?.hello() ?? null;
-        // A node that is down yields null without a timeout, as with NATS.
+        // If the target node is down, reply with null instead of timing out. This mimics the "no
+        // responders" reply of NATS.
         network.send(to, from, () => resolve(hello));
       });
     });
@@ -124,8 +128,8 @@ function createSharedMembership(
   nodes: ReadonlyMap<NodeName, FullNode>,
 ): SharedMembership | null {
   if (records === null) return null;
-  // Member records bypass the simulated network, because a node that is cut off from this partition
-  // may still reach partition 0.
+  // Reads of the member list bypass the simulated network. In production the list is stored in
+  // partition 0, which a node may still reach while it is cut off from the simulated partition.
   const consult = (from: NodeName): Promise<MemberRecordsVersion | null> =>
     new Promise((resolve) => {
       const host = nodes.get(from)?.host;

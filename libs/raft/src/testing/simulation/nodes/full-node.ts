@@ -34,7 +34,7 @@ import { createSimulatedTransport } from './sim-transport.js';
 const PARTITION = partitionId(1);
 const SEGMENT_BYTES = 32 * 1024;
 
-/** The settings and services shared by all full nodes of a simulation run. */
+/** The settings and services shared by all `FullNode` instances of a simulation run. */
 interface FullNodeGroup {
   readonly oracle: Oracle;
   readonly bootstrap: ConfState;
@@ -46,7 +46,10 @@ interface FullNodeGroup {
   /** The names of the cluster's initial members. */
   readonly members: readonly NodeName[];
   ask(from: NodeName, to: NodeName): Promise<JoinHandshake | null>;
-  /** The shared membership state, or null if the run has no operator. */
+  /**
+   * The member list and callbacks that all nodes share. Null if the run does not simulate an
+   * operator who adds and removes nodes.
+   */
   readonly changing: SharedMembership | null;
 }
 
@@ -56,7 +59,9 @@ interface RunningProcess {
   readonly log: NodeLog;
   readonly transport: Transport;
   readonly machine: () => KvStateMachine | null;
-  /** Returns true if the member records currently list this disk for the node's name. */
+  /**
+   * Returns true if the cluster's current member list contains this node with its current disk id.
+   */
   readonly isMember: () => boolean;
 }
 
@@ -66,8 +71,8 @@ export class FullNode implements SimulatedNode {
   readonly shelf: SwappableDisks;
   readonly counts: Record<string, number> = {};
   /**
-   * The process generation (`Host.life`) in which the log was last damaged, or null once a later
-   * process has a healthy log.
+   * Identifies the run of the node's process (`SimulatedHost.life`) during which its log was last
+   * damaged. Reset to null when a later run has a healthy log.
    */
   private damagedIn: number | null = null;
   lastTrouble: string | null = null;
@@ -76,7 +81,10 @@ export class FullNode implements SimulatedNode {
   /** Builds the node's reply to a peer's join request. Null while the node cannot reply. */
   private greeting: (() => JoinHandshake) | null = null;
   private syncMs = 1;
-  /** The replica's state when it was last observed running on its correct disk. */
+  /**
+   * The replica's most recently observed state. It is updated only while the node is a cluster
+   * member and runs with its registered disk.
+   */
   lastSeen: LastObservedReplica | null = null;
 
   constructor(
@@ -105,7 +113,10 @@ export class FullNode implements SimulatedNode {
     return this.damagedIn !== null;
   }
 
-  /** True if the node is running on its own disk, with every entry that it has acknowledged. */
+  /**
+   * True if the node is running with the correct disk and still has every log entry that it has
+   * acknowledged.
+   */
   get isWhole(): boolean {
     return !this.damaged && this.partition() !== null;
   }
@@ -164,7 +175,9 @@ export class FullNode implements SimulatedNode {
     return true;
   }
 
-  /** True if the node is running on a disk other than its own. */
+  /**
+   * True if the node is running with a wrong disk: an empty one, or an old one that was replaced.
+   */
   get isMistaken(): boolean {
     return this.running !== null && this.shelf.isRemoved;
   }
@@ -341,7 +354,10 @@ export class FullNode implements SimulatedNode {
     return { node, log, transport, machine: () => machine, isMember: () => watch.isMemberNow };
   }
 
-  /** Creates a state machine that reports to the oracle only while this process is alive. */
+  /**
+   * Creates a state machine that reports applied entries to the invariant checker. It stops
+   * reporting when the simulated process exits.
+   */
   private newMachine(life: number): KvStateMachine {
     const { host, name } = this;
     const { oracle, sabotage } = this.group;
@@ -386,8 +402,8 @@ export class FullNode implements SimulatedNode {
   }
 
   /**
-   * Stops a node that is not admitted to the cluster. If the run has an operator, the node restarts
-   * and asks again.
+   * Stops a node that the cluster has refused to admit. If the simulation includes membership
+   * changes by an operator, the node restarts and tries to join again.
    */
   private keepOut(): void {
     this.count('keptOut');

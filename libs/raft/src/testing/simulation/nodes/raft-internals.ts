@@ -5,8 +5,9 @@ import type { RaftEngine } from '../../../node/engine.js';
 import type { Partition } from '../../../node/partition/partition.js';
 import type { RaftNode } from '../../../node/raft-node-port.js';
 
-// These helpers are the only test support code that reads private Raft state. Interaction scripts
-// and the oracle use them to compare logs, and planted bugs use them to patch replicas.
+// These helpers are the only test support code that reads private Raft state. Scripted tests and
+// the simulation's invariant checks use them to compare logs. The simulation also uses them to
+// inject deliberate bugs into replicas.
 
 /** Returns the private Raft state of a replica. */
 export const internalRaftState = (replica: Replica): RaftState =>

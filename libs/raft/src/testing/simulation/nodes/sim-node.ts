@@ -7,7 +7,10 @@ import type { SimulatedHost } from '../world/host.js';
 /** The outcome of a proposal: applied at an index, certainly dropped, or unknown. */
 export type ProposalOutcome = { readonly index: LogIndex } | 'dropped' | 'unknown';
 
-/** A node in the simulation, either core-only or full. Each callback is called at most once. */
+/**
+ * A node in the simulation. `CoreOnlyNode` runs only the Raft core, and `FullNode` runs the
+ * production driver and log. Each callback passed to a method is called at most once.
+ */
 export interface SimulatedNode {
   readonly name: NodeName;
   readonly host: SimulatedHost;
@@ -30,7 +33,9 @@ export interface SimulatedNode {
   /** Asks this node to transfer leadership. Does nothing unless the node is the leader. */
   transfer(to: NodeName): void;
   changeMembers(change: ConfChange): void;
-  /** Notifies this node that the node of the given leader is down. */
+  /**
+   * Notifies this node that `leader` is down. If `campaign` is true, the node starts an election.
+   */
   leaderGone(leader: NodeName, campaign: boolean): void;
   diskFaults(faults: DiskFaults): void;
   /** Makes the node's disk full, so that writes fail, or frees it again. */
@@ -41,12 +46,16 @@ export interface SimulatedNode {
   rot(): void;
   /** Temporarily swaps the node's disk for an empty one. The node must be down. */
   loseDisk(): void;
-  /** Crashes the node and restores its own disk. Returns false if that disk is already mounted. */
+  /**
+   * Undoes a temporary disk swap: crashes the node and mounts its original disk again. Returns
+   * false if the original disk is already mounted.
+   */
   giveDiskBack(): boolean;
   /** Copies the node's disk for a later rollback. The node must be down. */
   copyDisk(): void;
   /**
-   * Crashes the node and rolls its disk back to the copy. Returns false if that is not possible.
+   * Crashes the node and replaces its disk with the copy made by `copyDisk`. Returns false if there
+   * is no copy, or if the other `nodes` could not detect the rollback.
    */
   putDiskBack(nodes: readonly SimulatedNode[]): boolean;
   /** Multiplies the duration of the node's syncs by `factor`. */

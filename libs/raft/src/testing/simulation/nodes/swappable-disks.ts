@@ -8,8 +8,9 @@ import { SimulatedDisk } from '../../simulated-disk.js';
 export const SIMULATED_DATA_DIRECTORY = '/data';
 
 /**
- * The disks of one simulated machine: the mounted disk, and removed, replaced or copied ones. Disks
- * may be swapped or copied only while the machine is off.
+ * Holds the disks of one simulated machine: the mounted disk, a temporarily removed disk, an old
+ * replaced disk and a copy for rollbacks. Disks may be swapped or copied only while the machine is
+ * off.
  */
 export class SwappableDisks {
   mounted: SimulatedDisk;
@@ -17,9 +18,15 @@ export class SwappableDisks {
   private removed: SimulatedDisk | null = null;
   /** The disk that the node used before its last permanent disk replacement. */
   private former: SimulatedDisk | null = null;
-  /** An earlier copy of the disk, with the log's first durability mark after the copy was taken. */
+  /**
+   * An earlier copy of the disk, for simulating a rollback. `since` is a durability mark (a token
+   * for an fsynced write) that identifies the first write missing from the copy.
+   */
   private copy: { readonly disk: SimulatedDisk; since: Uint8Array | null } | null = null;
-  /** The last durability mark of the disk that was rolled back to the copy. */
+  /**
+   * After a disk rollback, the durability mark (a token for an fsynced write) of the last write
+   * that the rollback discarded.
+   */
   private lost: Uint8Array | null = null;
 
   constructor(
@@ -34,7 +41,8 @@ export class SwappableDisks {
   }
 
   /**
-   * Temporarily mounts an empty disk instead of the node's own, if that disk has joined a cluster.
+   * Temporarily replaces the node's disk with an empty disk. Does nothing if the node has not
+   * joined a cluster yet.
    */
   remove(): void {
     if (this.removed !== null || !hasJoinedCluster(this.mounted)) return;
@@ -56,7 +64,8 @@ export class SwappableDisks {
   /** Permanently replaces the node's disk with an empty one. */
   replace(): void {
     const own = this.removed ?? this.mounted;
-    // Do not keep a disk that never joined, because it would correctly be accepted as the new disk.
+    // Keep the old disk for later "wrong disk" faults only if it has joined the cluster. An unused
+    // disk is equivalent to a new one, so the cluster would be right to accept it.
     if (hasJoinedCluster(own)) this.former = own;
     this.mounted = this.newDisk();
     this.removed = null;
@@ -81,15 +90,19 @@ export class SwappableDisks {
     this.copy = { disk: this.mounted.clone(this.random.below(1 << 30)), since: null };
   }
 
-  /** Called when the node opens its log. Records the first durability mark after a disk copy. */
+  /**
+   * Called when the node opens its log. If the disk was just copied, saves the log's current
+   * durability mark (a token for the last fsynced write), which identifies a write that the copy
+   * lacks.
+   */
   opened(log: NodeLog): void {
     if (this.copy !== null) this.copy.since ??= log.mark();
   }
 
   /**
-   * Rolls the disk back to its copy and returns true, provided that all `others` have stored a
-   * durability mark issued after the copy was taken. Without such a mark a peer cannot detect the
-   * rollback.
+   * Rolls the disk back to its earlier copy and returns true. Returns false instead if any of the
+   * `others` could not detect the rollback. A peer can detect it only if it has stored a durability
+   * mark (a token for an fsynced write) that this node issued after the copy was made.
    */
   putBack(name: NodeName, log: NodeLog, others: readonly SwappableDisks[]): boolean {
     const { copy } = this;
@@ -102,7 +115,10 @@ export class SwappableDisks {
     return true;
   }
 
-  /** Returns true if the disk was rolled back and the log has not yet handled the loss. */
+  /**
+   * Returns true if the disk was rolled back to an earlier copy and the node has not yet detected
+   * the resulting data loss.
+   */
   isUnaware(log: NodeLog): boolean {
     if (this.lost !== null && !log.hasLost(this.lost)) this.lost = null;
     return this.lost !== null;

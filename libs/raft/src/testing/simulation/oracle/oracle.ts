@@ -18,11 +18,17 @@ export interface ObservedNodeState {
   readonly raft: RaftState;
 }
 
-/** The state of a replica when it was last observed running on its registered disk. */
+/**
+ * The most recently observed state of a replica, taken while its node was a cluster member and ran
+ * with its registered disk.
+ */
 export interface LastObservedReplica {
   readonly raft: RaftState;
   readonly at: number;
-  /** True if the replica was neither stopped nor being refilled after damage. */
+  /**
+   * True if the replica was running normally: it was not stopped and was not recovering from log
+   * damage.
+   */
   readonly isWhole: boolean;
 }
 
@@ -56,7 +62,10 @@ export class Oracle {
   private readonly leaders = new Map<number, NodeName>();
   private readonly seen = new Map<NodeName, Seen>();
 
-  /** Checks state machine safety, exactly-once execution, and equal digests at equal indexes. */
+  /**
+   * Called when a node applies a log entry. Checks that all nodes apply the same entry at this
+   * index and reach the same state hash, and that no command takes effect twice.
+   */
   onApply(by: NodeName, entry: Entry, effect: string | null, digest: number): void {
     const data = fingerprint(entry);
     const known = this.applied.get(entry.index);
@@ -128,9 +137,9 @@ export class Oracle {
       () => `election safety: ${known} and ${name} are both leader in term ${term}`,
     );
     this.leaders.set(term, name);
-    // Leader completeness: this leader's log has every entry committed in an earlier term. Delayed
-    // votes can elect a leader for a term that other nodes have left, so entries committed in later
-    // terms are skipped.
+    // Check Raft's leader completeness property: the leader's log must contain every entry that was
+    // committed in an earlier term. Entries committed in the same or a later term are skipped,
+    // because delayed votes can elect a leader after the other nodes have moved on to a later term.
     for (let index: number = log.firstIndex(); index <= this.appliedMax; index += 1) {
       const committed = this.applied.get(index)?.term;
       if (committed === undefined) continue;

@@ -19,8 +19,9 @@ export class ClientHistory {
 }
 
 /**
- * A simulated client. It retries a command with the same id until it learns the outcome, and tries
- * another node after a rejection. After too many attempts it gives up, leaving the outcome unknown.
+ * A simulated client. It resends a command with the same id until the command is acknowledged, and
+ * may switch nodes after a failed attempt. After too many attempts it gives up, without knowing
+ * whether the command took effect.
  */
 export class SimulatedClient {
   private sequence = 0;
@@ -121,7 +122,10 @@ export class SimulatedClient {
     this.reach(node, () => node.propose(data, (fate) => this.back(() => answer(fate))));
   }
 
-  /** Returns a callback that passes only its first result to `done`, or `otherwise` on timeout. */
+  /**
+   * Wraps `done` so that it is called exactly once: with the first result, or with the value
+   * `otherwise` if no result arrives before a random timeout.
+   */
   private once<T>(otherwise: T, done: (value: T) => void): (value: T) => void {
     let open = true;
     const answer = (value: T): void => {
@@ -154,8 +158,8 @@ export class SimulatedClient {
   }
 
   /**
-   * After a failed attempt, switches to the leader that the current node names, or to a random
-   * node.
+   * Chooses the node for the next request after a failed attempt: either the leader as reported by
+   * the previous target node, or a random node.
    */
   private miss(): void {
     const leader = this.aim().status()?.leader ?? null;

@@ -6,16 +6,16 @@ export interface RegisterOperation {
   value: string;
   readonly invokedAt: number;
   /**
-   * Completion time, or Infinity if the outcome is unknown and the write may take effect at any
-   * time.
+   * The time at which the client saw the operation complete. Infinity for a write that was never
+   * acknowledged, because such a write may take effect at any later time.
    */
   completedAt: number;
 }
 
 interface Zone {
-  /** The earliest completion time of any operation with this value. */
+  /** The earliest completion time among the operations that wrote or read this value. */
   readonly low: number;
-  /** The latest invocation time of any operation with this value. */
+  /** The latest start time among the operations that wrote or read this value. */
   readonly high: number;
   readonly value: string;
 }
@@ -67,7 +67,9 @@ function findZoneViolation(key: string, zones: readonly Zone[]): string | null {
   }
   for (const { low, high, value } of zones) {
     if (low < high) continue;
-    // A backward zone extends from a cluster's last invocation to its first completion.
+    // All operations on this value overlap in time, from the last start (`high`) to the first
+    // completion (`low`). This interval must not lie within a period in which the register had to
+    // hold another value.
     const around = forward.find((zone) => zone.low < high && low < zone.high);
     if (around !== undefined)
       return `${key}: ${value} took effect while the register must have held ${around.value}`;

@@ -5,7 +5,8 @@ import type { StateSnapshot, StateMachine } from '../../../node/state-machine-po
 import { decodeCommand } from './kv-command.js';
 
 /**
- * Is notified of every entry that the state machine applies and every snapshot that it restores.
+ * Receives a notification for every entry that the state machine applies and every snapshot that it
+ * restores.
  */
 interface ApplyObserver {
   applied(entry: Entry, effect: string | null, digest: number): void;

@@ -11,7 +11,10 @@ const EPOCH_MS = 1_700_000_000_000;
 export class SimulatedHost {
   paused = false;
   up = false;
-  /** Process generation, incremented at every start and kill to invalidate old callbacks. */
+  /**
+   * Counter that is incremented whenever the simulated process starts or is killed. A callback is
+   * discarded if the counter has changed since it was scheduled.
+   */
   life = 0;
   private backlog: (() => void)[] = [];
 
@@ -61,7 +64,10 @@ export class SimulatedHost {
     });
   }
 
-  /** Runs `callback` now, or on resume if the process is paused. Does nothing if it is down. */
+  /**
+   * Runs `callback` immediately. If the simulated process is paused, the callback runs when the
+   * process resumes. If the process is down, the callback is discarded.
+   */
   run(callback: () => void): void {
     if (!this.up) return;
     if (this.paused) this.backlog.push(callback);

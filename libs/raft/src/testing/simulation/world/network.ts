@@ -48,7 +48,10 @@ export class SimulatedNetwork {
     }
   }
 
-  /** Returns the delay of each copy of a message to deliver; an empty list drops the message. */
+  /**
+   * Decides how a message is delivered. Returns one delay in milliseconds per copy to deliver: none
+   * if the message is dropped, and two if it is duplicated.
+   */
   route(from: NodeName, to: NodeName): readonly number[] {
     const { random } = this.world;
     this.counts.sent += 1;

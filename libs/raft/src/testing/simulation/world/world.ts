@@ -10,7 +10,7 @@ interface Event {
 const earlier = (a: Event, b: Event): boolean =>
   a.at < b.at || (a.at === b.at && a.order < b.order);
 
-/** Waits until all promise callbacks that need no further simulation event have run. */
+/** Waits until Node.js has run all pending promise callbacks. */
 const settlePromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /**
@@ -29,7 +29,10 @@ export class SimulationScheduler {
 
   constructor(
     readonly seed: number,
-    /** Whether to wait for promises after each event. Runs without promises are much faster. */
+    /**
+     * If true, pending promise callbacks are run after each simulation event. Simulations that use
+     * no promises pass false, which is much faster.
+     */
     private readonly promises: boolean,
   ) {
     this.random = seededRandom(seed);
