@@ -50,7 +50,9 @@ interface Payloads {
   /** A command for the system partition (partition 0). */
   readonly system: SystemCommand;
   readonly digest: DigestPayload;
-  /** Changes to the dynamic kinds that the partition has not applied yet. */
+  /**
+   * Changes to the dynamic kinds (record types declared at run time) for the partition to apply.
+   */
   readonly kinds: KindsChange;
   readonly incarnation: IncarnationPayload;
 }
@@ -64,7 +66,10 @@ interface CommandEntry extends EntryStamp {
   readonly provedBy?: string | null;
 }
 
-/** Records whose leases the leader of `term` saw expire. Replicas check each again on apply. */
+/**
+ * Payload of a log entry that lists the records whose leases have expired by the clock of the
+ * leader of `term`. Each replica checks the leases again when it applies the entry.
+ */
 export interface ExpiryPayload {
   readonly term: number;
   readonly records: readonly ExpiringRecord[];
@@ -77,7 +82,10 @@ export interface ExpiringRecord {
   readonly version: number;
 }
 
-/** Lease renewal requests that are batched into one log entry. Each gets its own outcome. */
+/**
+ * Lease renewal requests that are batched into one log entry. Each request succeeds or fails
+ * independently.
+ */
 export interface RenewalsPayload {
   /** Name of the renewal command, such as `RenewInstances`. */
   readonly command: string;
@@ -85,19 +93,23 @@ export interface RenewalsPayload {
 }
 
 /**
- * Payload of an entry that makes every replica compute its state digest. `agreed` is the digest
- * that a majority had at an earlier digest entry, or null if that is unknown.
+ * Payload of a log entry that tells every replica to compute a hash (digest) of its state. `agreed`
+ * is the digest that a majority of replicas computed at an earlier such entry, or null if the
+ * leader does not know it.
  */
 export interface DigestPayload {
   readonly agreed: DigestAtIndex | null;
 }
 
 /**
- * Payload of the entry that starts a new incarnation of a partition after a restore or a forced
- * recovery. The entry begins a term, so every lease gets its full TTL again.
+ * Payload of the first log entry after a restore from backup or a forced recovery from a lost
+ * majority. The entry begins a new Raft term, so every lease restarts with its full TTL.
  */
 export interface IncarnationPayload {
-  /** Number of record versions to skip, because the lost history may have assigned them. */
+  /**
+   * Number of record version numbers to skip, because log entries that were lost in the restore or
+   * recovery may already have used them.
+   */
   readonly versionsSkipped: number;
 }
 
@@ -153,9 +165,9 @@ let slab = Buffer.alloc(0);
 let slabUsed = 0;
 
 /**
- * Allocates memory for a log entry from a slab that holds only entries. An entry stays in the log's
- * tail for a long time, so in Node's shared `Buffer` pool it would keep the whole pool alive, which
- * costs four times the entry's own size.
+ * Allocates memory for a log entry from a buffer that is reserved for log entries. Node's shared
+ * `Buffer` pool is unsuitable, because a long-lived entry would keep a whole pool buffer alive and
+ * so retain four times its own size.
  */
 function allocateEntry(length: number): Buffer {
   if (length * 2 > SLAB_BYTES) return Buffer.allocUnsafeSlow(length);
@@ -182,7 +194,7 @@ function writeHeader(
 /** A log entry whose header and names are decoded. The body is still JSON text. */
 export interface DecodedEntry extends EntryStamp {
   readonly type: EntryType;
-  /** Namespace of the command. It and `command` are empty for other entry types. */
+  /** Namespace of the command, or an empty string if the log entry is not a command. */
   readonly namespace: string;
   readonly command: string;
   /** Authenticated identity of the command's sender, or null if the entry records none. */
@@ -228,7 +240,10 @@ export function decodeEntry(
   };
 }
 
-/** Size of the cache of recently decoded names. A name's length and end bytes select its slot. */
+/**
+ * Number of slots in the cache of decoded namespace and command names. The slot is computed from a
+ * name's length and its first and last bytes.
+ */
 const NAME_CACHE_SLOTS = 64;
 const names = new Array<string>(NAME_CACHE_SLOTS).fill('');
 

@@ -30,8 +30,9 @@ interface RunnableCommand {
 }
 
 /**
- * Runs commands against the record store: checks `expect`, calls the kind's decider, applies the
- * resulting events and assigns versions. Each command is atomic.
+ * Runs commands atomically against a partition's records. For each command, the runner checks the
+ * preconditions, asks the record's kind which events to emit, applies those events and assigns
+ * record versions.
  */
 export class CommandRunner {
   constructor(
@@ -66,7 +67,7 @@ export class CommandRunner {
     return this.store.get(registered.kind.kind, namespace, key);
   }
 
-  /** Rolls back every change that the execution made. */
+  /** Rolls back every record change that was made while executing a command. */
   undo(execution: EntryExecution): void {
     this.store.withDeferredWrites(() => this.undoTo(execution, 0, 0));
     execution.prolonged.length = 0;
@@ -229,8 +230,8 @@ export class CommandRunner {
   }
 
   /**
-   * Applies events atomically. If one would make the record too large or violate a constraint, all
-   * are rolled back and the rejection is returned.
+   * Applies a command's events to a record atomically. If any event would make the record too large
+   * or violate a constraint, rolls back all the events and returns the rejection.
    */
   private applyEvents(
     { kind, namespace, key }: RecordAddress,
@@ -268,7 +269,8 @@ export class CommandRunner {
   }
 
   /**
-   * Rolls an execution back to the point at which it had the given numbers of changes and steps.
+   * Undoes the newest record changes, until only `changesMax` changes and `stepsMax` elements of
+   * the undo log remain.
    */
   private undoTo({ changes, steps }: EntryExecution, changesMax: number, stepsMax: number): void {
     for (let at = steps.length - 2; at >= stepsMax; at -= 2) {
@@ -299,8 +301,9 @@ function unknown({ command, data }: RunnableCommand, { context }: EntryExecution
 }
 
 /**
- * Returns true if a change creates a record, changes its value or gives it an owner. Only these
- * changes are checked against constraints, so a lease expiry is never rejected.
+ * Returns true if a change must be checked against the kind's constraints, which is the case if it
+ * creates a record, changes its value or gives it an owner. A lease expiry does none of these, so
+ * it is never rejected.
  */
 const needsConstraintCheck = (before: StoredRecord | null, after: StoredRecord): boolean =>
   before === null ||

@@ -1,9 +1,15 @@
 import type { LogIndex } from '@metad/foundation';
 import type { DigestPayload, DigestAtIndex } from './command-codec.js';
 
-/** Base class for state machines whose replicas compare state digests at `digest` entries. */
+/**
+ * Base class for state machines that detect diverging replicas. At special `digest` log entries,
+ * each replica computes a hash (digest) of its state for comparison with the majority's.
+ */
 export abstract class DigestCheckedStateMachine {
-  /** This replica's digest at the latest `digest` entry. Null after a snapshot is restored. */
+  /**
+   * The hash of this replica's state at the latest `digest` log entry, with that entry's index.
+   * Null after a snapshot is restored.
+   */
   mark: DigestAtIndex | null = null;
   /** True if this replica has stopped because its state differs from the majority's. */
   differs = false;
@@ -12,8 +18,9 @@ export abstract class DigestCheckedStateMachine {
   abstract digest(): string;
 
   /**
-   * Records this replica's digest. Throws, which stops the replica, if the previous digest differs
-   * from the one that a majority had at the same index.
+   * Stores the hash (digest) of this replica's current state. First checks the replica's previous
+   * digest against the majority's digest at the same log index. A mismatch throws an error, which
+   * stops the replica.
    */
   protected compare({ agreed }: DigestPayload, digest: string): void {
     const { mark } = this;

@@ -13,18 +13,24 @@
  */
 export type FeatureLevels = readonly string[];
 
-/** Describes for operators what each feature level added. */
+/**
+ * Describes for operators what each feature level (the cluster-wide version of formats and
+ * behaviour) added.
+ */
 export const FEATURE_LEVELS: FeatureLevels = [
   'the built-in kinds, kinds of applications, batches and leases',
   'undo, clusters that were restored, a note of the newest backup, who sent a command, and quotas',
 ];
 
-/** First feature level at which the log may contain `SetRecord` commands. */
+/**
+ * First feature level at which the log may contain `SetRecord` commands, which overwrite a record
+ * directly.
+ */
 export const SET_RECORD_LEVEL = 2;
 
 /**
- * First feature level at which each namespace has its own command ids and is assigned a
- * deduplication queue, so that one namespace cannot use up the ids or the capacity of another.
+ * First feature level at which command ids are deduplicated per namespace. From this level on, one
+ * namespace cannot collide with another's command ids or fill the whole deduplication table.
  */
 export const PER_NAMESPACE_COMMAND_IDS_LEVEL = 2;
 
@@ -34,7 +40,10 @@ export const MERGED_BATCH_CHANGES_LEVEL = 2;
 /** First feature level at which a log entry may record the authenticated sender of its command. */
 export const AUTHENTICATED_COMMAND_LEVEL = 2;
 
-/** First feature level at which a partition keeps fewer bytes of full command outcomes. */
+/**
+ * First feature level at which the deduplication table has a lower default memory limit for stored
+ * command results.
+ */
 export const SMALLER_OUTCOMES_LEVEL = 2;
 
 /** First feature level at which partition 0 stores namespace quotas. */

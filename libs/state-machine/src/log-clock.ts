@@ -5,18 +5,18 @@ export interface ClockReading {
   /** The leader's wall-clock time. */
   readonly time: LogTime;
   /**
-   * The leader's monotonic clock. Its origin is arbitrary, so only readings of one term compare.
+   * The leader's monotonic clock. Its origin is arbitrary, so two readings can be compared only if
+   * they come from the same Raft term.
    */
   readonly monotonic: number;
 }
 
 /**
- * The two clocks of a partition, which every replica derives from the log entries.
+ * The two clocks of a partition, which every replica derives from timestamps in the log entries.
  *
- * - `time` is the leader's wall-clock time in the latest entry. It does not affect the next entry.
- * - `age` is elapsed time. Within a term, it advances by the difference between the leader's
- *   monotonic readings in consecutive entries. Time between terms is not counted, which can
- *   lengthen a lease but never shortens one.
+ * - `time` is the leader's wall-clock time in the latest entry. It may move backwards.
+ * - `age` is elapsed time. Within a Raft term, it advances with the leader's monotonic clock. Time
+ *   between terms is not counted, so a leader change can lengthen a lease but never shortens one.
  */
 export class LogClock {
   time = 0 as LogTime;
@@ -26,7 +26,10 @@ export class LogClock {
   /** The highest monotonic clock reading seen in `term`. */
   monotonic = 0;
 
-  /** Advances the clocks to an entry's reading. Returns true for the first reading of a term. */
+  /**
+   * Advances the partition's clocks to the timestamps in a log entry. Returns true if the entry is
+   * the first one with timestamps in its Raft term.
+   */
   observe(term: Term, { time, monotonic }: ClockReading): boolean {
     this.time = time;
     const isFirst = term !== this.term;
@@ -36,7 +39,10 @@ export class LogClock {
     return isFirst;
   }
 
-  /** Returns the partition's age at a later monotonic reading of the same term. */
+  /**
+   * Returns the value that the partition's elapsed-time clock will have when the current leader's
+   * monotonic clock reads `monotonic`.
+   */
   ageAt(monotonic: number): LogAge {
     return (this.age + Math.max(0, monotonic - this.monotonic)) as LogAge;
   }

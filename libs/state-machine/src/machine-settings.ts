@@ -7,25 +7,30 @@ import { SMALLER_OUTCOMES_LEVEL } from './feature-level.js';
  */
 export interface MachineSettings {
   /**
-   * How long, in milliseconds of partition age, a retry receives the command's original outcome.
+   * How long a command id is remembered, in milliseconds. During this time, a retry receives the
+   * command's original result.
    */
   readonly deduplicationWindowMs: number;
   /** Maximum number of commands in the deduplication table. Beyond it, the oldest are evicted. */
   readonly commandsRememberedMax: number;
   /**
-   * Maximum number of deduplicated commands that keep their events and record. Older commands keep
-   * only their version, fence and position, and are still never executed twice.
+   * Maximum number of commands for which the deduplication table stores the events and the record.
+   * For older commands it stores only the record version, fencing token and log position, which is
+   * enough to prevent a second execution.
    */
   readonly outcomesInFullMax: number;
-  /** Maximum estimated size, in bytes, of the outcomes that keep their events and record. */
+  /**
+   * Maximum memory, in bytes, for the command results that the deduplication table stores with
+   * their events and record.
+   */
   readonly outcomeBytesMax: number;
   /** Maximum size of a record in bytes. A change that would exceed it is rejected. */
   readonly recordBytesMax: number;
 }
 
 /**
- * Initial settings of every partition. Replicas that start with different values diverge, so
- * released values must never be edited here. Only a log entry may change them.
+ * Initial settings of every partition. Never edit these values after a release, because replicas
+ * that start with different settings diverge. Change settings through a log entry instead.
  */
 export const DEFAULT_SETTINGS: MachineSettings = {
   deduplicationWindowMs: LIMITS.deduplicationWindowMs,
@@ -35,10 +40,16 @@ export const DEFAULT_SETTINGS: MachineSettings = {
   recordBytesMax: LIMITS.recordBytesMax,
 };
 
-/** Default `outcomeBytesMax` from feature level 2 on: 16 MiB for eight partitions, not 64 MiB. */
+/**
+ * Default memory limit per partition for the command results that are stored for retries, from
+ * feature level 2 on.
+ */
 const OUTCOME_BYTES_MAX = 2 * 1024 * 1024;
 
-/** Moves a partition to `level` and adopts that level's defaults. Customised settings are kept. */
+/**
+ * Raises a partition's feature level and switches to the default settings of the new level.
+ * Settings that differ from the old defaults are kept.
+ */
 export function raisePartitionFeatureLevel(
   state: { level: number; settings: MachineSettings },
   level: number,

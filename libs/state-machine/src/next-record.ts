@@ -16,7 +16,10 @@ export interface RecordAddress {
   readonly key: string;
 }
 
-/** The point at which an entry is applied: its index, log time and partition age (for leases). */
+/**
+ * The moment at which a log entry is applied: the entry's index, its wall-clock timestamp, and the
+ * partition's elapsed-time clock (`age`), which leases use.
+ */
 export interface ApplyTime {
   readonly context: Pick<DecideContext, 'now' | 'index'>;
   readonly age: LogAge;
@@ -30,8 +33,8 @@ function leaseFrom({ context, age }: ApplyTime, ttlMs: number | null): Lease | n
 }
 
 /**
- * Returns the lease restarted from now. `shownEnd`, the expiry that projections show, moves only
- * once half of the TTL has passed.
+ * Returns a lease that restarts now with its full TTL. To save database writes, the expiry time
+ * shown in the SQL tables (`shownEnd`) is updated only once it lags by half of the TTL.
  */
 export function renewedLease({ ttlMs, shownEnd }: Lease, moment: ApplyTime): Lease {
   const lease = leaseFrom(moment, ttlMs) as Lease;
@@ -88,8 +91,9 @@ function valueAfter(
 }
 
 /**
- * Returns a record's ownership after an event. A claim or transfer uses the version of its change
- * as the fencing token, so a later owner always has a higher token.
+ * Returns a record's owner, fencing token and ownership lease after an event. When the owner
+ * changes, the record's new version becomes the fencing token, so a later owner always has a higher
+ * token.
  */
 function ownershipAfter(
   { declaration }: KindDefinition,

@@ -12,7 +12,8 @@ export interface AcceptedOutcome {
   /** False if the command was accepted but changed nothing (`noop`). */
   readonly changed: boolean;
   /**
-   * Version of the last record that the command targeted, or of its removal; 0 if there is none.
+   * Version of the last record that the command targeted. If the command removed the record, this
+   * is the version assigned to the removal. It is 0 if there is no such record.
    */
   readonly version: number;
   readonly fence: number | null;
@@ -21,7 +22,10 @@ export interface AcceptedOutcome {
   readonly events: readonly EventBody[];
   /** The record after the command. Null if it was removed or the command targets many records. */
   readonly record: StoredRecord | null;
-  /** True if the deduplication table no longer has this outcome's events and record. */
+  /**
+   * True if the result omits its events and record, because the deduplication table has discarded
+   * them.
+   */
   readonly brief?: true;
 }
 
@@ -30,26 +34,39 @@ export interface RejectedOutcome {
   readonly index: LogIndex;
   readonly time: LogTime;
   readonly rejection: Rejection;
-  /** The conflicting record at the time of the rejection. Undefined if no single record applies. */
+  /**
+   * The targeted record at the time of the rejection. Null if the record did not exist, and
+   * undefined if the rejection does not concern one particular record.
+   */
   readonly record: StoredRecord | null | undefined;
-  /** True if the deduplication table no longer has this outcome's message, details and record. */
+  /**
+   * True if the result omits the original error message, details and record, because the
+   * deduplication table has discarded them.
+   */
   readonly brief?: true;
 }
 
-/** Result that `apply` returns to the proposer. `duplicate` marks an earlier entry's outcome. */
+/**
+ * Result of applying a command's log entry. If `duplicate` is true, the command was a retry and
+ * `outcome` is the result of its first execution.
+ */
 export interface ApplyResult {
   readonly duplicate: boolean;
   readonly outcome: CommandOutcome;
 }
 
-/** The outcome and changes that a command would have if it were applied now. */
+/** The result and the record changes that a command would produce if it were applied now. */
 export interface DryRunResult extends ApplyResult {
   readonly changes: readonly RecordChange[];
   /** Change in the size of the namespace's records, in bytes. Negative if they would shrink. */
   readonly grownBytes: number;
 }
 
-/** The incarnation and partition that turn a log index into a position. */
+/**
+ * The values that are combined with a log index to form the position token in a reply: the
+ * partition, and the cluster's incarnation (an id that changes at every restore or forced
+ * recovery).
+ */
 export interface PositionScope {
   readonly incarnation: string;
   readonly partition: PartitionId;
@@ -61,7 +78,10 @@ export const replyOutcomeName = (
   duplicate: boolean,
 ): CommandReply['outcome'] => (duplicate ? 'duplicate' : changed ? 'applied' : 'noop');
 
-/** Converts a rejection to a `MetadError` with the rule id and, for conflicts, the record. */
+/**
+ * Converts a rejected command's result to a `MetadError`. The details include the id of the
+ * violated rule and, if known, the targeted record.
+ */
 export function rejectionToError(refused: RejectedOutcome, scope: PositionScope): MetadError {
   const { code, rule, message, details } = refused.rejection;
   return new MetadError(code, message, {

@@ -55,15 +55,18 @@ interface PartitionMachineOptions {
   /** Receives every applied entry once, in log order, after its changes have become readable. */
   readonly sink: (entry: AppliedEntry) => void;
   /**
-   * Random seed that each node picks for itself, so that clients cannot make command ids or keys
-   * collide. No result depends on the seed.
+   * Random seed for this node's hash tables, so that clients cannot choose command ids or keys that
+   * collide. The seed does not affect any command's result.
    */
   readonly hashSeed?: number;
   /** The feature levels that this binary supports. */
   readonly levels?: FeatureLevels;
 }
 
-/** The parsed request, which the proposer attaches so that the leader need not parse it again. */
+/**
+ * The parsed request of a command. The leader keeps it in memory with the proposed log entry, to
+ * avoid parsing the entry again when applying it.
+ */
 interface CommandAttachment {
   readonly request: CommandRequest;
 }
@@ -101,12 +104,15 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
     return this.state.term;
   }
 
-  /** Returns the log time of the last applied entry that has a timestamp. */
+  /** Returns the leader's wall-clock timestamp from the last applied log entry that has one. */
   logTime(): LogTime {
     return this.state.clock.time;
   }
 
-  /** Returns the partition's age: the elapsed time that leases, TTLs and deduplication use. */
+  /**
+   * Returns the partition's age, a replicated elapsed-time clock in milliseconds. Leases, TTLs and
+   * the deduplication window are measured with it.
+   */
   age(): LogAge {
     return this.state.clock.age;
   }
@@ -116,7 +122,7 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
     return this.state.records;
   }
 
-  /** The kinds that are active in this partition. */
+  /** The kinds (record types) that this partition currently accepts. */
   get kinds(): ActiveKinds {
     return this.state.kinds;
   }
@@ -125,7 +131,10 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
     return this.state.settings;
   }
 
-  /** Applies an entry. Returns a result for a command, a list for renewals, and else undefined. */
+  /**
+   * Applies a log entry. Returns one result for a command, a list of results for a batch of lease
+   * renewals, and undefined for any other entry.
+   */
   apply(entry: Entry, attachment: unknown): ApplyResult | readonly ApplyResult[] | undefined {
     const { state } = this;
     invariant(
@@ -142,7 +151,8 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
       this.dispatch(NOTHING_DONE);
       return undefined;
     }
-    // Never lower the level: an entry's leader may not know that an earlier leader raised it.
+    // Never lower the feature level. An entry can carry an older level if its leader had not yet
+    // learned that the level was raised.
     if (decoded.level > state.level) raisePartitionFeatureLevel(state, decoded.level);
     const { clock } = state;
     if (clock.observe(entry.term, decoded)) state.records.leases.grantAll(clock);
@@ -150,7 +160,10 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
     return this.applyDecoded(decoded, attachment);
   }
 
-  /** Returns a record as clients see it, with the effective expiry times of its leases. */
+  /**
+   * Returns a record as clients see it. Its lease expiry times include any extension caused by a
+   * leader change.
+   */
   lookup(kind: string, namespace: string, key: string): StoredRecord | null {
     const { records, kinds } = this.state;
     const record = records.get(kind, namespace, key);
@@ -158,7 +171,7 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
   }
 
   /**
-   * Returns the outcome of a command that was sent to `namespace`, or null if the command is
+   * Returns the stored result of a command that was sent to `namespace`, or null if the command is
    * unknown or was evicted from the deduplication table.
    */
   outcomeOf(namespace: string, commandId: string): CommandOutcome | null {
@@ -166,9 +179,9 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
   }
 
   /**
-   * Computes what `request` would do as the next entry of the current term, stamped with `now`,
-   * without changing the state. The outcome carries the last applied index, because the next index
-   * may never be written and a client that waited for it would hang.
+   * Computes what `request` would do if it were the next log entry, without changing the state. The
+   * result reports the last applied log index instead of the next one. The next index may never be
+   * written, so a client that waited for it could hang.
    */
   dryRun(
     namespace: string,
@@ -204,16 +217,17 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
   }
 
   /**
-   * Returns true once an entry of `term` has carried a clock reading. Until then, the leader
-   * proposes an empty expiry entry to start the lease clock.
+   * Returns true once a log entry with a timestamp has been applied in Raft term `term`. Leases
+   * cannot expire before that, so a new leader proposes an empty expiry entry to supply the
+   * timestamp.
    */
   isLeaseClockStarted(term: Term): boolean {
     return this.state.clock.term === term;
   }
 
   /**
-   * Returns the records whose lease has expired at the monotonic time `now` of the leader of
-   * `term`. Each record is returned again after `retryMs` unless an entry has ended its lease by
+   * Returns the records whose lease has expired. `now` is the monotonic clock of the leader of Raft
+   * term `term`. A record is returned again after `retryMs` if no log entry has ended its lease by
    * then.
    */
   takeDueExpiries(term: Term, now: number, limit: number, retryMs = 1_000): StoredRecord[] {
@@ -222,7 +236,10 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
     return records.leases.takeDue(clock.ageAt(now), limit, retryMs);
   }
 
-  /** Returns the digest of all records, or of one kind. Replicas at the same index agree on it. */
+  /**
+   * Returns a hash of all records, or of the records of one kind. Replicas that have applied the
+   * same log index return the same hash.
+   */
   digest(kind: string | null = null): string {
     const { records } = this.state;
     return (kind === null ? records.digest() : records.digestOf(kind)).toString();
@@ -342,7 +359,10 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
     }
   }
 
-  /** Executes a command unless the deduplication table shows that it was, or may have been, run. */
+  /**
+   * Executes a command, unless the deduplication table shows that the command has already been
+   * executed or may have been.
+   */
   private executeOnce(addressed: NamespacedCommandRequest, execution: EntryExecution): ApplyResult {
     const { remembered } = this.state;
     const known = this.known(addressed);
@@ -395,7 +415,7 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
     const { index, term, clock } = this.state;
     const { commandId, command, actor, provedBy, reason, changes, prolonged, rejected } = done;
     const { partition } = this.options;
-    // The fields are copied one by one, because spreading `done` would make an entry 10% slower.
+    // Copy the fields one by one, because object spread makes applying a log entry 10% slower.
     this.options.sink({
       partition,
       index,

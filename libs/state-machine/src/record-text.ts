@@ -4,11 +4,11 @@ import type { DomainEvent, StoredRecord } from '@metad/eventsourcing';
 import { replyOutcomeName, rejectionToError, toRecordBody } from './outcome.js';
 import type { AcceptedOutcome, ApplyResult, DryRunResult, PositionScope } from './outcome.js';
 
-/* Builds the JSON that every command produces: the reply, the event for watchers, and the
-   outcome stored for retries. All three contain the event data and the record. They are
-   concatenated from one cached serialisation of the data (`stringifyCached`), because serialising three
-   times would cost more than deciding the command. Property order is not significant. Names of
-   kinds, namespaces and events need no escaping. */
+/* Builds the JSON for a command's reply, for the events sent to watchers, and for the result
+   that is stored for retries. All three contain the same data, and serialising it three times
+   would cost more than executing the command. The data is therefore serialised once
+   (`stringifyCached`) and the texts are built by concatenation. Property order is not
+   significant. Names of kinds, namespaces and events need no escaping. */
 
 // Caches the last serialised record, because a command's event and reply contain the same one.
 let lastRecord: StoredRecord | null = null;
@@ -62,8 +62,8 @@ export function toCommandReply(
 }
 
 /**
- * Returns the reply to a dry run, including each record before and after its change. Throws
- * rejections just as a real command does.
+ * Returns the reply to a dry run, which shows each affected record before and after the change.
+ * Throws a `MetadError` if the command would be rejected.
  */
 export function dryRunReply(result: DryRunResult, scope: PositionScope): CommandReply {
   const body = (record: (typeof result.changes)[number]['after']) =>

@@ -3,10 +3,12 @@ import { parseIsoTime, rejection } from '@metad/eventsourcing';
 import type { Rejection } from '@metad/eventsourcing';
 
 /**
- * Returns a rejection if a command's deadline is invalid or has passed at log time `now`, and null
- * otherwise. A deadline beyond the deduplication window is also rejected. A retry is therefore
- * either recognised as a duplicate or too late, so a command with a deadline is executed at most
- * once.
+ * Returns a rejection if a command's deadline is invalid or is before `now`, the leader's timestamp
+ * in the log entry. Returns null if the deadline is acceptable.
+ *
+ * A deadline must also fall within the deduplication window, the period for which command ids are
+ * remembered. A retry is then either recognised as a duplicate or rejected as too late, so a
+ * command with a deadline is executed at most once.
  */
 export function checkDeadline(deadline: string, now: LogTime, windowMs: number): Rejection | null {
   const at = parseIsoTime(deadline);

@@ -2,9 +2,9 @@ import { rejection, hasSameContent } from '@metad/eventsourcing';
 import type { Rejection, StoredRecord, Value } from '@metad/eventsourcing';
 
 /**
- * Checks a command's `expect` conditions against the current record. Returns null if all of them
- * hold, and a rejection otherwise. Fields are compared with the record's value, and `owner` and
- * `fence` with its ownership. A field that is expected to be null must be absent.
+ * Checks a command's preconditions (`expect`) against the current record. Returns null if all of
+ * them hold, and a rejection otherwise. The preconditions `owner` and `fence` are compared with the
+ * record's owner and fencing token. A precondition of null requires the field to be absent.
  */
 export function checkExpectation(expect: Value, record: StoredRecord | null): Rejection | null {
   for (const name in expect) {

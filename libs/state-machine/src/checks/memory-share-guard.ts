@@ -12,14 +12,14 @@ interface NodeMemory {
 type Store = Pick<RecordStore, 'shareOf' | 'bytes'>;
 
 /**
- * Stops a namespace that has no quota of its own from using more of a node's memory than remains
- * free, so that other namespaces always have room. A namespace that is the only one with records
- * may use all the memory.
+ * Keeps one namespace from filling a node's memory. A namespace without its own quota may not grow
+ * once its records use more memory than the node still has free. The limit does not apply if no
+ * other namespace has records.
  */
 export class MemoryShareGuard {
   /**
-   * Caches, until memory is measured again, the bytes used by each namespace that exceeds its
-   * share. The value is null for a namespace within its share.
+   * Bytes used by each namespace whose records take more memory than the node has free, or null for
+   * a namespace that takes less. The cache is cleared whenever memory is measured again.
    */
   private readonly found = new Map<string, number | null>();
   private asOf: object | null = null;
@@ -27,8 +27,8 @@ export class MemoryShareGuard {
   constructor(private readonly stores: () => Iterable<Store>) {}
 
   /**
-   * Throws QUOTA_EXCEEDED if the namespace exceeds its share of memory and the command would add
-   * bytes, as computed by `grownBytes`.
+   * Throws QUOTA_EXCEEDED if the namespace's records use more memory than the node has free and the
+   * command would make them larger. `grownBytes` computes how many bytes the command adds.
    */
   check(namespace: string, { left, latest }: NodeMemory, grownBytes: () => number): void {
     if (left >= latest.usedBytes) return; // No namespace can be using more memory than is free.

@@ -1,7 +1,7 @@
 /**
- * Limits on the shared resources that one namespace may use, so that it cannot harm other
- * namespaces. The defaults are below a node's own limits. Operators can override them in partition
- * 0, for single namespaces or for all.
+ * Limits on the shared resources that one namespace may use, so that it cannot starve other
+ * namespaces. The default quota is lower than the limits of a whole node. Operators can override
+ * the default for one namespace or for all namespaces.
  */
 export interface NamespaceQuota {
   /** Maximum number of records of all kinds in each partition. */
@@ -14,7 +14,10 @@ export interface NamespaceQuota {
   readonly commandsPerSecond: number;
   /** Maximum number of open watches on a node. */
   readonly watches: number;
-  /** Maximum number of watches and catch-ups that replay old log entries at once on a node. */
+  /**
+   * Maximum number of watches and `Catchup` queries per node that may read old log entries at the
+   * same time.
+   */
   readonly replays: number;
   /**
    * Maximum number of list and search queries that hold a database connection at once on a node.

@@ -5,25 +5,31 @@ import { MERGED_BATCH_CHANGES_LEVEL } from '../feature-level.js';
 import type { RecordStore } from '../records/record-store.js';
 
 /**
- * Maximum work of one command, measured as the bytes of the records that it touches, summed over
- * its steps. This much work, or an entry with as much in renewals, blocks a node for about 10 ms,
- * which is half of the 20 ms allowed.
+ * Maximum total size of the records that one command may touch. A record counts once for each step
+ * of a batch that touches it. Processing this many bytes blocks a node's event loop for about 10
+ * ms, which leaves a margin below the target of 20 ms. The same limit applies to a log entry of
+ * lease renewals.
  */
 export const maxCommandWorkBytes = 512 * 1024;
 
-/** Cost of a lease renewal relative to a change. A renewal only reads the record. */
+/**
+ * Cost of renewing a record's lease, as a fraction of the cost of changing the record. A renewal is
+ * cheaper because it only reads the record's data.
+ */
 const RENEWAL_COST = 1 / 8;
 /**
- * Relative cost of a change that a batch merges with an earlier change to the same record. A merged
- * change is cheaper because projections and watchers never see it separately.
+ * Cost of writing the same record again within a batch, as a fraction of the cost of the first
+ * write. Repeated writes are cheaper because they are merged into one event before projections and
+ * watchers receive them.
  */
 const MERGED_CHANGE_COST = 1 / 4;
 const MERGEABLE_VERBS: readonly unknown[] = ['put', 'merge', 'patch'];
 
 /**
- * Estimates the work of a multi-record command and throws TOO_LARGE if it exceeds the limit.
- * Returns 0 for single-record commands, whose size is already limited. The leader calls this before
- * it proposes a command; `level` is the active feature level.
+ * Estimates how many bytes of records a multi-record command would process, and throws TOO_LARGE
+ * above the limit. Returns 0 for a single-record command, because the record size limit already
+ * bounds its cost. The leader calls this before proposing a command. `level` is the cluster's
+ * feature level.
  */
 export function checkCommandWorkLimit(
   records: RecordStore,

@@ -3,7 +3,8 @@ import { invariant } from '@metad/foundation';
 /** The last parsed command id as four 32-bit words, most significant first. */
 export const commandIdWords = new Uint32Array(4);
 
-// The command id that was parsed last. Each id is needed twice: for the lookup and the insert.
+// Caches the last parsed command id, because the deduplication table parses each id twice in a row:
+// once to look it up and once to insert it.
 let read = '';
 
 /**

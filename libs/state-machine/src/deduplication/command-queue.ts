@@ -16,35 +16,44 @@ import { SHARED_NAMESPACE_NUMBER, type EvictedCommandIds } from './evicted-comma
 /** Point-in-time view of a deduplication queue. The view stays valid until it is released. */
 export interface DeduplicationQueueSnapshot {
   readonly count: number;
-  /** Number of newest commands whose full outcome is kept. */
+  /**
+   * Number of commands, counted from the newest, whose complete result (including events and
+   * record) is still stored.
+   */
   readonly full: number;
   readonly reasons: readonly RejectionReason[];
   /** Yields the fixed-size row of each command, oldest first. */
   rows(): Generator<Buffer>;
-  /** Yields one line per full outcome, oldest first: `O`, the estimated size, a space and JSON. */
+  /**
+   * Yields one text line for each stored command result, oldest first. A line consists of the
+   * letter `O`, the result's estimated size, a space and the result as JSON.
+   */
   outcomes(): Generator<Buffer>;
   release(): void;
 }
 
 /**
- * FIFO queue of applied commands, indexed by command id. Newer commands keep their full outcome,
- * and older ones only a brief outcome without events, record or message.
+ * FIFO queue of applied commands and their results (outcomes), indexed by command id. Newer
+ * commands keep a full outcome. Older commands keep only a brief outcome, which omits the events,
+ * the record and the error message.
  *
  *     oldest … first ──── brief outcomes ──── brief ──── full outcomes ──── next
  *
- * A command with a brief outcome costs 72 bytes in a page and at least 12 in the index. A full
- * outcome adds a line of text in a chunk. Pages and chunks are reused, and none of this data is
- * visible to the garbage collector.
+ * A brief outcome takes a 72-byte row and at least 12 bytes in the index. A full outcome also takes
+ * a line of JSON. All of this data is stored in reusable buffers outside the JavaScript heap.
  */
 export class DeduplicationQueue {
   private readonly rows: DeduplicationRows;
   private readonly index = new RowHashIndex();
   private readonly texts = new TextQueue();
-  // Commands are numbered in order of insertion. A command's row is its number & ROW_MASK.
+  // Commands are numbered in order of insertion. A command's row number is its sequence number
+  // masked with `ROW_MASK`.
   private first = 0;
   private brief = 0;
   private next = 0;
-  /** Estimated total size of all full outcomes, in bytes. */
+  /**
+   * Estimated total size, in bytes, of the command results that are stored with events and record.
+   */
   bytes = 0;
 
   constructor(hashSeed: number) {
@@ -55,14 +64,18 @@ export class DeduplicationQueue {
     return this.next - this.first;
   }
 
-  /** Number of newest commands whose full outcome is kept. */
+  /**
+   * Number of commands, counted from the newest, whose complete result (including events and
+   * record) is still stored.
+   */
   get full(): number {
     return this.next - this.brief;
   }
 
   /**
-   * Looks up a command by id and namespace number; null matches any namespace. Namespaces that
-   * share one number get only the brief outcome, which cannot leak another client's data.
+   * Looks up a command by its id and the number assigned to its namespace. A null number matches
+   * any namespace. If several namespaces share the number, the result omits events and record, so
+   * that one namespace cannot read another's data.
    */
   find(commandId: string, namespace: number | null): DeduplicationEntry | null {
     const { rows, index } = this;
@@ -84,7 +97,9 @@ export class DeduplicationQueue {
     return { ...known, bytes: Number(line.slice(1, space)), outcome };
   }
 
-  /** Appends an applied command. `age` is the partition's current age. */
+  /**
+   * Appends an applied command. `age` is the current value of the partition's elapsed-time clock.
+   */
   add(command: DeduplicationEntry, namespace: number, age: LogAge): void {
     const row = this.next & ROW_MASK;
     parseCommandId(command.commandId);
@@ -98,12 +113,18 @@ export class DeduplicationQueue {
     );
   }
 
-  /** Returns true if the oldest command was added at or before the given partition age. */
+  /**
+   * Returns true if the oldest command was added at or before `age`, a value of the partition's
+   * elapsed-time clock.
+   */
   hasCommandOlderThan(age: number): boolean {
     return this.first < this.next && this.rows.ageOf(this.first & ROW_MASK) <= age;
   }
 
-  /** Evicts the oldest command and records its id's timestamp among the evicted ids. */
+  /**
+   * Evicts the oldest command. The timestamp in its UUIDv7 id is added to `forgotten`, so that a
+   * late retry can be detected.
+   */
   drop(forgotten: EvictedCommandIds): void {
     if (this.brief === this.first) this.shorten();
     const row = this.first & ROW_MASK;
@@ -114,14 +135,20 @@ export class DeduplicationQueue {
     this.rows.dropBefore(this.first & ROW_MASK);
   }
 
-  /** Reduces the oldest full outcome to a brief one. */
+  /**
+   * Frees memory by discarding the events, record and message of the oldest command result that
+   * still has them.
+   */
   shorten(): void {
     this.bytes -= this.texts.numberAt(this.textOf(this.brief));
     this.brief += 1;
     this.texts.releaseBefore(this.brief < this.next ? this.textOf(this.brief) : null);
   }
 
-  /** Takes a snapshot of the queue. Pins its pages and chunks, and copies them only when read. */
+  /**
+   * Takes a snapshot of the queue without copying data. The queue's buffers are not reused until
+   * the snapshot is released.
+   */
   image(): DeduplicationQueueSnapshot {
     const [row, count] = [this.first & ROW_MASK, this.size];
     const pages = this.rows.hold(row, count);
@@ -142,13 +169,19 @@ export class DeduplicationQueue {
     };
   }
 
-  /** Restores the rejection reasons from a snapshot. Must be called first, on an empty queue. */
+  /**
+   * Restores the list of error codes and rule ids that rejected commands refer to. Call this on an
+   * empty queue, before restoring any commands from the snapshot.
+   */
   restoreReasons(reasons: readonly RejectionReason[]): void {
     invariant(this.next === 0, 'a snapshot must be restored into an empty deduplication queue');
     this.rows.reasons = [...reasons];
   }
 
-  /** Appends command rows from a snapshot. Each command starts with only its brief outcome. */
+  /**
+   * Appends commands from the binary rows of a snapshot. Their events and records are restored
+   * separately, by `restoreOutcomes`.
+   */
   restoreRows(rows: Buffer): void {
     for (let at = 0; at < rows.length; at += DEDUPLICATION_ROW_BYTES) {
       const row = this.next & ROW_MASK;
@@ -160,8 +193,8 @@ export class DeduplicationQueue {
   }
 
   /**
-   * Restores the full outcomes of the newest commands from one line each, oldest first. The rows of
-   * these commands must already be restored.
+   * Restores the complete results of the newest commands from snapshot lines, one line per command,
+   * oldest first. Call `restoreRows` first.
    */
   restoreOutcomes(lines: readonly string[]): void {
     invariant(

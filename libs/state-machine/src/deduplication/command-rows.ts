@@ -18,7 +18,10 @@ const FENCE = 48;
 const AGE = 56;
 const FLAGS = 64;
 const NAMESPACE = 66;
-/** Bytes per row in the page header, which stores the location of each row's outcome text. */
+/**
+ * Bytes that a page's header reserves for each row, to store the location of the JSON text of the
+ * row's command result.
+ */
 const HEAD_BYTES = 4;
 /** Maximum number of rows copied out of a snapshot at a time. */
 const CHUNK_ROWS = 4_096;
@@ -29,24 +32,33 @@ const REASON_SHIFT = 2;
 const REASONS_MAX = 1 << 14;
 const NO_FENCE = -1;
 
-/** Deduplication entry of an applied command: its id, a hash of its content, and its outcome. */
+/** An applied command in the deduplication table: its id, a hash of its content, and its result. */
 export interface DeduplicationEntry {
   readonly commandId: string;
-  /** High word of the hash of the namespace, command, data and `expect`. A retry must match it. */
+  /**
+   * Upper 32 bits of the hash of the command's namespace, name, data and preconditions. A retry
+   * must have the same hash.
+   */
   readonly high: number;
   readonly low: number;
-  /** Estimated memory use of the full outcome, in bytes. 0 for a brief outcome. */
+  /**
+   * Estimated memory use of the command's result, in bytes, or 0 if the result's events and record
+   * have been discarded.
+   */
   readonly bytes: number;
   readonly outcome: CommandOutcome;
 }
 
-/** Error code and rule id of a rejection. A brief outcome keeps nothing else of the rejection. */
+/**
+ * Error code and rule id of a rejected command. The deduplication table keeps them after it has
+ * discarded the message and details.
+ */
 export type RejectionReason = readonly [code: ErrorCode, rule: string];
 
 /**
- * Stores one fixed-size row per deduplicated command, in the same format as snapshots, plus the
- * location of the outcome's text. Rows are packed into pages, so the garbage collector sees only a
- * few objects for hundreds of commands.
+ * Stores one fixed-size binary row for each command in the deduplication table, in the same format
+ * as snapshots. Rows are packed into pages, so that hundreds of commands add only a few objects for
+ * the garbage collector to track.
  */
 export class DeduplicationRows {
   /**
@@ -67,8 +79,8 @@ export class DeduplicationRows {
   }
 
   /**
-   * Writes a command's brief outcome (no events, record or message) to `row`, which must be the
-   * first row or follow the last one. `age` is the partition's current age.
+   * Writes a command's id and its result, without events, record or message, to `row`. Rows must be
+   * written consecutively. `age` is the current value of the partition's elapsed-time clock.
    */
   put(
     row: number,
@@ -124,7 +136,10 @@ export class DeduplicationRows {
     return hash ^ (hash >>> 16);
   }
 
-  /** Returns the location of a row's outcome text. Valid only while the full outcome is kept. */
+  /**
+   * Returns the location of the JSON text of a row's command result. The location is invalid once
+   * that text has been discarded.
+   */
   textOf(row: number): number {
     return this.pages.pageOf(row).words[row & (PAGE_ROWS - 1)] as number;
   }
@@ -155,7 +170,7 @@ export class DeduplicationRows {
     return { high: view.getInt32(at, true), low: view.getInt32(at + 4, true) };
   }
 
-  /** Returns the brief outcome stored in a row, which has no events or record. */
+  /** Returns the command result that is stored in a row. The result has no events or record. */
   outcomeOf(row: number): CommandOutcome {
     const { view } = this.pages.pageOf(row);
     const at = offsetOf(row);
@@ -182,7 +197,8 @@ export class DeduplicationRows {
   }
 
   /**
-   * Pins the pages that contain `count` rows starting at `row`, so that `copyRows` can read them.
+   * Protects the pages that contain `count` rows starting at `row` from reuse, so that `copyRows`
+   * can read them later.
    */
   hold(row: number, count: number): PinnedChunks {
     return this.pages.hold(row, count);

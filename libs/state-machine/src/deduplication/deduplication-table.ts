@@ -5,14 +5,16 @@ import type { DeduplicationEntry } from './command-rows.js';
 import { EvictedCommandIds, SHARED_NAMESPACE_NUMBER } from './evicted-command-ids.js';
 
 /**
- * Number of queues that namespaces are spread over. An additional queue, number 0, holds commands
- * from before feature level 2 and from namespaces that have no number of their own.
+ * Number of deduplication queues over which namespaces are spread. An extra queue, number 0, holds
+ * the commands applied before feature level 2 and the commands of namespaces beyond the first
+ * 4,096.
  */
 const NAMESPACE_QUEUES = 15;
 
 /**
- * Maximum number of expired commands that one log entry evicts. A whole day's commands may expire
- * at once, so later entries evict the rest.
+ * Maximum number of expired commands that are evicted from the deduplication table while one log
+ * entry is applied. The limit prevents a long pause when many commands expire at once. The
+ * remaining commands are evicted at later entries.
  */
 const EVICTIONS_PER_ENTRY_MAX = 10_000;
 
@@ -20,14 +22,14 @@ const EVICTIONS_PER_ENTRY_MAX = 10_000;
 export type DeduplicationSnapshot = readonly DeduplicationQueueSnapshot[];
 
 /**
- * The deduplication table, which makes retries safe by storing the outcomes of recent commands by
- * command id. The table is replicated state: all replicas add, shorten and evict the same commands
- * at the same log entry.
+ * The deduplication table, which makes retries safe by storing the results of recent commands by
+ * command id. The table is replicated state, so all replicas change it in the same way at the same
+ * log entry.
  *
- * A command is evicted once the deduplication window has passed. If the table is full, the oldest
- * command of the longest queue is evicted early. Namespaces are spread over the queues, so that a
- * busy namespace does not evict the commands of the others. `forgotten` tracks which ids may have
- * been evicted.
+ * A command is evicted once the deduplication window has passed. Namespaces are spread over several
+ * queues. If the table is full, the oldest command of the longest queue is evicted early, so that a
+ * busy namespace does not evict the commands of other namespaces. `forgotten` tracks which command
+ * ids may have been evicted.
  */
 export class DeduplicationTable {
   private readonly queues: DeduplicationQueue[];
@@ -42,9 +44,8 @@ export class DeduplicationTable {
   }
 
   /**
-   * Looks up a command by its id and namespace. A null `namespace` matches any namespace and
-   * searches only queue 0, because below feature level 2 all namespaces share that queue and one id
-   * space.
+   * Looks up an applied command by its id and namespace. Pass a null `namespace` below feature
+   * level 2, where command ids are not scoped by namespace and all commands are in queue 0.
    */
   find(commandId: string, namespace: string | null): DeduplicationEntry | null {
     const [common] = this.queues as [DeduplicationQueue];
@@ -54,16 +55,19 @@ export class DeduplicationTable {
     return own?.find(commandId, number) ?? common.find(commandId, number);
   }
 
-  /** Adds an applied command. `idsPerNamespace` is true from feature level 2 on. */
+  /**
+   * Adds an applied command to the deduplication table. `idsPerNamespace` is true if command ids
+   * are scoped by namespace, which is the case from feature level 2 on.
+   */
   add(command: DeduplicationEntry, namespace: string, age: LogAge, idsPerNamespace: boolean): void {
     const number = this.forgotten.numberOf(namespace);
     this.queueOf(idsPerNamespace ? queueNumberOf(number) : 0).add(command, number, age);
   }
 
   /**
-   * Evicts the commands that have expired at partition age `now`, and evicts or shortens others to
-   * meet the size limits. Called once per log entry. `idsPerNamespace` is true from feature level 2
-   * on.
+   * Evicts the commands that are older than the deduplication window. Then enforces the table's
+   * size limits, by evicting more commands or discarding their stored events and records. Called
+   * once per log entry, with the partition's elapsed-time clock as `now`.
    */
   evict(now: LogAge, settings: MachineSettings, idsPerNamespace: boolean): void {
     const { forgotten } = this;
@@ -77,7 +81,10 @@ export class DeduplicationTable {
     while (this.sumOf(bytesOf) > settings.outcomeBytesMax) this.largestQueue(bytesOf).shorten();
   }
 
-  /** Takes a snapshot of every queue. Pins pages and chunks, and copies them only when read. */
+  /**
+   * Takes a snapshot of every deduplication queue. The data is copied only when the snapshot is
+   * read.
+   */
   image(): DeduplicationSnapshot {
     return this.queues.map((queue) => queue.image());
   }

@@ -1,8 +1,14 @@
-/** Maximum number of namespaces that get their own number. Later namespaces share one. */
+/**
+ * Maximum number of namespaces that the deduplication table identifies by a unique number. All
+ * further namespaces share the number 0.
+ */
 const NAMESPACES_MAX = 4_096;
 /** The number shared by all namespaces that appear after `NAMESPACES_MAX` is reached. */
 export const SHARED_NAMESPACE_NUMBER = 0;
-/** Maximum number of time ranges per namespace. Beyond it, the two closest ranges are merged. */
+/**
+ * Maximum number of time ranges that summarise a namespace's evicted command ids. If there would be
+ * more, the two closest ranges are merged.
+ */
 const RANGES_MAX = 8;
 /** Command ids whose timestamps are at most this far apart belong to the same time range. */
 const RANGE_GAP_MS = 60_000;
@@ -19,21 +25,29 @@ export interface EvictedCommandIdsSnapshot {
 
 /**
  * Tracks, per namespace, the timestamps of the UUIDv7 command ids that were evicted from the
- * deduplication table. Timestamps are compared only with those of other ids, so no server clock is
- * involved. They are kept as a few time ranges rather than one upper bound. Otherwise a single
- * client whose clock is a year ahead would get all new commands in its namespace rejected for a
- * year.
+ * deduplication table. A command whose id falls among them is rejected, because it may be a retry.
+ * Only timestamps from ids are compared, so server clocks do not matter.
+ *
+ * The timestamps are kept as a few time ranges instead of a single maximum. With a single maximum,
+ * one client whose clock is a year ahead would cause all new commands in its namespace to be
+ * rejected for a year.
  */
 export class EvictedCommandIds {
   private readonly numbers = new Map<string, number>();
   private runs: TimeRanges[] = [[]];
 
-  /** Returns a namespace's number, or the shared number if it has none. Never assigns a number. */
+  /**
+   * Returns the number that identifies a namespace in the deduplication table, or
+   * `SHARED_NAMESPACE_NUMBER` if no number has been assigned to the namespace.
+   */
   knownNumberOf(namespace: string): number {
     return this.numbers.get(namespace) ?? SHARED_NAMESPACE_NUMBER;
   }
 
-  /** Returns the number that represents a namespace in command rows, assigning one if needed. */
+  /**
+   * Returns the number that identifies a namespace in the deduplication table, assigning a new
+   * number if needed.
+   */
   numberOf(namespace: string): number {
     const known = this.numbers.get(namespace);
     if (known !== undefined) return known;
@@ -43,7 +57,10 @@ export class EvictedCommandIds {
     return this.runs.length - 1;
   }
 
-  /** Records that a command id with timestamp `madeAt` was evicted from the numbered namespace. */
+  /**
+   * Records the eviction of a command whose id has the timestamp `madeAt`. `number` identifies the
+   * command's namespace.
+   */
   add(number: number, madeAt: number): void {
     const runs = this.runs[number] as TimeRanges;
     let at = 0;

@@ -3,12 +3,15 @@ import { invariant } from '@metad/foundation';
 import type { AcceptedOutcome, CommandOutcome } from '../outcome.js';
 import { eventsToJson } from '../record-text.js';
 
-/* Encodes as JSON the part of a full outcome that is not in its deduplication row: the events or
-   the rejection, and the record. Record fields that can be derived from the row or the events
-   are omitted. Almost always, the record's value is the last event's data and its index is the
-   entry's. */
+/* Encodes a command's result as JSON for the deduplication table. The JSON holds only what the
+   command's fixed-size row lacks: the events or the rejection, and the record. Record fields are
+   omitted if they can be derived. For example, the record's value usually equals the last
+   event's data. */
 
-/** A record as stored in an outcome's JSON, where fields that can be derived are omitted. */
+/**
+ * A record as it is stored in the JSON of a command result. Fields that can be derived from the
+ * rest of the result are omitted.
+ */
 type EncodedRecord = Pick<StoredRecord, 'kind' | 'namespace' | 'key' | 'createdAt'> &
   Partial<StoredRecord>;
 
@@ -39,7 +42,10 @@ function encodeRecord(record: StoredRecord, outcome: CommandOutcome): string {
   return `${text}}`;
 }
 
-/** Rebuilds a full outcome from the brief outcome and the JSON that `encodeOutcome` wrote. */
+/**
+ * Rebuilds a command's complete result from its summary in the deduplication table (`brief`) and
+ * the JSON that `encodeOutcome` wrote.
+ */
 export function decodeOutcome(text: string, brief: CommandOutcome): CommandOutcome {
   const { events = [], rejection, record } = JSON.parse(text) as EncodedOutcome;
   const outcome: CommandOutcome = brief.accepted

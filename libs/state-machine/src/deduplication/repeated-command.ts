@@ -55,8 +55,8 @@ function* nullsIn(value: unknown, path: string): Generator<string> {
 type FindRecord = (addressed: NamespacedCommandRequest) => StoredRecord | null | undefined;
 
 /**
- * Answers a command whose id is already in the deduplication table. Returns the original outcome if
- * the content matches, and COMMAND_ID_REUSED otherwise.
+ * Answers a command whose id is already in the deduplication table. Returns the original result if
+ * the command has the same content as the original, and COMMAND_ID_REUSED otherwise.
  */
 export function answerRepeatedCommand(
   known: DeduplicationEntry,
@@ -69,7 +69,8 @@ export function answerRepeatedCommand(
   const message = 'this commandId was used for another command; make a new one for each command';
   const cause = rejection('COMMAND_ID_REUSED', 'command-id-once', message);
   const { index, time } = outcome;
-  // Return the current record, not the one at `index`, so that the caller can decide again.
+  // Include the record's current state, not its state at the original command, so that the client
+  // can base a new command on it.
   const record = recordOf(addressed);
   return {
     duplicate: false,
@@ -78,10 +79,10 @@ export function answerRepeatedCommand(
 }
 
 /**
- * Returns OUTCOME_UNKNOWN if a command's UUIDv7 id has a timestamp in a range that was evicted from
- * the deduplication table, and null otherwise. Such a command may already have been applied, so it
- * is neither executed nor stored. Other UUID versions have no timestamp, so they are deduplicated
- * only until they are evicted.
+ * Detects a possible retry of a command that was evicted from the deduplication table. Returns
+ * OUTCOME_UNKNOWN if ids with the same UUIDv7 timestamp may have been evicted, and null otherwise.
+ * Such a command must not be executed, because it may already have been applied. Other UUID
+ * versions have no timestamp, so their retries cannot be detected after eviction.
  */
 export function checkEvictedCommandId(
   { namespace, request: { commandId } }: NamespacedCommandRequest,

@@ -1,13 +1,19 @@
-/** Default size of an off-heap chunk. The first chunks of a store are smaller. */
+/**
+ * Standard size of an off-heap memory chunk. A store starts with smaller chunks and grows to this
+ * size.
+ */
 export const CHUNK_BYTES = 64 * 1024;
 const CHUNK_BYTES_MIN = 1_024;
-/** Maximum number of released chunks kept for reuse. Few are released between two allocations. */
+/**
+ * Maximum number of released memory chunks that are kept for reuse. A small number is enough,
+ * because releases and allocations usually alternate.
+ */
 const SPARE_MAX = 2;
 
 /**
- * A block of memory that the garbage collector does not scan. It uses a `SharedArrayBuffer`,
- * although no other thread shares it, because V8 does not count shared memory towards the external
- * memory that triggers collections. No collection could free this memory anyway.
+ * A block of memory outside the JavaScript heap. No other thread uses it. It is a
+ * `SharedArrayBuffer` only because V8 counts ordinary buffers as external memory, and would start
+ * garbage collections that could not free these long-lived blocks.
  */
 export class OffHeapChunk {
   readonly bytes: Buffer;
@@ -15,7 +21,7 @@ export class OffHeapChunk {
   readonly words: Uint32Array;
   /** Number of bytes written so far, for chunks that are filled sequentially. */
   end = 0;
-  /** Number of bytes still in use. Only the record heap maintains this count. */
+  /** Number of bytes in this chunk that belong to current records. Only `RecordHeap` updates it. */
   live = 0;
   /** Reference count: one for the chunk's writer, plus one for each unreleased snapshot. */
   holders = 1;
@@ -28,7 +34,7 @@ export class OffHeapChunk {
   }
 }
 
-/** Pinned chunks, which are not reused until `release` is called. */
+/** Memory chunks that a snapshot is reading. They are not reused until `release` is called. */
 export interface PinnedChunks {
   readonly chunks: readonly (OffHeapChunk | null)[];
   release(): void;
@@ -44,7 +50,10 @@ export class ChunkPool {
     return (size === this.size && this.spare.pop()) || new OffHeapChunk(size);
   }
 
-  /** Returns a chunk of at least `needed` bytes. Sizes double from `before` up to the standard. */
+  /**
+   * Returns a memory chunk of at least `needed` bytes. The chunk is normally twice as large as the
+   * previous chunk (`before`), up to the pool's standard size.
+   */
   next(before: OffHeapChunk | null, needed: number): OffHeapChunk {
     const usual = before ? Math.min(before.bytes.length * 2, this.size) : CHUNK_BYTES_MIN;
     return this.take(Math.max(usual, needed));

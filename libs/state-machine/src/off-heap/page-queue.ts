@@ -5,7 +5,10 @@ import type { OffHeapChunk, PinnedChunks } from './chunks.js';
 const ROW_BITS = 9;
 /** Number of rows in a page. */
 export const PAGE_ROWS = 1 << ROW_BITS;
-/** Mask at which row numbers wrap around. Far fewer rows are ever stored at once. */
+/**
+ * Bit mask that makes row numbers wrap around at 2³¹. Numbers never collide, because a queue holds
+ * far fewer rows at any time.
+ */
 export const ROW_MASK = 0x7fff_ffff;
 const PAGE_MASK = ROW_MASK >>> ROW_BITS;
 
@@ -29,7 +32,7 @@ export class PageQueue {
     return this.pages[this.nthOf(row)] as OffHeapChunk;
   }
 
-  /** Allocates a page for `row` if needed. The row must be the first one or follow the last one. */
+  /** Allocates a page for `row` if needed. Rows must be added consecutively. */
   extendTo(row: number): void {
     if (this.pages.length === 0) this.first = row >>> ROW_BITS;
     const at = this.nthOf(row);
@@ -46,7 +49,10 @@ export class PageQueue {
     this.first = row >>> ROW_BITS;
   }
 
-  /** Pins and returns the pages that contain `count` rows starting at `row`. */
+  /**
+   * Returns the pages that contain `count` rows starting at `row`, and protects them from reuse
+   * until they are released.
+   */
   hold(row: number, count: number): PinnedChunks {
     const end = count === 0 ? this.nthOf(row) : this.nthOf(row + count - 1) + 1;
     return this.pool.hold(this.pages.slice(this.nthOf(row), end));

@@ -1,7 +1,10 @@
 import { OffHeapChunk } from './chunks.js';
 
 const BUCKETS_MIN = 16;
-/** Marks an empty bucket or the end of a chain. Any other link is a row number plus 1. */
+/**
+ * Sentinel for an empty hash bucket or the end of a bucket's chain. Because 0 is reserved, links to
+ * rows store the row number plus 1.
+ */
 export const NO_ROW = 0;
 
 /** Number of 32-bit words stored per row: the link to the next row in its bucket, and its hash. */
@@ -22,7 +25,10 @@ const NO_WORDS = new Uint32Array(0);
 export class RowHashIndex {
   /** Link to the first row of each bucket. */
   private heads: Uint32Array = NO_WORDS;
-  /** The next link and the hash of each row, indexed by row number modulo the capacity. */
+  /**
+   * Two words per row: the link to the next row in the same hash bucket, and the row's hash. The
+   * array is indexed by row number modulo the capacity.
+   */
   private links: Uint32Array = NO_WORDS;
   private buckets = BUCKETS_MIN;
   /** One less than the largest power of two that does not exceed the number of buckets. */
@@ -69,7 +75,10 @@ export class RowHashIndex {
     this.setNext(link, after);
   }
 
-  /** Adds a bucket by splitting the next bucket in turn and moving some of its rows. */
+  /**
+   * Grows the hash table by one bucket, by splitting the rows of one existing bucket (linear
+   * hashing).
+   */
   private addBucket(): void {
     const { mask } = this;
     const added = this.buckets;
@@ -91,7 +100,10 @@ export class RowHashIndex {
     if (this.buckets === (mask + 1) * 2) this.mask = mask * 2 + 1;
   }
 
-  /** Doubles the capacity. A row's slot may be in either half, so both halves get a full copy. */
+  /**
+   * Doubles the hash table's capacity. A row's slot is its number modulo the capacity, so it may
+   * move to the new upper half. The old array is therefore copied into both halves.
+   */
   private grow(): void {
     const { heads, links } = this;
     const room = Math.max(heads.length * 2, BUCKETS_MIN);

@@ -2,9 +2,9 @@ import type { KindDefinition, OffendingRecord } from '@metad/kinds/rules';
 import type { RecordStore } from './record-store.js';
 
 /**
- * Checks the records of a kind against its pending declaration or removal. Yields a violation for
- * each record that blocks the change, and null for every other record. The caller may pause between
- * records, because records written meanwhile must already satisfy the pending declaration.
+ * Finds the records that block a pending change to their kind's declaration, or the kind's removal.
+ * Yields a violation for each such record, and null for every other record. The caller may pause
+ * the scan safely, because new writes are already checked against the pending declaration.
  */
 export function* findConstraintViolations(
   store: RecordStore,

@@ -4,27 +4,27 @@ import type { Lease, Ownership, StoredRecord } from '@metad/eventsourcing';
 import type { RecordRows } from './record-rows.js';
 
 /**
- * Tracks when leases expire, measured in partition age.
+ * Tracks when leases expire, by the partition's elapsed-time clock (its age).
  *
- * A lease is measured by a single leader's clock. The first entry of a new term restores every
- * lease to its full TTL (`grantAll`), so a leader change never ends a lease early. That grant does
- * not visit the records: a lease ends at the later of the end stored in its record and the time of
- * the grant plus its TTL.
+ * The first log entry of a new Raft term restarts every lease with its full TTL (`grantAll`), so a
+ * leader change never ends a lease early. The restart does not modify any record. Instead, a lease
+ * ends at the later of two times: the expiry stored in the record, and the restart time plus the
+ * TTL.
  *
- * The schedule is a min-heap of rows, ordered by a time that is never later than the real expiry. A
- * renewal does not touch the heap; a row that comes up too early is reinserted with its real time.
- * Only the leader removes due rows, so the heap is also swept whenever more than half of it may be
- * stale.
+ * The schedule is a min-heap of records, ordered by a time that is never later than the real
+ * expiry. A renewal does not update the heap. A record that reaches the top too early is reinserted
+ * with its real expiry. Followers never take records from the heap, so stale entries are also
+ * removed whenever they may make up more than half of it.
  */
 export class LeaseSchedule {
-  /** The time at which all leases were last restored to their full TTL. */
+  /** The time of the last leader change, at which every lease restarted with its full TTL. */
   granted: Grant = { age: 0 as LogAge, time: 0 as LogTime };
   private heap: Due[] = [];
   private sweepAt = SWEEP_MIN;
 
   /**
-   * `read` returns the record in a row, `leasesOf` its leases (none if the record was removed), and
-   * `bytesOf` its size.
+   * The callbacks take a record's row number. `read` returns the record, `leasesOf` returns its
+   * leases (none if the record was removed), and `bytesOf` returns its size.
    */
   constructor(
     private readonly rows: RecordRows,
@@ -48,19 +48,28 @@ export class LeaseSchedule {
     this.granted = { age, time };
   }
 
-  /** Returns the partition age at which a lease expires, allowing for the last leader change. */
+  /**
+   * Returns when a lease expires, by the partition's elapsed-time clock. The result accounts for
+   * the last leader change, which restarted the lease's TTL.
+   */
   endOf({ end, ttlMs }: Lease): LogAge {
     const granted = this.granted.age + ttlMs;
     return (granted > end ? granted : end) as LogAge;
   }
 
-  /** Returns a record's ownership at a partition age, or null if it has none or it has expired. */
+  /**
+   * Returns a record's ownership (owner and fencing token) at elapsed time `age`, or null if the
+   * record has no owner or the owner's lease has expired by then.
+   */
   ownershipAt(age: LogAge, { ownership }: StoredRecord): Ownership | null {
     if (ownership === null || ownership.lease === null) return ownership;
     return this.endOf(ownership.lease) <= age ? null : ownership;
   }
 
-  /** Returns the record with the effective expiry times of its leases, as clients should see it. */
+  /**
+   * Returns the record as clients should see it, with lease expiry times that account for the
+   * restart of all leases at the last leader change.
+   */
   shown(record: StoredRecord): StoredRecord {
     const lease = record.lease && this.shownLease(record.lease);
     const owned = record.ownership?.lease && this.shownLease(record.ownership.lease);
@@ -82,8 +91,9 @@ export class LeaseSchedule {
   }
 
   /**
-   * Returns up to `limit` records whose lease has expired at age `now`, or fewer if they are large.
-   * Each record is returned again after `retryMs` unless an entry has ended its lease by then.
+   * Returns up to `limit` records whose lease has expired at elapsed time `now`, stopping early at
+   * 1 MiB of records. A record is returned again after `retryMs` if no log entry has ended its
+   * lease by then.
    */
   takeDue(now: LogAge, limit: number, retryMs: number): StoredRecord[] {
     invariant(retryMs > 0, 'the retry delay for lease expiries must be positive');
@@ -113,7 +123,8 @@ export class LeaseSchedule {
 
   private shownLease(lease: Lease): Lease {
     const { age, time } = this.granted;
-    // The two sides are equal if no time was measured between the lease's start and the grant.
+    // Keep the stored expiry only if the lease started after the last leader change. Equal times
+    // mean that the lease started just before that change.
     if (age + lease.ttlMs < lease.end) return lease;
     const endsAt = (time + lease.ttlMs) as LogTime;
     return endsAt === lease.endsAt ? lease : { ...lease, endsAt };
@@ -182,14 +193,17 @@ export class LeaseSchedule {
   }
 }
 
-/** A point in time, given both as partition age and as log time. */
+/** A point in time on both of a partition's clocks: elapsed time (`age`) and wall-clock time. */
 interface Grant {
   readonly age: LogAge;
   readonly time: LogTime;
 }
 
 interface Due {
-  /** Partition age at which to check the row. Never later than the end of the row's lease. */
+  /**
+   * Time at which to check the record's lease, by the partition's elapsed-time clock. Never later
+   * than the lease's expiry.
+   */
   at: LogAge;
   readonly row: number;
 }

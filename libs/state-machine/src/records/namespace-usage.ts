@@ -31,7 +31,10 @@ export function sumNamespaceUsage(
   return [...uses.values()].sort((a, b) => b.bytes - a.bytes);
 }
 
-/** Keeps the first `shownMax` namespaces and sums the rest as `_other`, to bound metric labels. */
+/**
+ * Keeps the first `shownMax` namespaces and sums the rest under the name `_other`, to limit the
+ * cardinality of metric labels.
+ */
 export function topNamespaceUsage(
   uses: readonly NodeNamespaceUsage[],
   shownMax = 50,

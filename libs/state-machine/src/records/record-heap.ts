@@ -5,7 +5,10 @@ import type { KindAndNamespace } from './record-names.js';
 import type { RecordRows } from './record-rows.js';
 import { recordEndOffset } from './stored-record.js';
 
-/** Dead bytes that are tolerated without compaction, in addition to half of the live bytes. */
+/**
+ * Slack in the compaction threshold. The record heap is compacted when the bytes of replaced or
+ * removed records exceed half of the live bytes plus this amount.
+ */
 const DEAD_BYTES_FREE = CHUNK_BYTES;
 
 /**
@@ -17,7 +20,7 @@ const DEAD_BYTES_FREE = CHUNK_BYTES;
  */
 export class RecordHeap {
   private chunks: (OffHeapChunk | null)[] = [];
-  /** Numbers of removed chunks, available for reuse. */
+  /** Chunk numbers that became free when their memory chunk was released, and can be reused. */
   private readonly gaps: number[] = [];
   private readonly pool = new ChunkPool();
   private newest = -1;
@@ -76,12 +79,16 @@ export class RecordHeap {
     return bytes;
   }
 
-  /** Compacts the heap if needed. Call this only between changes, when every row has its record. */
+  /**
+   * Reclaims the space of replaced and removed records if there is too much of it. Do not call this
+   * between `drop` and `commit`, when a row points to no live record.
+   */
   compact(): void {
     while (this.writtenBytes - this.liveBytes > DEAD_BYTES_FREE + this.liveBytes / 2) {
       const number = this.sparsestChunk();
       if (number >= 0) this.empty(number);
-      // All dead bytes are in the newest chunk, so start a new chunk to let that one be compacted.
+      // Only the newest chunk has reclaimable bytes, but the newest chunk is never compacted. Start
+      // a new chunk, so that the next iteration can compact the old one.
       else this.newChunk(0);
     }
   }
@@ -95,7 +102,10 @@ export class RecordHeap {
     return chunk;
   }
 
-  /** Moves a row's record if a snapshot pins its chunk, so that it can be modified in place. */
+  /**
+   * Copies a row's record to new memory if a snapshot is still reading the old copy, so that the
+   * record can be modified in place.
+   */
   detach(row: number): void {
     if (this.chunk(this.rows.chunkOf(row)).holders > 1) this.move(row);
   }

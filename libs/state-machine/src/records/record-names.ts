@@ -23,7 +23,10 @@ export class KindNamespaceTable {
   private readonly numbers = new Map<string, Map<string, number>>();
   private readonly names: (KindAndNamespace | null)[] = [];
   private readonly counts: number[] = [];
-  /** Usage counters by pair number. All pairs of one namespace share the same counter object. */
+  /**
+   * Record count and size of each namespace, indexed by the number of a (kind, namespace) pair. All
+   * pairs with the same namespace refer to the same counter object.
+   */
   private readonly shares: { records: number; bytes: number }[] = [];
   private readonly byNamespace = new Map<string, { records: number; bytes: number }>();
   private readonly gaps: number[] = [];
@@ -48,7 +51,10 @@ export class KindNamespaceTable {
     return this.byNamespace;
   }
 
-  /** Adds `bytes`, which may be negative, to the usage of the numbered pair's namespace. */
+  /**
+   * Adds `bytes`, which may be negative, to a namespace's memory usage. `number` identifies a
+   * (kind, namespace) pair.
+   */
   grow(number: number, bytes: number): void {
     (this.shares[number] as { bytes: number }).bytes += bytes;
   }
@@ -75,7 +81,10 @@ export class KindNamespaceTable {
     return number;
   }
 
-  /** Counts one record fewer for a kind and namespace pair, and frees its number at zero. */
+  /**
+   * Decrements the record count of a (kind, namespace) pair. When the count reaches zero, the
+   * pair's number becomes available for reuse.
+   */
   remove(number: number): void {
     const left = (this.counts[number] as number) - 1;
     this.counts[number] = left;

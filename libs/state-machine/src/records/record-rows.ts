@@ -8,7 +8,10 @@ const CHUNK = 1;
 const OFFSET = 2;
 const HIGH = 3;
 const LOW = 4;
-/** Word offset of the row's next lease check, a 64-bit float that takes two words. */
+/**
+ * Offset, in 32-bit words, of the row field that holds the time of the next lease expiry check. The
+ * field is a 64-bit float.
+ */
 const SCHEDULED_AT = 5;
 
 const ROW_BITS = 8;
@@ -78,7 +81,10 @@ export class RecordRows {
     this.set(row, LOW, low);
   }
 
-  /** Returns the partition age of the row's next lease check, or null if none is scheduled. */
+  /**
+   * Returns the time of the next lease expiry check for a row's record, by the partition's
+   * elapsed-time clock, or null if no check is scheduled.
+   */
   scheduledAtOf(row: number): LogAge | null {
     const time = this.page(row).view.getFloat64(at(row, SCHEDULED_AT) * 4, true);
     return time === NEVER ? null : (time as LogAge);

@@ -15,9 +15,9 @@ export const RECORD_PREFIX_BYTES = 8;
 export const DELETED_MARK_OFFSET = 4;
 
 /**
- * Point-in-time view of a partition's records. Taking the snapshot needs no work per record,
- * because pinned record bytes never change and each replaced or removed record is marked with the
- * number of the first snapshot that excludes it.
+ * Point-in-time view of a partition's records. Taking the snapshot copies no records, because their
+ * bytes are not overwritten while a snapshot uses them. A record that is replaced or removed is
+ * tagged with the next snapshot's sequence number, so earlier snapshots still include it.
  */
 export class RecordSnapshot {
   /** End offset of each chunk at the time of the snapshot. */
@@ -25,7 +25,10 @@ export class RecordSnapshot {
 
   constructor(
     private readonly held: PinnedChunks,
-    /** Sequence number of this snapshot. Records that die later are marked with a higher one. */
+    /**
+     * Sequence number of this snapshot. Records that are replaced or removed after the snapshot was
+     * taken are tagged with a higher number.
+     */
     private readonly number: number,
     /** Kind and namespace pairs by number. Null for a pair with no records in this snapshot. */
     readonly names: readonly (KindAndNamespace | null)[],
@@ -61,7 +64,7 @@ export class RecordSnapshot {
     if (bytes > 0) yield blockOf(records, bytes);
   }
 
-  /** Unpins the snapshot's chunks. The snapshot must not be read afterwards. */
+  /** Allows the snapshot's memory to be reused. The snapshot must not be read afterwards. */
   release(): void {
     this.held.release();
   }

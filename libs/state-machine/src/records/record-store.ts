@@ -25,13 +25,13 @@ import {
 } from './stored-record.js';
 
 /**
- * Stores all records of one partition, with the digests, dependent counts and unique indexes that
- * the rules need.
+ * Stores all records of one partition in memory. The store also maintains a hash of each kind's
+ * records, the number of children of each parent record, and the indexes for unique constraints.
  *
  *     kind, namespace, key → index → row → bytes in a chunk
  *
- * Records stay encoded until they are read. A million records are therefore only a few thousand
- * objects to the garbage collector, and a snapshot needs only to pin their chunks.
+ * Records stay encoded in large memory chunks until they are read. A million records therefore add
+ * only a few thousand objects for the garbage collector, and taking a snapshot copies no records.
  */
 export class RecordStore {
   readonly leases: LeaseSchedule;
@@ -93,7 +93,8 @@ export class RecordStore {
   }
 
   /**
-   * Counts the records of all kinds that name this record as their parent, even if it is absent.
+   * Counts the child records, of any kind, whose parent is the given record. The parent need not
+   * exist.
    */
   dependentsOf(kind: string, namespace: string, key: string): number {
     const { dependents } = this.ofKind(kind);
@@ -136,7 +137,10 @@ export class RecordStore {
     return kind.next ? this.checkRequiredParent(kind.next, record) : null;
   }
 
-  /** Rejects a record that lacks the parent which the pending declaration requires. */
+  /**
+   * Returns a rejection if a pending change to the record's kind requires a parent record and that
+   * parent does not exist.
+   */
   private checkRequiredParent(
     { declaration }: KindDefinition,
     record: StoredRecord,
@@ -148,7 +152,10 @@ export class RecordStore {
     return rejection('RULE_VIOLATED', 'parent-exists', `there is no ${parent.kind} ${key}`);
   }
 
-  /** Runs `change` and encodes each record that it updates only once, at the end. */
+  /**
+   * Runs the callback `change` and delays serialising updated records until it returns. A record
+   * that is updated several times is then serialised only once.
+   */
   withDeferredWrites<Result>(change: () => Result): Result {
     if (this.late !== null) return change();
     const late = new Map<number, DeferredWrite>();
@@ -277,7 +284,7 @@ export class RecordStore {
     return row;
   }
 
-  /** Replaces the record in an existing row and updates the kind's digest. */
+  /** Replaces the record in an existing row and updates the hash over all records of its kind. */
   private write(row: number, record: StoredRecord, hash: ContentHash): void {
     this.digestOf(record.kind).subtract(this.rows.digestOf(row));
     this.drop(row);
@@ -344,7 +351,10 @@ interface RecordsOfKind {
   readonly digest: Digest;
   /** Number of child records of each record of this kind, by the parent's namespace and key. */
   readonly dependents: Map<string, number>;
-  /** Unique indexes of the kind's current declaration and of its pending declaration. */
+  /**
+   * Indexes that enforce the kind's unique constraints, including the constraints of a declaration
+   * change that is still pending.
+   */
   readonly unique: readonly UniqueIndex[];
 }
 

@@ -36,7 +36,10 @@ const NO_END = -1;
 const NO_FENCE = -1;
 const PLAIN_KEY = 1;
 const PLAIN_VALUE = 2;
-/** Strings up to this length reserve their worst-case UTF-8 size instead of being measured. */
+/**
+ * Maximum length of a string whose UTF-8 size is estimated as three bytes per character. Longer
+ * strings are measured exactly.
+ */
 const SHORT = 1_024;
 
 /** A `Buffer` and a `DataView` over the same bytes of a heap chunk or a snapshot block. */
@@ -102,7 +105,7 @@ function writeLease(view: DataView, at: number, lease: Lease | null): void {
   view.setFloat64(at + TTL_MS, lease.ttlMs, true);
 }
 
-/** Decodes the record's own lease and its ownership lease from the record at `start`. */
+/** Decodes the two leases of the record at offset `start`: the record's TTL and its owner's TTL. */
 export function readLeases(view: DataView, start: number): [Lease | null, Lease | null] {
   if (view.getUint32(start + HAS_LEASES, true) === 0) return [null, null];
   const at = start + HEAD_BYTES;

@@ -10,14 +10,17 @@ export class EntryExecution {
   readonly steps: (StoredRecord | null)[] = [];
   /** Lease renewals whose new expiry time must be written to the projection tables. */
   readonly prolonged: RecordChange[] = [];
-  /** Total size, in bytes, of the records that the command's outcome refers to. */
+  /** Total size, in bytes, of the records that the command's result refers to. */
   recordBytes = 0;
-  /** Number of changes that consumed a version but were then merged into another change. */
+  /**
+   * Number of record changes that were merged into another change of the same batch. Each has still
+   * used up a version number.
+   */
   private joined = 0;
 
   constructor(
     readonly context: DecideContext,
-    /** The partition's age, which is the clock that leases use. */
+    /** The partition's elapsed-time clock, with which leases are measured. */
     readonly age: LogAge,
     /** Version of the partition's newest change before this execution. */
     private readonly versionBefore: number,
@@ -37,14 +40,17 @@ export class EntryExecution {
   }
 
   /**
-   * Merges, at the end of a batch, consecutive changes that each overwrite the same whole record.
-   * The merged change goes from the original record to the last value. It takes the position of the
-   * first change, so that a parent record still appears before its children.
+   * Merges repeated overwrites of the same record within a batch into one change, from the record's
+   * original value to its final value. The merged change takes the list position of the first
+   * overwrite, so that a parent record still appears before its children.
    */
   join(isWhole: (change: RecordChange) => boolean): void {
     const { changes, sizes } = this;
     const kept: RecordChange[] = [];
-    /** For each record whose latest change overwrote it: its position in `kept` and `changes`. */
+    /**
+     * Maps each record whose latest change was a full overwrite to that change's index in the
+     * output list (`place`) and in the input list (`at`).
+     */
     const stated = new Map<string, { readonly place: number; at: number }>();
     for (const [at, change] of changes.entries()) {
       const name = `${change.kind}/${change.namespace}/${change.key}`;

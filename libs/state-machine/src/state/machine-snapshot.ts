@@ -43,7 +43,7 @@ interface Header {
   readonly term: Term;
   readonly version: number;
   readonly clock: Pick<LogClock, 'time' | 'age' | 'term' | 'monotonic'>;
-  /** The time at which all leases were last restored to their full TTL. */
+  /** The time of the last leader change, at which every lease restarted with its full TTL. */
   readonly granted: LeaseSchedule['granted'];
   readonly forgotten: EvictedCommandIdsSnapshot;
   readonly settings: MachineSettings;
@@ -64,7 +64,10 @@ const headerOf = ({ records, remembered, clock, kinds, ...state }: MachineState)
   forgotten: remembered.forgotten.image(),
 });
 
-/** Returns the digest of all replicated state except the contents of stored command outcomes. */
+/**
+ * Returns a hash of a partition's replicated state. The deduplication table contributes its number
+ * of commands, but not their stored results.
+ */
 export function stateDigest(state: MachineState): string {
   const { records, remembered } = state;
   const digest = records.digest();
@@ -85,7 +88,8 @@ export function captureState(state: MachineState): StateSnapshot {
   let isReleased = false;
   return {
     index: state.index,
-    // A record or a full outcome is about as large as a log entry, and a row a quarter of that.
+    // Estimate the snapshot's size in log entries. A record or a complete command result counts as
+    // one entry, and a row of the deduplication table as a quarter of an entry.
     entriesWorth: held.remembered.reduce(
       (sum, { count, full }) => sum + full + (count >> 2),
       held.records.count,
@@ -141,7 +145,10 @@ interface NamesLine {
 
 interface CommandsLine {
   readonly count: number;
-  /** Number of newest commands whose full outcome is kept. */
+  /**
+   * Number of commands, counted from the newest, whose complete result (including events and
+   * record) is in the snapshot.
+   */
   readonly full: number;
   readonly reasons: readonly RejectionReason[];
   /** Number of the deduplication queue. Absent for queue 0, which is always written. */

@@ -19,7 +19,7 @@ export interface MachineState {
   version: number;
   readonly clock: LogClock;
   settings: MachineSettings;
-  /** The active kinds. A change takes effect at the log entry that carries it. */
+  /** The kinds (record types) that the partition accepts. They change only through log entries. */
   kinds: ActiveKinds;
   readonly records: RecordStore;
   readonly remembered: DeduplicationTable;

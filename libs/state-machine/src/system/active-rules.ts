@@ -1,28 +1,42 @@
 import { hasSameContent } from '@metad/eventsourcing';
 import type { SystemState } from './system-state.js';
 
-/** Fingerprints, by kind name, of the kinds in which a node's binary differs from stock metad. */
+/**
+ * Identifies the custom business logic in a node's binary. Maps the name of each kind that differs
+ * from stock metad to a fingerprint of its declaration and code version.
+ */
 export type RulesFingerprint = Readonly<Record<string, string>>;
 
-/** The rules that the cluster uses to decide commands, and the members whose rules differ. */
+/**
+ * The fingerprint of the custom business logic that the cluster has agreed to run, and the
+ * fingerprints of the members whose binaries differ from it.
+ */
 export interface ActiveRules {
   readonly agreed: RulesFingerprint;
-  /** Fingerprints of the members whose rules differ, by node name. These members decide nothing. */
+  /**
+   * Fingerprints of the members whose custom business logic differs from the cluster's, by node
+   * name. These members must not execute commands.
+   */
   readonly others: Readonly<Record<string, RulesFingerprint>>;
 }
 
-/** The default active rules: only the built-in kinds, on every member. */
+/**
+ * The agreed business logic of a cluster in which every member runs stock metad, without custom
+ * kinds.
+ */
 export const BUILT_IN_RULES: ActiveRules = { agreed: {}, others: {} };
 
 /**
- * Returns a new cluster's `rules` field for a binary's fingerprint, or no field for stock metad.
+ * Returns the `rules` property of a new cluster's state, which records the fingerprint of the
+ * binary's custom kinds. Returns an empty object if the binary is stock metad.
  */
 export const initialActiveRules = (own: RulesFingerprint = {}): Pick<SystemState, 'rules'> =>
   Object.keys(own).length === 0 ? {} : { rules: { agreed: own, others: {} } };
 
 /**
- * Returns the active rules after `node` has reported its fingerprint. The reported rules become
- * active once more than half of the members have them. Until then, the previous rules stay active.
+ * Records the fingerprint of the custom business logic in the binary of `node`. The cluster adopts
+ * a fingerprint once more than half of the members have reported it, and keeps the previous
+ * fingerprint until then.
  */
 export function updateActiveRules(
   { members, rules = BUILT_IN_RULES }: Pick<SystemState, 'members' | 'rules'>,

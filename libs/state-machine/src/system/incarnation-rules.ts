@@ -7,13 +7,16 @@ import {
 import { initialActiveRules } from './active-rules.js';
 import type { Member, SystemState } from './system-state.js';
 
-/** Number of former incarnations kept. A disk from an older one does not recognise the cluster. */
+/**
+ * Maximum number of earlier incarnation ids that the cluster remembers. The id changes at every
+ * restore or forced recovery. A node whose data has an older id does not recognise the cluster.
+ */
 const formerMax = 64;
 
 /**
- * Starts a new incarnation of the cluster after a restore or a forced recovery from a lost
- * majority. Only the disks listed in the command, which hold all the data, remain members. Every
- * other disk is retired, and its node may rejoin with an empty disk.
+ * Gives the cluster a new incarnation id after a restore from backup or a forced recovery from a
+ * lost majority. Only the nodes whose disk ids the command lists remain members, because they hold
+ * all the data. All other disk ids are banned, so other nodes can rejoin only with an empty disk.
  */
 export function beginIncarnation(
   state: SystemState,
@@ -34,8 +37,8 @@ export function beginIncarnation(
     );
   }
   const names = [...new Set([...Object.keys(disks), ...expected])].sort();
-  // A new cluster id makes this cluster a copy, which must not claim the original's history or its
-  // projection tables.
+  // A new cluster id makes this cluster an independent copy. A copy does not inherit the earlier
+  // incarnation ids, so that it cannot take over the original cluster's projection tables.
   const isCopy = clusterId !== state.clusterId;
   const former = [...(state.former ?? []), from].slice(-formerMax);
   return acceptWithState({
@@ -52,7 +55,10 @@ export function beginIncarnation(
   });
 }
 
-/** Returns the retired disks by node name: each node's last disk, unless it is in `staying`. */
+/**
+ * Returns the disk ids that may no longer join the cluster, by node name. These are the latest disk
+ * ids of all current and former members, except those listed in `staying`.
+ */
 function forgottenBy(
   { members, forgotten }: SystemState,
   staying: readonly string[],

@@ -15,15 +15,23 @@ import {
 
 const kindsMax = 200;
 
-/** A command that creates, changes or removes a dynamic kind. */
+/**
+ * A command that creates, changes or removes a dynamic kind (a record type declared at run time).
+ */
 export type KindCommand =
   | { readonly type: 'ApplyKind'; readonly written: RawKindDeclaration }
   | { readonly type: 'RemoveKind'; readonly kind: string; readonly withRecords: boolean }
   | {
-      /** Ends a pending kind change once every partition has checked its records against it. */
+      /**
+       * Commits or rejects a pending change to a kind's declaration, after every partition has
+       * validated its existing records against the new declaration.
+       */
       readonly type: 'SettleKind';
       readonly kind: string;
-      /** Generation of the kinds in which the pending change began. */
+      /**
+       * Value of the counter of kind changes (the generation) when the pending change was
+       * submitted.
+       */
       readonly generation: number;
       /** The reason why the change is rejected, or null if the change takes effect. */
       readonly refused: RejectedKindChange | null;
@@ -110,7 +118,10 @@ function removeKind(
   return becomes(state, withRecords ? { ...going, withRecords } : going);
 }
 
-/** Commits or rejects a kind's pending change, but only if it began in the given generation. */
+/**
+ * Commits or rejects the pending change to a kind's declaration. Does nothing if the command's
+ * generation number shows that it refers to a different change.
+ */
 function settleKind(
   state: KindsState,
   { kind, generation: begun, refused }: CommandOf<'SettleKind'>,

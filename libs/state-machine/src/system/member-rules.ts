@@ -7,8 +7,9 @@ import {
 } from './decision.js';
 import type { Member, SystemState } from './system-state.js';
 
-// Nodes join and leave in steps. Each step is idempotent, because a new leader may propose it
-// again. A node name has one disk at a time, and a retired disk is never accepted again.
+// Nodes join and leave the cluster in several steps. Each step is idempotent, because a new leader
+// may propose it again. A node name is bound to one disk id at a time, and the disk id of a removed
+// member is never accepted again.
 
 /** Returns true if the member has joined and is not leaving, so that it should hold replicas. */
 export const isActiveMember = ({ disk, leaving }: Member): boolean =>
@@ -127,7 +128,10 @@ function withMember(state: SystemState, member: Member): SystemState {
   return { ...state, members: [...members, member].sort((a, b) => (a.node < b.node ? -1 : 1)) };
 }
 
-/** Removes the pinned voter sets that include the node, because they can no longer be satisfied. */
+/**
+ * Removes every operator-chosen voter list that includes the node, because a node that is leaving
+ * the cluster cannot remain a voter.
+ */
 function unpinned(state: SystemState, node: string): SystemState {
   const { pinned } = state;
   if (pinned === undefined) return state;

@@ -38,8 +38,9 @@ export function describeMember(
 }
 
 /**
- * Returns true if a partition lacks a live majority among its desired voters or among its current
- * voters. Without a majority of the current voters, their votes cannot be reassigned.
+ * Returns true if at least half of a partition's current voters, or of its desired voters, are
+ * down. The current voters matter too, because changing the Raft configuration needs their
+ * majority.
  */
 export function lacksMajority(
   state: SystemState,

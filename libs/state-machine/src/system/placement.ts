@@ -13,7 +13,10 @@ export function bootstrapReplicas(
   return divided(places, chooseVoters(of, places));
 }
 
-/** Returns the desired replicas of a partition. The partition's own log has the actual ones. */
+/**
+ * Returns the voters and learners that a partition should have. Its actual Raft configuration may
+ * still differ.
+ */
 export function desiredReplicas({ members, pinned }: SystemState, of: PartitionId): WantedReplicas {
   const places = members
     .filter(isActiveMember)
@@ -27,7 +30,8 @@ function divided(places: readonly VoterCandidate[], voters: readonly NodeName[])
 }
 
 /**
- * Returns, by node, the disks whose votes and acknowledgements count, including leaving members.
+ * Returns the disk id of each member, including members that are leaving. A node's Raft votes and
+ * acknowledgements count only if it has this disk id.
  */
 export const memberDisks = ({ members }: Pick<SystemState, 'members'>): DiskIdsByNode =>
   Object.fromEntries(members.flatMap(({ node, disk }) => (disk === null ? [] : [[node, disk]])));

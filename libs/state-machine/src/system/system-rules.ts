@@ -52,7 +52,10 @@ export function decideSystemCommand(
   }
 }
 
-/** Applies a change to the kinds only at the expected generation, so one of two rivals fails. */
+/**
+ * Applies a change to the dynamic kinds only if they have not changed since it was prepared. If two
+ * changes are submitted concurrently, the second one is rejected.
+ */
 function changeKinds(
   state: SystemState,
   command: SystemCommandOfType<'ChangeKinds'>,
@@ -100,8 +103,8 @@ function raiseLevel(
 export const BACKUPS_LEVEL = 2;
 
 /**
- * Returns the time up to which the newest backup is complete, 0 if there is no backup, or null if
- * the feature level does not record backups.
+ * Returns the time up to which the newest backup contains every commit. Returns 0 if there is no
+ * backup, and null if the cluster's feature level is too low to track backups.
  */
 export const newestBackupTime = (
   state: Pick<SystemState, 'featureLevel' | 'backedUpUntil'> | null,

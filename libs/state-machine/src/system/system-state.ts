@@ -7,11 +7,20 @@ import type { QuotaOverrides } from './quota-rules.js';
 /** The cluster-wide state that partition 0 replicates to every node. It is plain JSON. */
 export interface SystemState {
   readonly clusterId: string;
-  /** Identifies this cluster's history. A restore or a forced recovery changes the identifier. */
+  /**
+   * Id of the cluster's current timeline, similar to a PostgreSQL timeline id. A restore from
+   * backup or a forced recovery assigns a new id.
+   */
   readonly incarnation: string;
-  /** The cluster's earlier incarnations, newest last. Absent if there are none. */
+  /**
+   * The ids that the cluster's timeline had before each restore or forced recovery, newest last.
+   * Absent if there are none.
+   */
   readonly former?: readonly string[];
-  /** The active feature level, which enables new rules and formats. See `feature-level.ts`. */
+  /**
+   * The cluster's feature level, a version number that enables new behaviour and data formats. See
+   * `feature-level.ts`.
+   */
   readonly featureLevel: number;
   /** Version of a release that supports `featureLevel`. Absent until the level is first raised. */
   readonly levelKnownBy?: string;
@@ -19,20 +28,30 @@ export interface SystemState {
   readonly began: InitialClusterConfig;
   /** The cluster's members, sorted by node name. */
   readonly members: readonly Member[];
-  /** The last retired disk of each node. A retired disk is never accepted again. */
+  /**
+   * The disk id that each node had when it was last removed or replaced. The cluster never accepts
+   * these disk ids again.
+   */
   readonly forgotten?: DiskIdsByNode;
-  /** The voters that an operator has pinned, by partition. */
+  /** The voters that an operator has chosen explicitly, by partition number. */
   readonly pinned?: Readonly<Record<string, readonly string[]>>;
   /**
    * Time, in milliseconds since the epoch, up to which the newest backup contains every commit.
-   * Absent below `BACKUPS_LEVEL` and while this incarnation has no backup.
+   * Absent below feature level 2, and if no backup has been taken since the cluster was created,
+   * restored or recovered.
    */
   readonly backedUpUntil?: number;
   /** Quota overrides set by operators, from feature level 2 on. Absent if there are none. */
   readonly quotas?: QuotaOverrides;
-  /** The dynamic kinds. Each user partition adopts changes to them through its own log. */
+  /**
+   * The kinds (record types) that were declared at run time. Changes are copied from here into the
+   * log of each data partition.
+   */
   readonly kinds: KindsState;
-  /** The cluster's active rules. Absent while all members have only the built-in kinds. */
+  /**
+   * Fingerprints of the custom business logic that the members run. Absent while all members have
+   * only the built-in kinds.
+   */
   readonly rules?: ActiveRules;
 }
 
@@ -40,12 +59,16 @@ export interface SystemState {
 export interface Member {
   readonly node: string;
   /**
-   * Id of the only disk accepted for this node name. Null until the node joins with an empty disk.
+   * Id of the member's data directory. The cluster rejects a node that has this name but another
+   * disk id. Null until the node has joined.
    */
   readonly disk: string | null;
   /** The failure domain that the node has reported. */
   readonly zone?: string;
-  /** Set while the member is removed from all partitions, permanently or to replace its disk. */
+  /**
+   * Set while the member's replicas are being removed. The value says whether the node leaves
+   * permanently or will rejoin with a new disk.
+   */
   readonly leaving?: 'forGood' | 'toReturn';
 }
 
@@ -54,7 +77,7 @@ export type SystemCommand =
   | {
       /** Stores a change to the dynamic kinds. The leader has already validated the change. */
       readonly type: 'ChangeKinds';
-      /** Generation of the kinds on which the change is based. */
+      /** Value of the counter of kind changes (the generation) when this change was prepared. */
       readonly from: number;
       readonly step: KindsChange;
     }
@@ -70,13 +93,16 @@ export type SystemCommand =
     }
   /** Allows a node with this name to join the cluster. */
   | { readonly type: 'ExpectMember'; readonly node: string }
-  /** Admits an expected node that has joined with an empty disk. */
+  /** Makes an announced node a member once it has joined, and records its disk id. */
   | { readonly type: 'AdmitDisk'; readonly node: string; readonly disk: string }
   /** Starts removing a member's replicas from all partitions. */
   | { readonly type: 'DismissMember'; readonly node: string; readonly returns: boolean }
-  /** Retires a leaving member's disk once no partition depends on it. */
+  /** Finishes removing a member once no partition has a replica on it, and bans its disk id. */
   | { readonly type: 'ForgetDisk'; readonly node: string; readonly disk: string }
-  /** Pins a partition's voters. Null restores the default number, spread over the zones. */
+  /**
+   * Sets a partition's voters explicitly. Null restores the automatic choice, which spreads the
+   * voters over the zones.
+   */
   | {
       readonly type: 'PinVoters';
       readonly partition: number;
@@ -88,7 +114,9 @@ export type SystemCommand =
       /** Version of a release that supports the level, to which older nodes must be upgraded. */
       readonly knownBy: string;
     }
-  /** Records the rules fingerprint and the zone that a node reports. */
+  /**
+   * Records a node's failure zone and the fingerprint of the custom business logic in its binary.
+   */
   | {
       readonly type: 'SetRules';
       readonly node: string;
@@ -105,17 +133,23 @@ export type SystemCommand =
     }
   | {
       readonly type: 'BeginIncarnation';
-      /** The incarnation that ends. */
+      /** The cluster's incarnation id before the restore or forced recovery. */
       readonly from: string;
       readonly incarnation: string;
-      /** Cluster id of the new incarnation. A changed id makes a copy that shares no history. */
+      /**
+       * Cluster id after the restore or recovery. A new id makes the cluster an independent copy of
+       * the original.
+       */
       readonly clusterId: string;
-      /** Disks of the nodes that hold all the data of the new incarnation. */
+      /** Disk ids of the nodes that hold the restored or recovered data, by node name. */
       readonly disks: DiskIdsByNode;
       /** Nodes that may join later, each with an empty disk. */
       readonly expected: readonly string[];
       readonly featureLevel: number;
-      /** The newest kinds that any partition has applied, if partition 0 does not have them. */
+      /**
+       * The newest dynamic kinds found in any data partition. Set only if the recovered system
+       * partition (partition 0) lacks them.
+       */
       readonly kinds?: KindsState;
       readonly rules?: RulesFingerprint;
     };

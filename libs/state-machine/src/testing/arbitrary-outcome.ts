@@ -35,7 +35,10 @@ export const arbitraryRecord: fc.Arbitrary<StoredRecord> = fc.record({
   index,
 });
 
-/** Generates random accepted outcomes. In half, the record's value is the last event's data. */
+/**
+ * Generates random results of accepted commands. In about half of them, the record and the last
+ * event share the same data object.
+ */
 export const arbitraryOutcome: fc.Arbitrary<AcceptedOutcome> = fc
   .record({
     changed: fc.boolean(),

@@ -71,8 +71,8 @@ export class StateMachineHarness {
   }
 
   /**
-   * Decides a kind command as partition 0 would and applies the result to this partition. Throws if
-   * the command is rejected. Call `settleKinds` to finish a change that stays pending.
+   * Creates, changes or removes a dynamic kind in the partition under test. Throws if the command
+   * is rejected. A removal or a stricter declaration stays pending until `settleKinds` is called.
    */
   kinds(command: KindCommand): void {
     const after = decideKindCommand(this.machine.kinds, command);
@@ -100,7 +100,7 @@ export class StateMachineHarness {
     this.append({ kind: 'noop', data: new Uint8Array() });
   }
 
-  /** Returns an entry stamp with the leader's current clock readings. */
+  /** Returns the header fields for a new log entry: the leader's clocks and the feature level. */
   stamp(level = 1): EntryStamp {
     return { time: logTime(this.now + this.wallOffset), monotonic: this.now, level };
   }

@@ -14,7 +14,10 @@ const note = defineKind({
   events: { NoteTaken: 'rule' },
 });
 
-/** A decider that becomes stricter at feature level 2, where ids have at most three characters. */
+/**
+ * Test command logic whose behaviour depends on the feature level. From level 2 on, it rejects ids
+ * longer than three characters.
+ */
 const stricter: Decider = {
   decide(_state, command, { level }) {
     const data = command.data as { readonly id: string };
