@@ -67,7 +67,10 @@ export type PutDataOf<K extends KindDeclaration> = Flat<
 
 type Patch<T> = T extends Labels ? { readonly [N in keyof T]: T[N] | null } : T;
 
-/** Type of the data of a `merge` command, which changes only the given fields. Null removes one. */
+/**
+ * Type of the data of a `merge` command, which changes only the given fields. Setting a field to
+ * null removes the field.
+ */
 type MergeDataOf<K extends KindDeclaration> = Flat<
   Omit<PutDataOf<K>, Optional<K> | Defaulted<K>> & {
     readonly [N in Optional<K> | Defaulted<K>]?: Patch<ValueOf<FieldsOf<K>[N]>> | null;
@@ -81,7 +84,10 @@ type PatchDataOf<K extends KindDeclaration> = Flat<
   KeyOf<K> & Partial<Omit<MergeDataOf<K>, K['key'][number]>>
 >;
 
-/** Optional TTL of an ownership. If omitted, the TTL is unchanged; null means it never expires. */
+/**
+ * The optional TTL in a command that claims or transfers a record. If `ttlMs` is omitted, the
+ * current TTL is kept. If it is null, the ownership never expires.
+ */
 interface OptionalTtl {
   readonly ttlMs?: number | null;
 }
@@ -108,7 +114,10 @@ interface Owned {
   readonly owner: string;
 }
 
-/** Maps each event effect to the type of the data that such an event carries. */
+/**
+ * Maps each operation that an event can perform on a record, such as put, delete or claim, to the
+ * type of the event's data.
+ */
 interface Effects<K extends KindDeclaration> {
   put: RecordDataOf<K>;
   delete: KeyOf<K>;
@@ -128,7 +137,10 @@ export type EventsOf<K extends KindDeclaration> = {
   >;
 };
 
-/** Drops a trailing `s`, because filters on labels and lists are singular: `label`, `tag`. */
+/**
+ * Removes a trailing `s` from a field name. Filters on label and list fields use the singular name,
+ * so the field `tags` has the filter `tag`.
+ */
 type Singular<N> = N extends `${infer One}s` ? One : N;
 type AllButLast<T extends readonly string[]> = T extends readonly [
   ...infer Rest extends string[],

@@ -10,7 +10,10 @@ export type FieldDeclaration = { readonly index?: true; readonly about?: string 
   | { readonly type: 'list'; readonly of?: 'text' | 'id' | 'integer'; readonly max: number }
 );
 
-/** Field types without options. An `id` has no slashes; a `time` is `2026-12-21T05:00:00.000Z`. */
+/**
+ * A field whose type has no options. An `id` is a string without slashes. A `time` is a string such
+ * as `2026-12-21T05:00:00.000Z`.
+ */
 interface SimpleField {
   readonly type: 'text' | 'id' | 'boolean' | 'time' | 'json';
 }
@@ -73,7 +76,10 @@ export interface KindDeclaration {
   readonly about: string;
   /** Names of the fields that make up the record's key, joined by slashes. */
   readonly key: readonly [string, ...string[]];
-  /** The key fields that are non-negative integers. All other key fields are ids. */
+  /**
+   * Declarations of the key fields that are non-negative integers. All other key fields are
+   * strings.
+   */
   readonly numbered?: Readonly<Record<string, IntegerKeyField>>;
   /**
    * Template that is hashed to pick the partition. `{namespace}` and `{field}` are placeholders.
@@ -82,9 +88,15 @@ export interface KindDeclaration {
   readonly fields: Readonly<Record<string, FieldDeclaration>>;
   readonly commands: Readonly<Record<string, CommandVerb>>;
   readonly events: Readonly<Record<string, EventEffect>>;
-  /** True if records can have an owner, with a fencing token and a TTL, and be listed by owner. */
+  /**
+   * True if a client can claim ownership of a record of this kind. An ownership has a fencing token
+   * and an optional TTL, and records can be listed by owner.
+   */
   readonly owner?: true;
-  /** Whether every record must (`true`) or may (`'optional'`) have its own TTL in `ttlMs`. */
+  /**
+   * Controls record expiry. With `true`, every record must have a TTL in `ttlMs`. With
+   * `'optional'`, a record may have one.
+   */
   readonly ttl?: true | 'optional';
   /**
    * The parent kind. `by` lists the fields that form the parent's key. If `required` is set, a
@@ -97,13 +109,19 @@ export interface KindDeclaration {
   };
   /** Multi-column indexes, in addition to the indexes on single fields. */
   readonly indexes?: readonly (readonly string[])[];
-  /** Unique constraints among records with the same partition key. Absent values never conflict. */
+  /**
+   * Unique constraints, each a list of fields. A constraint applies among records with the same
+   * partition key, and ignores records that lack one of its fields.
+   */
   readonly unique?: readonly (readonly string[])[];
   /** Names of single-record lookup queries that are implemented in code, such as `ResolveShard`. */
   readonly lookUps?: readonly string[];
 }
 
-/** Declares a kind, keeping the literal types from which record and command types are derived. */
+/**
+ * Declares a kind (record type). Returns its argument unchanged, but preserves the literal types so
+ * that TypeScript can infer the types of records and commands.
+ */
 export const defineKind = <const K extends KindDeclaration>(kind: K): K => kind;
 
 /** Returns the empty default value of a labels or list field, or null for other field types. */

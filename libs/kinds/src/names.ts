@@ -67,7 +67,10 @@ export function filterNameOf({ fields }: Pick<KindDeclaration, 'fields'>, field:
   return type === 'labels' || type === 'list' ? field.replace(/s$/, '') : field;
 }
 
-/** Returns the fields with their own index: leading key fields, `index` fields and the owner. */
+/**
+ * Returns the fields that have a single-column SQL index: all key fields except the last, the
+ * fields declared with `index`, and `owner` if the kind's records can have one.
+ */
 export const indexedFields = ({ key, fields, owner }: KindDeclaration): readonly string[] => [
   ...key.slice(0, -1),
   ...Object.keys(fields).filter((name) => fields[name]?.index === true),

@@ -3,7 +3,10 @@ import { filterNameOf } from './names.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** The parts of a record that a filter reads. Clients do not have the full stored record. */
+/**
+ * The parts of a record that a filter reads. The type is minimal so that clients, which lack the
+ * server's full record type, can use filters too.
+ */
 interface TestedRecord {
   readonly value: Data;
   readonly ownership: { readonly owner: string } | null;

@@ -1,7 +1,10 @@
 import type { ViewColumn } from './presentation/columns.js';
 import { defineKind } from './declaration.js';
 
-/** Declares the `routing-table` kind. Its rules, table rows and lookups are implemented in code. */
+/**
+ * Declares the `routing-table` kind, whose records map requests to backends. Its commands and
+ * queries are written by hand instead of being generated from this declaration.
+ */
 export const routingTable = defineKind({
   kind: 'routing-table',
   about: 'Which backend takes which requests',
@@ -28,7 +31,8 @@ export interface RouteMatch extends Readonly<Record<string, unknown>> {
 export interface RouteTarget extends Readonly<Record<string, unknown>> {
   readonly backend: string;
   /**
-   * Relative share of the route's requests, from 0 to 10,000. Some target must have more than 0.
+   * Relative share of the route's requests that go to this backend, from 0 to 10,000. At least one
+   * target of a route must have a weight above 0.
    */
   readonly weight: number;
 }

@@ -1,7 +1,10 @@
 import type { ViewColumn } from './presentation/columns.js';
 import { defineKind } from './declaration.js';
 
-/** Declares the `shard-map` kind. Its rules, table rows and lookups are implemented in code. */
+/**
+ * Declares the `shard-map` kind, whose records assign key ranges to nodes. Its commands and queries
+ * are written by hand instead of being generated from this declaration.
+ */
 export const shardMap = defineKind({
   kind: 'shard-map',
   about: 'How keyspaces are divided among nodes',

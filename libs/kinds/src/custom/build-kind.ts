@@ -15,12 +15,16 @@ import type { CommandDefinition, KindDefinition } from '../rules/kind.js';
 import { readKind, readNewKind } from '../rules/dynamic/read-kind.js';
 import type { AnyKindRules, CustomKind, CustomKindWithRules } from './custom-kind.js';
 
-/** Callback for an error thrown by custom rules. The command that caused it is rejected. */
+/**
+ * Callback for an error that an application's own command logic throws. The command that caused the
+ * error is rejected.
+ */
 export type RuleErrorHandler = (kind: string, command: string, error: unknown) => void;
 
 /**
- * Builds the definition of a custom kind, including its rules. `others` are the kinds that already
- * exist. Throws INVALID_ARGUMENT with every error in the declaration.
+ * Builds a runnable kind (record type) from an application's declaration and command logic.
+ * `others` are the kinds that already exist. Throws INVALID_ARGUMENT, listing every error in the
+ * declaration.
  */
 export function buildCustomKind(
   { rules, ...written }: CustomKindWithRules,
@@ -35,7 +39,8 @@ export function buildCustomKind(
   const declaration: KindDeclaration = {
     ...declared,
     commands: { ...mapped(Object.keys(commands), 'rule'), ...declared.commands },
-    // Declared events come last, because `Put` and `Patch` emit the last event with effect `put`.
+    // Order matters: `Put` and `Patch` commands emit the last listed event whose effect is `put`,
+    // so the standard events must follow the application's own.
     events: { ...mapped(events, 'put'), ...declared.events },
   };
   const own = Object.keys(commands).map((name) => formOf(name, written, commands, declared));
@@ -120,7 +125,8 @@ function decideBy(
       if (command.name === SET_RECORD) return checked(plain.decide(state, command, context), null);
       const own = rules.decide(state, command, context);
       if (own !== null) return checked(own, command.data as Value);
-      // If the record does not exist, the declared decider rejects every command except `Put`.
+      // Fall back to the standard handling for standard commands and for missing records. The
+      // standard handling rejects a custom command if the record does not exist.
       if (state.value === null || declaration.commands[command.name] !== undefined) {
         return checked(plain.decide(state, command, context), null);
       }
@@ -128,7 +134,8 @@ function decideBy(
         'decide() returned null for a custom command; it must accept or reject the command',
       );
     } catch (error) {
-      // Keep the error's text out of the result, because the text varies between Node versions.
+      // Keep the error's text out of the result. The text varies between Node versions, and the
+      // result must be identical on all replicas.
       onFailure(kind, command.name, error);
       const message = `the rules of ${kind} failed on this command; the log of a node says why`;
       return reject('RULE_VIOLATED', 'rules-failed', message);
@@ -137,8 +144,8 @@ function decideBy(
 }
 
 /**
- * Returns a check that validates the records that custom rules produce against the kind's schema,
- * because tables and clients rely on that schema.
+ * Returns a function that validates a record produced by an application's own command logic. The
+ * record must match the kind's schema, because SQL tables and clients rely on that schema.
  */
 function recordValidator({ declaration, form }: KindDefinition) {
   return ({ data }: DomainEvent, command: Value): Rejection | null => {

@@ -84,7 +84,10 @@ export function buildCustomProjection(written: ValidatedProjection): ProjectionD
   };
 }
 
-/** Creates the error that halts a projection. The code comes first, for operators to search for. */
+/**
+ * Creates an error that halts a projection. The message starts with the error code, so that
+ * operators can search logs for it.
+ */
 const projectionError = (code: string, reason: string): Error => new Error(`${code}: ${reason}`);
 
 type RowsOf = (record: StoredRecord) => readonly Row[];
@@ -138,8 +141,9 @@ function assertValidRow(schema: CommandDefinition['schema'], value: unknown): vo
 }
 
 /**
- * Merges one record's rows that have the same key, so that the record counts once in each row of
- * sums. Throws on a duplicate key if the table has no sums.
+ * Merges the rows with equal keys that a projection produced for one record, by adding their sums.
+ * The record is then counted only once per key. Throws on a duplicate key if the projection does
+ * not aggregate.
  */
 function mergeDuplicateKeys(table: TableShape, rows: readonly Row[]): readonly Row[] {
   const { keyColumns, writes } = table;

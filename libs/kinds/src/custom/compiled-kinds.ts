@@ -8,15 +8,18 @@ import { buildCustomProjection } from './build-projection.js';
 import { withErrorPrefix, buildCustomKind, type RuleErrorHandler } from './build-kind.js';
 import { validateProjections } from './validate-projections.js';
 
-/** The kinds and projections that are compiled into a binary, as opposed to dynamic kinds. */
+/**
+ * The kinds (record types) and projections that are compiled into a server binary, as opposed to
+ * kinds that are declared at run time.
+ */
 export interface CompiledKinds {
   readonly registry: KindRegistry;
   /**
-   * Fingerprint of each kind that differs from stock metad: the version of its rules and a digest
-   * of its declaration. Nodes whose fingerprints differ never decide commands together.
+   * Fingerprint of each kind that differs from stock metad: the version of its command logic and a
+   * hash of its declaration. A node executes commands only if its fingerprints match the cluster's.
    */
   readonly fingerprint: Readonly<Record<string, string>>;
-  /** The application's custom projections. They do not affect how commands are decided. */
+  /** The application's custom projections. They do not affect whether commands are accepted. */
   readonly projections: readonly ProjectionDefinition[];
 }
 
@@ -57,8 +60,8 @@ export function compileKinds(
 }
 
 /**
- * Fingerprints a kind as the application wrote it, so that the result stays the same if a later
- * release fills in different defaults.
+ * Computes a custom kind's fingerprint. The hash covers the declaration before defaults are filled
+ * in, so that a release with different defaults produces the same fingerprint.
  */
 function fingerprintOf({ rules, ...written }: CustomKindWithRules): string {
   const { version = 0, commands = {}, events = [] } = rules ?? {};

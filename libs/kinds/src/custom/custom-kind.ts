@@ -17,7 +17,10 @@ type Immutable<T> = T extends object ? { readonly [N in keyof T]: Immutable<T[N]
 export type CustomKind = Immutable<z.input<typeof kindDeclarationSchema>>;
 type Fields = NonNullable<CustomKind['fields']>;
 
-/** Declares a custom kind, keeping the literal types from which record and command types derive. */
+/**
+ * Declares a custom kind (record type). Returns its argument unchanged, but preserves the literal
+ * types so that TypeScript can infer the types of records and commands.
+ */
 export const defineKind = <const K extends CustomKind>(kind: K): K => kind;
 
 type Pascal<S extends string> = S extends `${infer First}-${infer Rest}`
@@ -48,14 +51,20 @@ interface OwnerEffects {
 }
 type Owned<K, T> = K extends { readonly owner: true } ? T : unknown;
 
-/** Adds `max` to the type of every list field, because a list without one gets a default limit. */
+/**
+ * Maps field declarations to the type that they have after validation, in which every list field
+ * has a maximum length (`max`). Validation fills in a default if the declaration omits `max`.
+ */
 type Sized<F> = {
   readonly [N in keyof F]: F[N] extends { readonly type: 'list' }
     ? F[N] & { readonly max: number }
     : F[N];
 };
 
-/** Type of the full declaration that `readKind` derives from a custom kind. */
+/**
+ * Type of a custom kind's declaration after `readKind` has added the generated commands, events and
+ * partition key.
+ */
 type Completed<K extends CustomKind, F = K['fields']> = As<
   {
     readonly kind: K['kind'];
@@ -85,7 +94,10 @@ type Completed<K extends CustomKind, F = K['fields']> = As<
 /** Type of the data in a record of kind `K`. */
 export type RecordOf<K extends CustomKind> = RecordDataOf<Completed<K>>;
 
-/** Commands that custom rules add: maps each command name to its fields other than the key. */
+/**
+ * Additional commands that an application defines for a custom kind. Maps each command name to the
+ * declarations of its fields, excluding the record's key fields.
+ */
 export type CustomCommands = Readonly<Record<string, Fields>>;
 
 type Named<T> = { [N in keyof T & string]: KindCommand<N, T[N]> }[keyof T & string];
@@ -93,12 +105,18 @@ type OwnData<K extends CustomKind, C extends CustomCommands> = {
   [N in keyof C]: PutDataOf<Completed<Omit<K, 'ttl'> & { ttl?: never }, C[N]>>;
 };
 
-/** Union of all commands of a kind: the declared ones and those that its rules add. */
+/**
+ * Union of all commands of a custom kind: the generated ones, such as put and delete, and those
+ * that the application defines.
+ */
 export type CommandOf<K extends CustomKind, C extends CustomCommands = Record<never, never>> =
   Named<CommandsOf<Completed<K>>> | Named<OwnData<K, C>>;
 
 type Happened<T> = { [N in keyof T & string]: DomainEvent<N, As<T[N], Value>> }[keyof T & string];
-/** Union of all events of a kind. An event that the rules add carries the whole updated record. */
+/**
+ * Union of all events of a custom kind. An event that the application defines carries the whole
+ * updated record as its data.
+ */
 export type EventOf<K extends CustomKind, E extends string = never> =
   Happened<EventsOf<Completed<K>>> | (E extends E ? DomainEvent<E, As<RecordOf<K>, Value>> : never);
 
@@ -113,15 +131,16 @@ export interface KindRules<
   E extends string = string,
 > {
   /**
-   * Increase this version whenever the rules change. Nodes whose versions differ never decide
-   * commands together.
+   * Increase this version whenever the command logic changes. Replicas must run identical logic, so
+   * a node executes commands only if its version matches the cluster's.
    */
   readonly version: number;
   readonly commands?: C;
   readonly events?: readonly E[];
   /**
-   * Decides a command before the declared behaviour does. Return null to fall back to the
-   * declaration, which rejects a custom command if the record does not exist.
+   * Accepts or rejects a command. Return null to use the standard handling of put, patch, delete
+   * and ownership commands. For a custom command, return null only if the record does not exist,
+   * which rejects the command as not found.
    */
   decide(
     state: RecordState<As<RecordOf<K>, Value>>,
@@ -132,7 +151,10 @@ export interface KindRules<
   check?(record: RecordOf<K>): Rejection | null;
 }
 
-/** Defines the rules of a custom kind, inferring their types from the kind's declaration. */
+/**
+ * Defines the business rules (command logic) of a custom kind. TypeScript infers the types of their
+ * arguments from the kind's declaration.
+ */
 export const defineRules = <
   K extends CustomKind,
   const C extends CustomCommands = Record<never, never>,
@@ -142,7 +164,7 @@ export const defineRules = <
   rules: KindRules<K, C, E>,
 ): KindRules<K, C, E> => rules;
 
-/** Rules of a custom kind, without the types that are specific to the kind. */
+/** The business rules of any custom kind: `KindRules` without its type parameters. */
 export interface AnyKindRules {
   readonly version: number;
   readonly commands?: CustomCommands;

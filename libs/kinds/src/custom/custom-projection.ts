@@ -34,7 +34,7 @@ export type ProjectedRecord<K = string> = K extends K
     }
   : never;
 
-/** Type of a row's values for the given field declarations, which have no key fields. */
+/** Type of a row that a custom projection returns, derived from the declarations of its columns. */
 type CellsOf<F extends Fields> = Omit<
   RecordOf<{ readonly kind: ''; readonly about: ''; readonly key: ['']; readonly fields: F }>,
   ''
@@ -62,7 +62,10 @@ export interface CustomProjection<
   /** Increase this version whenever `from` changes, so that the table is rebuilt. */
   readonly version: number;
   readonly of: Of;
-  /** Fields that identify a row. With `columns`, they need only be unique within one record. */
+  /**
+   * Fields that identify a row. If the projection uses `columns` instead of `sums`, the key needs
+   * to be unique only among the rows produced for one record.
+   */
   readonly key?: K;
   /** Integer columns to add up, as a map from column name to description. */
   readonly sums?: S;
@@ -77,7 +80,8 @@ export interface CustomProjection<
 }
 
 /**
- * Defines a custom projection, keeping the literal types from which record and row types derive.
+ * Defines a custom projection. Returns its argument unchanged, but preserves the literal types so
+ * that TypeScript can infer the types of records and rows.
  */
 export const defineProjection = <
   const Of extends readonly ProjectedKind[],
@@ -88,7 +92,7 @@ export const defineProjection = <
   projection: CustomProjection<Of, K, S, C>,
 ): CustomProjection<Of, K, S, C> => projection;
 
-/** A custom projection, without the types that are specific to its kinds and columns. */
+/** Any custom projection: `CustomProjection` without its type parameters. */
 export interface AnyProjection extends Omit<CustomProjection, 'of' | 'from'> {
   readonly of: readonly ProjectedKind[];
   readonly from: (record: never) => readonly object[];

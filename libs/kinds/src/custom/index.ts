@@ -1,7 +1,7 @@
 /**
- * Custom kinds and projections, which an application writes in TypeScript and compiles into its own
- * server binary. Custom rules must be deterministic, and only nodes whose rules have the same
- * fingerprint decide commands together.
+ * Custom kinds (record types) and projections, which an application writes in TypeScript and
+ * compiles into its own server binary. The command logic of a custom kind must be deterministic. A
+ * node executes commands only if the fingerprint of its custom kinds matches the cluster's.
  */
 export { defineKind, defineRules } from './custom-kind.js';
 export type {

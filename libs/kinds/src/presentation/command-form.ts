@@ -8,7 +8,10 @@ export interface FormField {
   readonly isRequired: boolean;
   /** True if the command can remove the field by setting it to null. */
   readonly isRemovable: boolean;
-  /** Type of input control. `pairs` and `lines` take one entry per line. */
+  /**
+   * Type of the input control. `pairs` takes one `name=value` per line, and `lines` takes one list
+   * item per line.
+   */
   readonly type: 'text' | 'number' | 'choice' | 'pairs' | 'lines' | 'json';
   readonly choices: readonly unknown[];
 }
@@ -101,9 +104,9 @@ function fromJson(text: string): unknown {
 type Pairs = Readonly<Record<string, unknown>>;
 
 /**
- * Returns the value that a command must send to change a form field from `before` to `after`, or
- * undefined to omit the field. Unchanged values are sent only for required fields and for `put` and
- * `rule` commands.
+ * Returns the value to put in a command when a user has edited a form field from `before` to
+ * `after`, or undefined to omit the field. An unchanged value is omitted, unless the field is
+ * required or the command is not a partial update.
  */
 export function fieldValueToSend(
   field: FormField,

@@ -2,7 +2,10 @@ import type { KindDeclaration } from '../declaration.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** Returns the name of the command that recreates a record, or undefined if no single one can. */
+/**
+ * Returns the name of the kind's command that creates a record from its complete data, or undefined
+ * if the kind has no such command.
+ */
 export const createCommandName = ({ commands }: KindDeclaration): string | undefined =>
   Object.keys(commands).find((name) => ['merge', 'put'].includes(commands[name] ?? ''));
 
@@ -20,8 +23,9 @@ export function createCommandData(kind: KindDeclaration, data: Data): Data {
 }
 
 /**
- * Returns true if a value must be sent to recreate a record. Empty labels and lists are defaults
- * and are omitted, but an empty object in a `json` field is a real value.
+ * Returns true if a field must be included in the command that recreates a record. Empty label maps
+ * and empty lists are omitted, because they are the defaults. An empty object in a `json` field is
+ * included.
  */
 function mustBeSent({ fields }: KindDeclaration, name: string, value: unknown): boolean {
   if (value === undefined || value === null) return false;

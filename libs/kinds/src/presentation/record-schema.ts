@@ -15,7 +15,9 @@ const ID = { type: 'string', minLength: 1, pattern: '^[^/]*$' } as const;
 const TIME = { type: 'string', format: 'date-time' } as const;
 const WHOLE = { type: 'integer' } as const;
 
-/** Schemas of the metadata properties that every record has. Owned records add `OWNED`. */
+/**
+ * JSON Schemas of the metadata that every record has: id, version, and creation and update times.
+ */
 const ALWAYS = { id: TEXT, version: WHOLE, createdAt: TIME, updatedAt: TIME };
 const OWNED = { owner: TEXT, fence: WHOLE, ownedUntil: TIME };
 
@@ -43,7 +45,10 @@ export function recordSchema(kind: KindDeclaration): JsonSchema {
 
 type Properties = Readonly<Record<string, JsonSchema>>;
 
-/** Returns the JSON Schema of a command's data. It omits byte limits, which it cannot express. */
+/**
+ * Returns the JSON Schema of a command's data. Limits on byte length are left out, because JSON
+ * Schema cannot express them.
+ */
 export function dataSchema(kind: KindDeclaration, verb: Exclude<CommandVerb, 'rule'>): JsonSchema {
   const key = Object.fromEntries(
     kind.key.map((name) => [name, valueSchema(keyFieldDeclaration(kind, name), false)]),

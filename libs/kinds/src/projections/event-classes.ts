@@ -14,8 +14,8 @@ export const eventClassesOf = ({ kind, events }: KindDeclaration): readonly Even
   Object.keys(events).map((type) => eventClassOf(kind, type) ?? classNamed(type));
 
 /**
- * Event that tells projections that a lease now ends later than their rows show. Only projections
- * receive this event.
+ * Internal event that tells projections to update a record's expiry time in SQL after a lease
+ * renewal. Watchers and application handlers do not receive this event.
  */
 export const LeaseProlonged = classNamed(LEASE_PROLONGED_EVENT);
 

@@ -21,7 +21,8 @@ export function projectionFor(
 
     protected rows(record: StoredRecord): readonly Row[] {
       const row = toRow(record);
-      // A record that lacks a key field belongs to an earlier kind with the same name.
+      // Skip a record that lacks a key field. Such a record was written before its kind was removed
+      // and recreated with a different key.
       for (let at = 0; at < keyColumns; at += 1) if (row[at] === null) return [];
       return [row];
     }

@@ -6,7 +6,10 @@ import { Projection, RecordProjection, type Row, type TableShape } from '@metad/
 import { eventClassesOf } from './event-classes.js';
 import { withHistoryExpressions } from '../queries/record-columns.js';
 
-/** SQL expressions that rebuild a route's past column values from row `c` of the `change` table. */
+/**
+ * SQL expressions for history queries, by column of the `route` view. Each extracts the column's
+ * value from a past version of a routing table, stored in the `change` table (alias `c`).
+ */
 const PAST: Readonly<Record<string, string>> = {
   table_name: `c.record ->> 'table'`,
   route_id: 'r."routeId"',

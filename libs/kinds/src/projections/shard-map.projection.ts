@@ -6,7 +6,10 @@ import { Projection, RecordProjection, type Row, type TableShape } from '@metad/
 import { eventClassesOf } from './event-classes.js';
 import { withHistoryExpressions } from '../queries/record-columns.js';
 
-/** SQL expressions that rebuild a shard's past column values from row `c` of the `change` table. */
+/**
+ * SQL expressions for history queries, by column of the `shard` view. Each extracts the column's
+ * value from a past version of a shard map, stored in the `change` table (alias `c`).
+ */
 const PAST: Readonly<Record<string, string>> = {
   map: `c.record ->> 'map'`,
   shard_id: 's."shardId"',
@@ -17,7 +20,10 @@ const PAST: Readonly<Record<string, string>> = {
   replicas: 'ARRAY(SELECT json_array_elements_text(s.replicas))',
 };
 
-/** The `shard` table. Rows omit the map's version, so changing one shard rewrites only one row. */
+/**
+ * Definition of the `shard` SQL table. It has no column for the shard map's version, because every
+ * change to one shard would then rewrite the rows of all shards.
+ */
 const SHARD_TABLE: TableShape = {
   name: 'shard',
   about: 'Shards of all shard maps',

@@ -6,7 +6,10 @@ import { deriveKindQueries as derivedQueriesOf } from './queries.js';
 import { ROUTING_TABLE_QUERIES } from './routing-table.queries.js';
 import { SHARD_MAP_QUERIES } from './shard-map.queries.js';
 
-/** Queries of the built-in kinds that support more than their declarations imply. */
+/**
+ * Query definitions for the built-in kinds that need extra queries, such as `ResolveShard`, beyond
+ * the generated get and list queries.
+ */
 const CODED: readonly KindQueries[] = [INSTANCE_QUERIES, SHARD_MAP_QUERIES, ROUTING_TABLE_QUERIES];
 
 /** Returns the queries that a kind supports, whether it is built in, custom or dynamic. */

@@ -4,7 +4,10 @@ import type { QueryDefinition } from './query-definition.js';
 export interface KindQueries {
   readonly kind: string;
   readonly queries: readonly QueryDefinition[];
-  /** The view whose rows `CountBy` counts, and the column for each field it can group by. */
+  /**
+   * Settings for the `CountBy` query: the SQL view to count rows in, and a map from each field that
+   * can be grouped by to its column.
+   */
   readonly counted: {
     readonly view: string;
     readonly fields: Readonly<Record<string, string>>;

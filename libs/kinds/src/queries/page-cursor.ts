@@ -2,7 +2,10 @@ import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { invalidField } from '@metad/contract';
 
-/** Strings that PostgreSQL accepts as text. A forged cursor must not pass it anything else. */
+/**
+ * Schema of a string without control characters or lone surrogates. Page cursors come from clients,
+ * so their strings are checked before they reach PostgreSQL.
+ */
 const cleanText = z.string().regex(/^[^\p{Cc}\p{Cs}]*$/u);
 
 /** Schema of a page cursor: the sort key of the last row returned, and a hash of its query. */
@@ -25,7 +28,10 @@ export function encodeCursor(hash: string, keys: readonly (string | number)[]): 
   return Buffer.from(JSON.stringify(cursor)).toString('base64url');
 }
 
-/** Type of a sort key: `'text'`, or the maximum absolute value of an integer. */
+/**
+ * Describes the values that a page cursor may hold for one sort column. `'text'` allows strings. A
+ * number N allows integers from -N to N.
+ */
 type KeyType = 'text' | number;
 
 /** Decodes a page cursor. Throws INVALID_ARGUMENT if it is malformed or from another query. */
@@ -45,8 +51,9 @@ export function decodeCursor(
 }
 
 /**
- * Checks that a cursor key has its column's type, because PostgreSQL rejects other comparisons.
- * Large integers arrive as strings.
+ * Returns true if a value from a page cursor fits the type of its sort column. PostgreSQL would
+ * fail the query on a mismatch. An integer may be given as a string, because the driver returns
+ * `bigint` values as strings.
  */
 function isOfType(key: string | number, type: KeyType = 'text'): boolean {
   if (type === 'text') return typeof key === 'string';

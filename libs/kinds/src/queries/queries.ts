@@ -29,7 +29,8 @@ import { tableShapeOf } from './table.js';
 type Params = Readonly<Record<string, string>>;
 
 /**
- * Returns a function that computes a kind's partition key from query parameters named as fields.
+ * Returns a function that computes the partition key for a query on one kind. The query's
+ * parameters must have the same names as the kind's key fields.
  */
 export const partitionKeyFor =
   (kind: KindDeclaration): PartitionKey<Readonly<Record<string, unknown>>> =>

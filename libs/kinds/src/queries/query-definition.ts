@@ -50,12 +50,18 @@ export interface ListQuery<P = never> {
   readonly integers?: Readonly<Record<string, number>>;
   /** The SQL filter for each query parameter. */
   readonly filters: { readonly [K in keyof P]-?: SqlFilter };
-  /** Parameters that may hold a log position, which must belong to the current incarnation. */
+  /**
+   * Names of the parameters that may contain a log position. The server checks that such a position
+   * belongs to the cluster's current incarnation, an id that changes at every restore.
+   */
   readonly moments?: readonly (keyof P & string)[];
   toItem(row: SqlRow, params: P): QueryResultItem;
 }
 
-/** A query whose parameters, such as the kind, select the list query that is run. */
+/**
+ * A query that delegates to one of several list queries. Its parameters, such as the record kind,
+ * determine which list query runs.
+ */
 export interface DispatchingQuery<P = never> {
   readonly mode: 'chosen';
   readonly name: string;
@@ -63,7 +69,7 @@ export interface DispatchingQuery<P = never> {
   choose(params: P, namespace: string): ListQuery;
 }
 
-/** A query that returns the outcome of an earlier command. */
+/** A query that looks up the stored result of an earlier command by its command id. */
 export interface OutcomeQuery {
   readonly mode: 'outcome';
   readonly name: string;

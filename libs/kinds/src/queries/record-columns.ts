@@ -23,14 +23,20 @@ const CELLS: Readonly<Record<CellName | 'namespace', RecordColumn['cell']>> = {
   index: ({ index }) => index,
 };
 
-/** Adds to a metadata column the function that computes its value from a record. */
+/**
+ * Takes the definition of a metadata column, such as `version` or `owner`, and adds the function
+ * that reads the column's value from a record.
+ */
 export const withMetadataCell = (column: ViewColumn): RecordColumn => ({
   ...column,
   ...(column.name === 'updated_at' && { past: 'c.changed_at' }),
   cell: CELLS[column.name as CellName],
 });
 
-/** Adds to each column the SQL expression, given by column name, that computes its past values. */
+/**
+ * Attaches to each column the SQL expression that history queries use to compute the column's value
+ * for a past version of a record. `past` maps column names to expressions.
+ */
 export const withHistoryExpressions = (
   columns: readonly ViewColumn[],
   past: Readonly<Record<string, string>>,

@@ -12,9 +12,9 @@ type Kinds = readonly KindDeclaration[];
 const PLACES = BUILT_IN_DECLARATIONS.map(({ partitionKey }) => partitionKey.split('/'));
 
 /**
- * Returns true if `key`, or its part before the last slash, has the form of a partition key. Any
- * key of a dynamic kind is accepted, because the kind may have been removed while its commands are
- * still in the deduplication table.
+ * Returns true if `key`, or its part before the last slash, looks like a partition key. Keys of
+ * kinds declared at run time (prefix `kinds/`) are always accepted, because a client may ask for a
+ * command's result after the kind was removed.
  */
 const isRoutingKey = (key: string): boolean => {
   const parts = key.split('/');
@@ -26,8 +26,9 @@ const isRoutingKey = (key: string): boolean => {
 const example = 'tenants/acme/resources';
 
 /**
- * Definition of the `GetCommandOutcome` query. It rejects a record id as the key, because a wrong
- * key would search the wrong partition and report an applied command as not found.
+ * Definition of the `GetCommandOutcome` query, which looks up an earlier command's result. The
+ * `key` parameter must be the command's partition key. A record id is rejected, because it would
+ * select the wrong partition and an applied command would be reported as not found.
  */
 const getCommandOutcome: QueryDefinition = {
   mode: 'outcome',
@@ -41,7 +42,8 @@ const getCommandOutcome: QueryDefinition = {
 };
 
 /**
- * Parameters of the `Catchup` query. `after` is optional with a cursor; `filter` is as in watches.
+ * Parameters of the `Catchup` query, which returns the events after the log position `after`.
+ * `after` may be omitted when a page cursor is given. `filter` has the same form as a watch filter.
  */
 export const catchupParams = z.strictObject({
   after: z.string().optional(),

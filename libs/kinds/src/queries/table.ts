@@ -22,8 +22,9 @@ const asText = (part: unknown): Cell => (typeof part === 'string' ? part : null)
 const asNumber = (part: unknown): Cell => (typeof part === 'number' ? part : null);
 
 /**
- * Converts a record field to a table cell, by column type. A value of another type becomes null,
- * because the log may contain records that predate the current declaration.
+ * Functions that convert a record field to an SQL column value, by column type. A value of the
+ * wrong type becomes null, because the log may contain records that predate the kind's current
+ * declaration.
  */
 const CELL_OF: { readonly [T in ColumnType]: (part: unknown) => Cell } = {
   text: asText,
@@ -38,7 +39,8 @@ const CELL_OF: { readonly [T in ColumnType]: (part: unknown) => Cell } = {
 };
 
 /**
- * Adds a cell function to a field's column. `missing` is the value for records without the field.
+ * Adds to a column definition the function that reads the column's value from a record's field.
+ * `missing` is the value to use if the record lacks the field.
  */
 function withFieldCell(column: FieldColumn, missing: object | null): FieldCells {
   const { field, type } = column;
@@ -63,7 +65,10 @@ export const fieldColumnsWithCells = (kind: KindDeclaration): readonly FieldCell
     return withFieldCell(column, declared === undefined ? null : fieldDefaultValue(declared));
   });
 
-/** Returns the SQL equivalent of `CELL_OF` for a record stored in the `change` table. */
+/**
+ * Returns the SQL expression that extracts a field's column value from a past version of a record,
+ * which the `change` table stores as JSON.
+ */
 function pastCell(field: string, type: ColumnType, missing: object | null): string {
   const [part, text] = [`c.record -> '${field}'`, `(c.record ->> '${field}')`];
   const where = (found: string, cell: string): string =>

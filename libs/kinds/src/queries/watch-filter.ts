@@ -22,10 +22,12 @@ interface Partitions {
 type Wanted = Readonly<Record<string, unknown>>;
 
 /**
- * Selects the changes that a watch receives. `kind` and `id` refer to the record and all other
- * names to its fields, as in lists. A change matches if the record matches before or after it, so a
- * watcher of a node also sees records leave that node. Kinds that are added or changed while the
- * watch is open are included from then on. Remaining changes of a removed kind still match.
+ * Selects the changes that a watch receives. The filter properties `kind` and `id` match a record's
+ * kind and id, and all other properties match its fields.
+ *
+ * A change matches if the record matches before or after the change, so a watcher also sees records
+ * that stop matching. The filter follows kinds that are added or changed while the watch is open.
+ * Undelivered changes of a removed kind still match.
  */
 export class WatchFilter {
   /** The namespace to watch, or null for all namespaces. */

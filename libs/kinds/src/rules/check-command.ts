@@ -11,13 +11,19 @@ import { isObject } from '@metad/foundation';
 import type { Routing } from './kind.js';
 import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
 
-/** Name of the command that runs several commands atomically. It belongs to no kind. */
+/**
+ * Name of the command that runs several commands atomically. Unlike other commands, it is not
+ * specific to one kind of record.
+ */
 export const BATCH = 'Batch';
 
 /** A validated command, with the partition that it goes to and its individual steps. */
 export interface CheckedCommand {
   readonly partition: number;
-  /** False for removals, which are accepted even over quota or when the disk is nearly full. */
+  /**
+   * True if the command can add data. Commands that cannot are accepted even when the namespace is
+   * over quota or the disk is nearly full.
+   */
   readonly grows: boolean;
   /** The commands to run: one for a single command, or those of a batch in order. */
   readonly steps: readonly CheckedStep[];

@@ -47,7 +47,10 @@ function ttlTaken(
   return verb === 'put' ? { ttlMs: { ...ttl, isOptional: true } } : mayEnd;
 }
 
-/** Returns the fields that a command with this verb takes in addition to the record's key. */
+/**
+ * Returns validators for the fields that a command takes besides the record's key. The fields
+ * depend on the command's operation (`verb`), such as put or claim.
+ */
 function takenBy(verb: Exclude<CommandVerb, 'rule'>, kind: KindDeclaration): FieldValidators {
   switch (verb) {
     case 'merge':
@@ -88,7 +91,10 @@ export const recordRouting = (kind: KindDeclaration) => ({
   recordKeys: (data: Readonly<Record<string, unknown>>) => [recordKeyOf(kind, data)],
 });
 
-/** Returns the fast check and the full schema for the data of a command with this verb. */
+/**
+ * Returns the two validators for the data of a command with the operation `verb`: a fast check for
+ * common input, and the complete Zod schema.
+ */
 export function commandValidators(
   kind: KindDeclaration,
   verb: Exclude<CommandVerb, 'rule'>,
@@ -98,13 +104,14 @@ export function commandValidators(
     return [field, { schema: () => schemas().schema, plain }];
   });
   const taken: FieldValidators = { ...Object.fromEntries(key), ...takenBy(verb, kind) };
-  // Build the schema lazily. It takes ten times the memory of the rest, and is needed only for data
-  // that fails the fast check.
+  // Build the Zod schema lazily. It uses ten times as much memory as the rest of the command's
+  // definition, and is needed only for data that fails the fast check.
   return { plain: plainOf(taken), schema: once(() => schemaOf(kind, taken)) };
 }
 
 /**
- * Returns the validation and routing of each declared command of a kind, except `rule` commands.
+ * Generates the definition (validation and partition routing) of each standard command of a kind.
+ * Commands declared as `rule` are skipped, because their definitions are written by hand.
  */
 export function declaredCommands(kind: KindDeclaration): readonly CommandDefinition[] {
   const about = recordRouting(kind) as Omit<CommandDefinition, 'name' | 'schema' | 'grows'>;

@@ -13,16 +13,23 @@ import type {
   SetRecordHandler,
 } from './kind.js';
 
-/** The code that implements the commands and events which a kind declares as `rule`. */
+/**
+ * Hand-written implementations of a kind's non-standard commands and events, which the declaration
+ * marks as `rule`.
+ */
 interface CodedRules<V extends Value, C extends KindCommand, E extends DomainEvent> {
   readonly commands: readonly CommandDefinition[];
   readonly decider: Decider<V, C, E>;
-  /** Schema and `SetRecord` handler, for kinds whose records hold more than the declared fields. */
+  /**
+   * Schema of a complete record, and a function that overwrites a record for `SetRecord`. Needed
+   * only if the kind's records hold data that its declaration does not describe.
+   */
   readonly whole?: { readonly schema: () => z.ZodType; readonly restate: SetRecordHandler<V> };
 }
 
 /**
- * Builds a kind's definition from its declaration and, optionally, the code for `rule` commands.
+ * Builds a runnable kind from its declaration and, optionally, the hand-written code for its
+ * non-standard commands.
  */
 export function buildKindDefinition<V extends Value, C extends KindCommand, E extends DomainEvent>(
   declaration: KindDeclaration,

@@ -9,9 +9,9 @@ const isTrue = z.literal(true, 'can only be true').optional();
 const orNone = (schema: z.ZodType): z.ZodType => schema.nullable().optional();
 
 /**
- * Builds the schema of a command's `expect` conditions, which is the same inside a batch.
- * Conditions that can never hold fail validation, instead of causing a conflict that no client
- * could resolve.
+ * Builds the schema of a command's preconditions (`expect`). A precondition that can never hold is
+ * rejected as invalid input. Otherwise it would be reported as a conflict, and the client would
+ * retry in vain.
  */
 export function expectSchemaOf({
   fields,

@@ -30,7 +30,10 @@ import {
 } from '../queries/search/filters.js';
 import type { BindSqlParameter } from '../queries/query-definition.js';
 
-/** The Zod schemas of one field. They are built lazily, when the fast check is not enough. */
+/**
+ * The Zod schemas that validate one field of a kind. They are built on first use, because most
+ * values are accepted by a cheaper check.
+ */
 interface FieldSchemas {
   readonly schema: z.ZodType;
   /** Schema of the field in a `merge` or `patch` command, if it differs from `schema`. */
@@ -42,7 +45,7 @@ interface FieldSchemas {
 /** The validators and the SQL filter that a field's type determines. */
 interface FieldRules {
   readonly schemas: () => FieldSchemas;
-  /** Fast check that lets common values skip the schema. */
+  /** Cheap check that accepts common valid values, so that they need no Zod validation. */
   readonly plain: FastValidator;
   filter(column: string): (value: never, bind: BindSqlParameter) => string;
 }
@@ -113,7 +116,9 @@ function listRules({ of = 'text', max }: Extract<FieldDeclaration, { type: 'list
   };
 }
 
-/** Builds the rules for a field type that has no options. */
+/**
+ * Builds the validators and the SQL filter for a field type that has no options, such as `text`.
+ */
 const fixed = (plain: FastValidator, schema: z.ZodType, others: Partial<FieldSchemas> = {}) => {
   const schemas = { schema, param: schema, ...others };
   return { schemas: () => schemas, plain, filter: equalsFilter };

@@ -31,7 +31,7 @@ export const textSchema = z
   .regex(CLEAN, unclean)
   .refine(within(textBytesMax), `must not exceed ${textBytesMax} bytes`);
 
-/** Schema of a non-empty string, such as the name of a node, a cell, an owner or an address. */
+/** Schema of a non-empty string of up to 1,024 bytes, such as a node name or an address. */
 export const nonEmptyTextSchema = textSchema.min(1, 'must not be empty');
 
 const entriesMax = LIMITS.labelsMax;
@@ -69,8 +69,10 @@ export const distinctListSchema = <One>(one: z.ZodType<One>, countMax: number) =
     .refine((list) => new Set(list).size === list.length, 'must not repeat an entry');
 
 /**
- * Returns true if PostgreSQL can store a JSON value unchanged and content hashes can distinguish
- * it. Hashes treat null as absent, so null is allowed only where a patch removes a property.
+ * Returns true if a value is allowed in a `json` field. Strings must not contain NUL characters or
+ * lone surrogates, which PostgreSQL cannot store. Null is not allowed, because record hashes cannot
+ * distinguish null from a missing property. The exception is a patch (`mayRemove`), where null
+ * removes a property.
  */
 function isSoundJson(value: unknown, mayRemove: boolean): boolean {
   if (typeof value === 'string') return !/[\0\p{Cs}]/u.test(value);

@@ -33,7 +33,10 @@ const renewal: CommandDefinition<RenewInstances> = {
   },
 };
 
-/** Decides renewals. An instance can be renewed until the entry that expires it is applied. */
+/**
+ * Handles lease renewals of service instances. A late renewal still succeeds as long as the log
+ * entry that removes the expired instance has not been applied.
+ */
 const decider: Decider = {
   decide: ({ value }) =>
     value === null ? reject('NOT_FOUND', 'record-exists', 'no such instance') : renew('record'),

@@ -38,7 +38,10 @@ export class KindRegistry {
     return this.byCommand.get(name) ?? null;
   }
 
-  /** Returns the `SetRecord` command for the kind in `data`. `command()` never returns it. */
+  /**
+   * Returns the definition of the administrative `SetRecord` command for the kind named in `data`,
+   * or null if the kind is unknown. `SetRecord` cannot be looked up by name like other commands.
+   */
   setRecordCommand(data: Value): RegisteredCommand | null {
     const kind = this.kind(data['kind'] as string);
     if (kind === null) return null;

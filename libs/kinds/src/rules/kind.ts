@@ -28,12 +28,21 @@ export interface CommandDefinition<D = unknown> {
    * that the log receives exactly the bytes that were validated.
    */
   readonly schema: z.ZodType;
-  /** Fast check that lets common data skip the schema. Worthwhile for high-volume commands. */
+  /**
+   * Optional cheap check that accepts common valid data, so that it needs no Zod validation.
+   * Worthwhile for high-volume commands.
+   */
   readonly plain?: FastValidator;
   routing(namespace: string, data: D): Routing;
-  /** Returns the keys of the records that the command targets: one, unless `report` is defined. */
+  /**
+   * Returns the keys of the records that the command targets. Most commands target exactly one
+   * record. A command that targets several must also define `report`.
+   */
   recordKeys(data: D): readonly string[];
-  /** False for removals, which are accepted even over quota or when the disk is nearly full. */
+  /**
+   * True if the command can add data. Commands that cannot are accepted even when the namespace is
+   * over quota or the disk is nearly full.
+   */
   readonly grows: boolean;
   /**
    * Defined only for multi-record commands such as `RenewInstances`, in which each record is
@@ -43,15 +52,19 @@ export interface CommandDefinition<D = unknown> {
   report?(data: D, unknownKeys: ReadonlySet<string>): DomainEvent;
 }
 
-/** The fast check and the full schema that validate the data of a record or a command. */
+/**
+ * The two validators for the data of a record or a command: a fast check for common input, and the
+ * complete Zod schema.
+ */
 export interface RecordValidators {
   readonly plain: FastValidator;
   readonly schema: () => z.ZodType;
 }
 
 /**
- * Implements `SetRecord` for a kind with coded events. Returns the events that turn `before` into
- * `after`, or a rejection. One of the two values may be null.
+ * Implements the `SetRecord` command, which overwrites a record, for a kind with hand-written
+ * events. Returns the events that turn `before` into `after`, or a rejection. `before` is null for
+ * a new record, and `after` is null for a removal.
  */
 export type SetRecordHandler<V extends Value = Value> = (
   before: V | null,
@@ -59,8 +72,9 @@ export type SetRecordHandler<V extends Value = Value> = (
 ) => Decision;
 
 /**
- * A kind as the state machine uses it: its declaration, commands, validators and decider. `evolve`
- * is called only for events with the effect `rule`.
+ * A kind (record type) in the form that the state machine runs: its declaration, validators and
+ * command logic. `evolve` is called only for hand-written events, which the declaration marks as
+ * `rule`.
  */
 export interface KindDefinition extends Decider {
   readonly kind: string;
@@ -73,6 +87,9 @@ export interface KindDefinition extends Decider {
   expiryOf(lease: LeaseTarget, record: StoredRecord): DomainEvent;
   /** Returns a rejection if a record violates the declaration. Only dynamic kinds define this. */
   readonly misfitOf?: (record: StoredRecord, isNew: boolean) => Rejection | null;
-  /** The pending definition, which records must also satisfy, or null if removal is pending. */
+  /**
+   * The kind's new definition while a declaration change is pending, or null while the kind is
+   * being removed. Writes must satisfy the new definition too.
+   */
   readonly next?: KindDefinition | null;
 }

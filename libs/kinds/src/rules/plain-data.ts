@@ -1,9 +1,9 @@
 import { isObject } from '@metad/foundation';
 
 /**
- * A fast check that costs about 5% of schema validation. True guarantees that the data passes the
- * schema, and covers the usual case of short printable ASCII. False means that the schema must
- * decide.
+ * A cheap check that runs before Zod validation and costs about 5% as much. It returns true only
+ * for data that is certainly valid, such as short printable ASCII strings. If it returns false, the
+ * data may still be valid and must be checked with the Zod schema.
  */
 export type FastValidator = (value: unknown) => boolean;
 
@@ -22,7 +22,10 @@ const textWithout =
     value.length <= charsMax &&
     !pattern.test(value);
 
-/** Fast check for an id. Three ids of the maximum length still fit within `keyBytesMax`. */
+/**
+ * Cheap check for an id of up to 128 printable ASCII characters without slashes. The length is low
+ * enough that a key made of three such ids cannot exceed the key size limit.
+ */
 export const fastCheckId = textWithout(/[^ -.0-~]/, 1, 128);
 export const fastCheckText = textWithout(unprintable, 1, 1_024);
 const isPlainLabel = textWithout(unprintable, 0, 256);
@@ -59,7 +62,8 @@ export const fastCheckList =
     (value.length < 2 || new Set(value).size === value.length);
 
 /**
- * Builds a fast check for an object with all `required` fields and otherwise only `optional` ones.
+ * Builds a cheap validator for an object. The object must have every `required` field, may have
+ * `optional` fields, and must have no other fields.
  */
 export function fastCheckObject(
   required: Readonly<Record<string, FastValidator>>,

@@ -33,7 +33,10 @@ interface Browsing extends RecordSelection {
 export const declarationOf = (kinds: Kinds, name: string): KindDeclaration =>
   kinds.find(({ kind }) => kind === name) as KindDeclaration;
 
-/** Returns a kind's list query, which lists its records or their parts, such as shards. */
+/**
+ * Returns the list query of a kind. Most list queries return records, but some return parts of
+ * records, such as the shards of shard maps.
+ */
 export const listQueryOf = (kind: KindDeclaration): ListQuery =>
   queriesOf(kind).queries.find(({ mode }) => mode === 'list') as ListQuery;
 

@@ -32,10 +32,12 @@ interface ChangedParams {
 }
 
 /**
- * Builds the `ChangedSince` query. It returns each record that changed after a given time, both as
- * it was before the first such change and as it is now. `actor`, a self-reported or authenticated
- * name, selects only that actor's changes. `other` is then the latest later change by anyone else,
- * ignoring changes that only restored the original value.
+ * Builds the `ChangedSince` query. For each record that changed after a given time, the query
+ * returns the record before the first such change and the record now.
+ *
+ * The `actor` parameter restricts the query to changes made by one user or service. Each result
+ * then also reports, in `other`, the latest subsequent change by anyone else. Changes that only
+ * restored the original value are not reported there.
  */
 export const changedSinceQuery = (kinds: readonly KindDeclaration[]): QueryDefinition =>
   listQuery<ChangedParams>({

@@ -26,14 +26,18 @@ export const kindParam = (kinds: Kinds) => z.enum(kinds.map(({ kind }) => kind))
 const integerMax = 2 ** 31 - 1;
 
 /**
- * A point in history: a time in milliseconds (null `partition`), or an index in a partition's log.
+ * A point in a record's history. If `partition` is null, `at` is a time in milliseconds. Otherwise
+ * `at` is an index in that partition's log.
  */
 interface Moment {
   readonly partition: number | null;
   readonly at: number;
 }
 
-/** Parses a time with a zone, a UTC date or the position of one write. Returns null if invalid. */
+/**
+ * Parses a point in history, given as an ISO 8601 time with a zone, a UTC date, or the log position
+ * that a command returned. Returns null if the text is invalid.
+ */
 function momentOf(given: string): Moment | null {
   if (!given.startsWith('m1.')) {
     const at = parseIsoTime(/^[\d-]+$/.test(given) ? `${given}T00:00Z` : given);
@@ -64,7 +68,10 @@ const moment =
     return `(partition = ${bind(partition)} AND valid_from_index ${comparison} ${bind(at)})`;
   };
 
-/** Returns false if `from` is after `to`. Points that cannot be compared count as in order. */
+/**
+ * Returns false if the start of a history range (`from`) is after its end (`to`). Returns true if
+ * the two cannot be compared, for example a time and a log position.
+ */
 function isInOrder({
   from = '',
   to = '',

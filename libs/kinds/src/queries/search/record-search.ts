@@ -103,7 +103,10 @@ function unknownKind(name: unknown, path: string, kinds: readonly KindDeclaratio
 /** Value of a key field. A filter may give an integer key as a string. */
 type Numbered = string | number;
 
-/** Adds one filter condition to a kind's match. Returns the reason if no record can then match. */
+/**
+ * Adds one filter condition to the conditions collected for a kind. Returns the combined
+ * conditions, or an error message if no record of the kind could satisfy them.
+ */
 function narrow(
   { kind, data }: KindMatchingFilter,
   name: string,

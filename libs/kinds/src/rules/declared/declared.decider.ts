@@ -26,9 +26,9 @@ type Command = KindCommand<string, Value>;
 type EnumDeclaration = Extract<FieldDeclaration, { type: 'enum' }>;
 
 /**
- * Decides the commands that a kind declares without code: put, merge, patch, delete and the
- * ownership commands. An ownership whose TTL has run out counts as ended, even before the expiry
- * entry is applied.
+ * Accepts or rejects a kind's standard commands (put, merge, patch, delete, claim, transfer and
+ * release) and returns their events. A record counts as unowned as soon as its owner's TTL has run
+ * out, even before the log entry that records the expiry is applied.
  */
 export class DeclaredDecider {
   private readonly eventNames: Partial<Record<EventEffect, string>>;
@@ -79,8 +79,9 @@ export class DeclaredDecider {
   }
 
   /**
-   * Decides `SetRecord`, which overwrites or removes a record. Record constraints are checked, but
-   * the initial values and transitions of enums are not, because the command sets a state directly.
+   * Accepts or rejects the administrative `SetRecord` command, which overwrites or removes a
+   * record. The command must satisfy the kind's constraints, but may bypass the allowed initial
+   * values and transitions of enum fields.
    */
   set(
     state: RecordState,

@@ -6,8 +6,8 @@ import { keyFieldsOf, partitionKeyOf, recordKeyOf } from '../../index.js';
 import type { CommandDefinition, KindDefinition } from '../kind.js';
 
 /**
- * Name of the command that overwrites or removes a record of any kind directly, bypassing the usual
- * transitions. Only administrative operations can issue it.
+ * Name of the command that directly overwrites or removes a record of any kind, ignoring the
+ * allowed state transitions. Only administrative operations, such as undo, can issue it.
  */
 export const SET_RECORD = 'SetRecord';
 

@@ -5,7 +5,10 @@ import { partitionKeyOf, type KindDeclaration } from '../../index.js';
 export class UniqueIndex {
   /** Maps the encoded values of a unique constraint to the key of the record that has them. */
   private readonly holders = new Map<string, string>();
-  /** Keys of further records with the same values. Such duplicates predate the constraint. */
+  /**
+   * Keys of additional records that have the same values for a unique constraint. Such duplicates
+   * can exist only if they were written before the constraint was added.
+   */
   private readonly others = new Map<string, readonly string[]>();
 
   constructor(private readonly kind: KindDeclaration) {}

@@ -3,7 +3,10 @@ import { memoizeByObject } from '@metad/foundation';
 import { fieldDefaultValue, type KindDeclaration } from '../../index.js';
 import type { KindRegistry } from '../kind-registry.js';
 
-/** Returns a function that adds empty labels and lists to data that predates those fields. */
+/**
+ * Returns a function that fills in empty label maps and lists in the data of a record that was
+ * written before its kind declared those fields.
+ */
 export const fieldDefaultsFiller = memoizeByObject(
   ({ fields }: KindDeclaration): ((value: Value) => Value) => {
     const defaults = Object.entries(fields).flatMap(([name, field]) => {

@@ -8,16 +8,21 @@ import { readKind } from './read-kind.js';
 /** A dynamic kind's declaration as the application submitted it: plain JSON, already validated. */
 export type RawKindDeclaration = Readonly<Record<string, unknown>>;
 
-/** A dynamic kind as the cluster stores it. */
+/** A dynamic kind (a record type declared at run time), as the cluster stores it. */
 export interface DynamicKind {
   readonly kind: string;
   readonly written: RawKindDeclaration;
-  /** Generation in which this kind was created. A recreated kind gets a new value. */
+  /**
+   * Value of the cluster's counter of kind changes (the generation) when this kind was created. A
+   * kind that is removed and recreated gets a new value.
+   */
   readonly since: number;
-  /** Generation in which this kind last changed. */
+  /** Value of the cluster's counter of kind changes when this kind was last changed. */
   readonly generation: number;
   /**
-   * The pending declaration, or null if removal is pending. Until then, both declarations apply.
+   * A new declaration that is waiting for existing records to be checked, or null if the kind is
+   * being removed. While a declaration is pending, writes must satisfy both the old and the new
+   * one.
    */
   readonly next?: RawKindDeclaration | null;
   /** When the kind is removed, delete its records first. */
@@ -28,7 +33,10 @@ export interface DynamicKind {
 
 export interface RejectedKindChange {
   readonly reason: string;
-  /** The first few records that blocked the change. `count` is the total number. */
+  /**
+   * The first few records that prevented the change to the kind's declaration. `count` is the total
+   * number of such records.
+   */
   readonly records: readonly OffendingRecord[];
   readonly count: number;
 }
@@ -39,14 +47,20 @@ export interface OffendingRecord {
   readonly reason: string;
 }
 
-/** The changes to the dynamic kinds since an earlier generation. */
+/**
+ * The dynamic kinds that were added, changed or removed between two versions (generations) of the
+ * cluster's set of kinds.
+ */
 export interface KindsChange {
   readonly generation: number;
   readonly changed: readonly DynamicKind[];
   readonly removed: readonly string[];
 }
 
-/** The dynamic kinds of one generation, in the order in which they were created. */
+/**
+ * All dynamic kinds, in order of creation, and a generation number that increases with every change
+ * to them.
+ */
 export interface KindsState {
   readonly generation: number;
   readonly applied: readonly DynamicKind[];
@@ -66,8 +80,8 @@ export function kindsChangeSince(
 }
 
 /**
- * Returns the dynamic kinds after a change. A kind that was removed and recreated counts as new and
- * moves to the end, because its parent may be newer than the original kind.
+ * Applies a change to the list of dynamic kinds. A kind that was removed and recreated moves to the
+ * end of the list, because every kind must come after its parent kind and the parent may be new.
  */
 export function kindsStateAfter(before: KindsState, step: KindsChange): KindsState {
   const now = new Map(step.changed.map((one) => [one.kind, one]));
@@ -81,12 +95,13 @@ export function kindsStateAfter(before: KindsState, step: KindsChange): KindsSta
 }
 
 /**
- * All kinds of one generation: the compiled-in kinds and the dynamic kinds. Instances are immutable
- * and depend only on the changes applied, so thousands of partitions can share one.
+ * The kinds (record types) that are available at one time: those compiled into the binary and those
+ * declared at run time. Instances are immutable, so thousands of partitions can share one.
  */
 export class ActiveKinds implements KindsState {
   /**
-   * Caches the result of the last change. The reference is weak so that old generations are freed.
+   * Caches the result of the last call to `after`. The reference is weak, so that outdated sets of
+   * kinds can be garbage-collected.
    */
   private lastStep: { readonly text: string; readonly kinds: WeakRef<ActiveKinds> } | null = null;
 
@@ -99,8 +114,8 @@ export class ActiveKinds implements KindsState {
   ) {}
 
   /**
-   * Returns generation 0, which has no dynamic kinds. There is one instance per registry, so that
-   * later generations are shared too.
+   * Returns the initial set of kinds, which has only the compiled-in ones. The instance is cached
+   * per registry, so that all partitions share it and the instances derived from it.
    */
   static only(builtIn: KindRegistry): ActiveKinds {
     const known = FIRST.get(builtIn) ?? new ActiveKinds(builtIn, builtIn, 0, []);
@@ -117,14 +132,17 @@ export class ActiveKinds implements KindsState {
     return this.applied.find((one) => one.kind === kind) ?? null;
   }
 
-  /** Returns the kinds for a later state of the dynamic kinds. */
+  /**
+   * Returns the set of available kinds that corresponds to `state`, a newer list of dynamic kinds.
+   */
   following(state: KindsState): ActiveKinds {
     if (state.generation === this.generation) return this;
     return this.after(JSON.stringify(kindsChangeSince(this, state)));
   }
 
   /**
-   * Returns the kinds after a `KindsChange`, given as JSON, or `this` if the change is not newer.
+   * Returns the set of kinds that results from applying a `KindsChange`, given as JSON. Returns
+   * this instance if the change has already been applied.
    */
   after(text: string): ActiveKinds {
     const known = this.lastStep?.text === text ? this.lastStep.kinds.deref() : undefined;
@@ -162,7 +180,8 @@ export class ActiveKinds implements KindsState {
 const FIRST = new WeakMap<KindRegistry, ActiveKinds>();
 
 /**
- * Builds a dynamic kind's definition. Its parent, if it has one, is among the kinds in `before`.
+ * Builds the runnable definition of a dynamic kind. If the kind has a parent kind, `before` must
+ * contain the parent's definition.
  */
 function definitionOf(
   { written, next }: DynamicKind,

@@ -6,7 +6,8 @@ import { isOptional, type FieldDeclaration, type KindDeclaration } from '../../i
 type Enum = Extract<FieldDeclaration, { type: 'enum' }>;
 
 /**
- * Returns an error for each change that a kind never allows: key, parent, partitioning, field type.
+ * Compares two declarations of a kind and returns an error for each forbidden change. The key, the
+ * parent, the partitioning and the type of an existing field can never change.
  */
 export function immutablePropertyErrors(
   before: KindDeclaration,

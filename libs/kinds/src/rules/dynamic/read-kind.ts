@@ -45,8 +45,8 @@ const TAKEN = new Set([
 export const isReservedKindName = (kind: string): boolean =>
   TAKEN.has(kind) || /^projection-|-as-of$|-v\d+$/.test(kind);
 /**
- * Returns true for a reserved field name. Names such as `toString` are reserved too, because every
- * object inherits them and the field would never appear absent.
+ * Returns true if a field name is reserved. Inherited property names such as `toString` are
+ * reserved too, because a field with such a name would seem to be present in every record.
  */
 const isReserved = (name: string): boolean => RESERVED.has(name) || name in Object.prototype;
 
@@ -71,8 +71,8 @@ export function readKind(written: unknown, others: readonly KindDeclaration[]): 
 }
 
 /**
- * Reads a newly submitted kind like `readKind`, with stricter checks. These checks do not apply to
- * kinds that are already in a log, which must stay readable.
+ * Validates a newly submitted kind declaration. Runs `readKind` and then additional checks.
+ * Declarations that are already stored skip the additional checks, so that old logs stay readable.
  */
 export function readNewKind(written: unknown, others: readonly KindDeclaration[]): KindDeclaration {
   const kind = readKind(written, others);
@@ -100,7 +100,8 @@ export function readNewKind(written: unknown, others: readonly KindDeclaration[]
 }
 
 /**
- * Returns true if a kind's name starts with `pg-`. PostgreSQL's own `pg_` relations would hide it.
+ * Returns true if a kind's name starts with `pg-`. The kind's SQL view would start with `pg_`, so a
+ * PostgreSQL system catalog of the same name could shadow it.
  */
 export const hasPostgresPrefix = (kind: string): boolean => kind.startsWith('pg-');
 

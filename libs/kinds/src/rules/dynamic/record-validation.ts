@@ -2,10 +2,11 @@ import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourci
 import type { KindDefinition } from '../kind.js';
 
 /**
- * Makes a dynamic kind validate each record again when it changes, because the command may have
- * been validated against an earlier declaration. Modifies `kind`, which must not be shared yet.
- * `next` is the pending declaration, which records must also satisfy, or null if the kind is being
- * removed.
+ * Adds a check to a dynamic kind that validates each record when a command is applied. The check is
+ * needed because the declaration may have changed since the command was submitted.
+ *
+ * `next` is a pending new declaration that records must also satisfy, or null if the kind is being
+ * removed. The function modifies `kind` in place, so `kind` must not be shared yet.
  */
 export function withRecordValidation(
   kind: KindDefinition,

@@ -29,7 +29,10 @@ export function normalizeMatch({ host, pathPrefix, headers }: RouteMatch): Route
   };
 }
 
-/** Returns another route with the same match and priority, which would be ambiguous, or null. */
+/**
+ * Returns another route that has the same match conditions and priority as `route`, or null if
+ * there is none. Two such routes would compete for the same requests.
+ */
 export function findConflictingRoute(routes: readonly Route[], route: Route): Route | null {
   const conflict = routes.find(
     ({ routeId, priority, match }) =>

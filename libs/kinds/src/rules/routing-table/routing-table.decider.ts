@@ -72,7 +72,10 @@ function putIn(table: string, routes: readonly Route[], route: Route): RoutingTa
   return [{ type: 'RoutePut', data: { table, ...route } }];
 }
 
-/** Implements `SetRecord` for routing tables by putting and removing routes until they match. */
+/**
+ * Overwrites a whole routing table for the `SetRecord` command. Returns the events that add,
+ * replace and remove routes to turn `before` into `after`.
+ */
 export const overwriteRoutingTable: SetRecordHandler<RoutingTableData> = (before, after) => {
   const { table } = (before ?? after) as RoutingTableData;
   const present = before?.routes ?? [];
@@ -84,7 +87,8 @@ export const overwriteRoutingTable: SetRecordHandler<RoutingTableData> = (before
   const puts = wanted.flatMap((route) => putIn(table, present, route));
   const gone = present.filter(({ routeId }) => !wanted.some((one) => one.routeId === routeId));
   const removals = gone.map(({ routeId }) => ({ type: 'RouteRemoved', data: { table, routeId } }));
-  // If every old route is removed, put a new one first. Otherwise the table would be recreated.
+  // If all old routes are being removed, add one new route first. Removing a table's last route
+  // would delete the table's record.
   const first = gone.length === present.length ? puts.splice(0, 1) : [];
   return accept(...first, ...removals, ...puts);
 };

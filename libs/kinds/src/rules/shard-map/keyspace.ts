@@ -70,7 +70,10 @@ export function compareUtf8(left: string, right: string): number {
   return left.length - right.length;
 }
 
-/** Moves the surrogates, which encode the highest code points, above all other units. */
+/**
+ * Maps a UTF-16 code unit to a number that sorts in UTF-8 byte order. Surrogates encode the highest
+ * code points, so they rank above all other code units.
+ */
 function rank(unit: number): number {
   if (unit < 0xd800) return unit;
   return unit < 0xe000 ? unit + 0x2000 : unit - 0x800;

@@ -15,8 +15,9 @@ type ShardMapEvent = DomainEventUnion<ShardMapEvents>;
 type Verdict = Decision<ShardMapEvent>;
 
 /**
- * Decides shard map commands. A map must cover its keyspace when it is created, and every later
- * change preserves the outer bounds of the shards it touches, so every version covers the keyspace.
+ * Accepts or rejects shard map commands and returns their events. The shards of a map always cover
+ * the whole keyspace without gaps or overlaps. Creating a map checks this, and splits, merges and
+ * moves preserve it.
  */
 export const shardMapDecider: Decider<ShardMapData, ShardMapCommand, ShardMapEvent> = {
   decide({ value }, command) {
@@ -44,7 +45,10 @@ export const shardMapDecider: Decider<ShardMapData, ShardMapCommand, ShardMapEve
   },
 };
 
-/** Implements `SetRecord` for shard maps. The new map must cover its keyspace like any other. */
+/**
+ * Overwrites or removes a whole shard map for the `SetRecord` command. The new shards must cover
+ * the keyspace without gaps or overlaps.
+ */
 export const overwriteShardMap: SetRecordHandler<ShardMapData> = (before, after) =>
   after === null
     ? accept({ type: 'ShardMapDropped', data: { map: before?.map } })
@@ -132,8 +136,8 @@ function evolveShards(shards: readonly Shard[], event: ShardsEvent): Shard[] {
 }
 
 /**
- * Merges two adjacent shards. Their order comes from their list positions, because an empty bound
- * can mean either end of the keyspace.
+ * Merges two adjacent shards. The list positions determine which shard comes first. Comparing
+ * bounds would not work, because an empty bound can mean either end of the keyspace.
  */
 function mergeNeighbours(shards: readonly Shard[], into: string, from: string): Shard[] {
   const kept = shards.findIndex(({ shardId }) => shardId === into);
