@@ -62,7 +62,7 @@ type Sized<F> = {
 };
 
 /**
- * Type of a custom kind's declaration after `readKind` has added the generated commands, events and
+ * Type of a custom kind's declaration after validation has added the generated commands, events and
  * partition key.
  */
 type Completed<K extends CustomKind, F = K['fields']> = As<

@@ -47,7 +47,7 @@ export class DeduplicationQueue {
   private readonly index = new RowHashIndex();
   private readonly texts = new TextQueue();
   // Commands are numbered in order of insertion. A command's row number is its sequence number
-  // masked with `ROW_MASK`.
+  // masked with `ROW_NUMBER_WRAP_MASK`.
   private first = 0;
   private brief = 0;
   private next = 0;

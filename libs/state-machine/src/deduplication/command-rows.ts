@@ -197,8 +197,8 @@ export class DeduplicationRows {
   }
 
   /**
-   * Protects the pages that contain `count` rows starting at `row` from reuse, so that `copyRows`
-   * can read them later.
+   * Protects the pages that contain `count` rows starting at `row` from reuse, so that a snapshot
+   * can copy the rows later.
    */
   hold(row: number, count: number): PinnedChunks {
     return this.pages.hold(row, count);

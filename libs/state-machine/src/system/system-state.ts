@@ -45,7 +45,7 @@ export interface SystemState {
   readonly quotas?: QuotaOverrides;
   /**
    * The kinds (record types) that were declared at run time. Changes are copied from here into the
-   * log of each data partition.
+   * log of each user partition.
    */
   readonly kinds: KindsState;
   /**
@@ -147,7 +147,7 @@ export type SystemCommand =
       readonly expected: readonly string[];
       readonly featureLevel: number;
       /**
-       * The newest dynamic kinds found in any data partition. Set only if the recovered system
+       * The newest dynamic kinds found in any user partition. Set only if the recovered system
        * partition (partition 0) lacks them.
        */
       readonly kinds?: KindsState;

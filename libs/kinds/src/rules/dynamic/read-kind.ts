@@ -71,8 +71,9 @@ export function readKind(written: unknown, others: readonly KindDeclaration[]): 
 }
 
 /**
- * Validates a newly submitted kind declaration. Runs `readKind` and then additional checks.
- * Declarations that are already stored skip the additional checks, so that old logs stay readable.
+ * Validates a newly submitted kind declaration. Runs `parseKindDeclaration` and then additional
+ * checks. Declarations that are already stored skip the additional checks, so that old logs stay
+ * readable.
  */
 export function readNewKind(written: unknown, others: readonly KindDeclaration[]): KindDeclaration {
   const kind = readKind(written, others);
